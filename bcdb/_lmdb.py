@@ -177,12 +177,6 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
         except lmdb.Error as error:
             raise refusal(error, self._tables.place) from error
 
-    def fetch(self, table: str, keys: Iterable[bytes]) -> Iterator[tuple[bytes, bytes | None]]:
-        try:
-            return iter(self.transaction.cursor(self._handles[table]).getmulti(list(keys)))
-        except lmdb.Error as error:
-            raise refusal(error, self._tables.place) from error
-
     def scan(
         self, table: str, start: bytes = b"", stop: bytes = b"", *, backwards: bool = False
     ) -> Iterator[tuple[bytes, bytes]]:

@@ -105,6 +105,14 @@ def test_what_is_too_long_is_refused(store):
             store.write(methodcaller(*wrong))
 
 
+def test_the_first_records_of_a_long_list_are_read_without_the_rest(store):
+    store.write(insert(1, 2, 3))
+    wanted = iter(range(1, 100_000))
+    with store.read() as reader:
+        assert next(reader.get_each(wanted)).id == 1
+    assert next(wanted, 100_000) < 1000
+
+
 def test_a_reader_sees_what_was_committed_when_it_began(store):
     """A change that commits meanwhile does not show, whatever was read before it."""
     store.write(insert(1))

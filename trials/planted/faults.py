@@ -97,8 +97,8 @@ FAULTS = {
         ),
         "the room of a reservation that is over stays reserved": Fault(
             "actors/_room.py",
-            "_add(transaction, more, ",
-            "_add(transaction, {}, ",
+            "_add(transaction, more)",
+            "_add(transaction, {})",
             "test_a_deletion_frees_room_that_was_counted",
         ),
         "a reported workload stays in the queue of its node": Fault(
