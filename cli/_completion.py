@@ -21,7 +21,7 @@ from ._login import read_logins
 from ._session import Session
 
 if TYPE_CHECKING:
-    from ..threebot import WorkloadManager
+    from ..host import WorkloadManager
 
 PATIENCE = 1.0  # seconds to wait for a server; then nothing is completed
 MOST = 200  # how many reservations are offered, the newest first

@@ -25,8 +25,8 @@ from .. import signing
 from ..client import InProgress, NodeAgent, Workload, connect
 from ..drafts import complete, make_network
 from ..errors import Conflict, PermissionDenied, Unavailable, WorkloadManagerError
+from ..launcher import start
 from ..node import Machine, Options
-from ..threebot import start
 from ._entries import sign_reservation
 from ._text import Look, on_screen, paint
 

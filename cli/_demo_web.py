@@ -16,10 +16,10 @@ from typing import Any, NamedTuple
 
 from ..drafts import complete, make_network
 from ..errors import Conflict
+from ..launcher import start
 from ..rules import WorkloadKind
 from ..server import Http
 from ..signing import Key, sign_result
-from ..threebot import start
 from ._entries import sign_reservation
 
 _MINUTE, _HOUR = 60, 3600

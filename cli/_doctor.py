@@ -19,8 +19,8 @@ import typer
 from ..actors import History
 from ..bcdb import LAYOUT, examine_database, examine_store, is_database, processes_of, recognise_store, without_password
 from ..errors import WorkloadManagerError, printable
+from ..host import Check, State, backup_check, clock_check, deadline_check, disk_check, room_check, share_check
 from ..schema import Registry
-from ..threebot import Check, State, backup_check, clock_check, deadline_check, disk_check, room_check, share_check
 from ._command import REFUSED
 from ._session import Session
 from ._text import Look, count, duration, paint

@@ -14,7 +14,7 @@ from ._text import Record, duration
 
 if TYPE_CHECKING:
     from .. import signing
-    from ..threebot import WorkloadManager
+    from ..host import WorkloadManager
 
 KEPT = "Reservations keep the farmers that they were registered with."
 """The note after a farm or a node gets another farmer."""

@@ -23,7 +23,7 @@ from ._text import Column, Record, duration, size
 
 if TYPE_CHECKING:
     from ..directory import NodeEntry
-    from ..threebot import WorkloadManager
+    from ..host import WorkloadManager
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 """The kinds of workloads, as in `workloadmanager.rules`, which is slow to load."""

@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 
 from packaging.version import Version
 
-from ..threebot import Check, State
+from ..host import Check, State
 
 OK, WARNING, WRONG = State
 

@@ -26,8 +26,8 @@ from ._entries import farm_of
 from ._session import Session
 
 if TYPE_CHECKING:
+    from ..host import WorkloadManager
     from ..signing import Key
-    from ..threebot import WorkloadManager
 
 NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its journal and its disks.")]
 NODE_FOLDER = Path("/var/lib/workloadmanager-node")

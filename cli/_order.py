@@ -25,8 +25,8 @@ from ._order_text import read_order_text
 from ._text import Record, is_in
 
 if TYPE_CHECKING:
+    from ..host import WorkloadManager
     from ..schema import Property, Schema
-    from ..threebot import WorkloadManager
 
 _BESIDE = ("metadata", "status")  # fields beside the model: notes of the customer, and the printed status
 _MOMENTS = ("expiration_provisioning", "expiration_reservation")

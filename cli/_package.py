@@ -51,7 +51,7 @@ def new(session: Session, name: Name, *, folder: Folder = "") -> None:
 
 
 def _package_name(text: str) -> str:
-    from ..threebot import is_package_name
+    from ..host import is_package_name
 
     letters = unicodedata.normalize("NFKD", text.casefold())
     plain = "".join(each for each in letters if not unicodedata.combining(each))

@@ -21,8 +21,8 @@ from ._text import Column, Look, Record, csv_text, help_page, is_terminal, json_
 if TYPE_CHECKING:
     from ..bcdb import Progress, Store
     from ..client import Client
+    from ..host import WorkloadManager
     from ..signing import Key
-    from ..threebot import WorkloadManager
     from ._key_files import KeyFile, Keyring
 
 READING = frozenset({"list", "get", "show", "find", "watch", "logs", "attention"})
@@ -127,7 +127,7 @@ class Session(typer.Context):
         """
         if self.server is not None:
             return cast("WorkloadManager", self.client)
-        from ..threebot import start
+        from ..launcher import start
 
         given = self.option("store")
         place = self._existing_place() if given is not None and self.info_name in READING else given
@@ -176,7 +176,7 @@ class Session(typer.Context):
 
         given = self.option("store")
         if given is None:
-            from ..threebot import default_path
+            from ..host import default_path
 
             return default_path()
         return Path(given).expanduser() if given and is_folder(given) else given

@@ -11,9 +11,9 @@ from typing import Any
 
 from .. import errors, signing
 from ..errors import WorkloadManagerError
+from ..launcher import j, package
 from ..models import FOLDER
 from ..schema import Registry
-from ..threebot import j, package
 from ._command import REFUSED, Misuse
 from ._printing import describe, fields
 from ._session import Session

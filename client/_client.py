@@ -15,9 +15,9 @@ import msgspec
 
 from ..directory import FarmEntry, NodeEntry, Proof, UserEntry, errors_by_argument, same_name
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
+from ..host import Health, call_method
 from ..schema import Registry, near_miss
 from ..signing import Key, sign_user
-from ..threebot import Health, call_method
 from ._calls import ALL_CALLS, NAMES, REGISTRY, command_of, is_repeatable, lacking, read_pages, reply_of
 from ._connections import Connections, Link, as_json, client_loop, read_json
 

@@ -3,10 +3,6 @@
 Serving needs the extra ``server``; its options and its configuration file do not.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ..address import DEFAULT_PORT, Address, parse_address
 from ..configuration import ADDRESS, FORMATS, LEVELS, Configuration
 from ._access import read_role
@@ -14,21 +10,10 @@ from ._configuration import Checked, SecretsFile, check, new_secret, read_config
 from ._logs import JsonLines, TextLines, logging_to
 from ._options import Gedis, Http, Limits, read_options
 from ._service import Ready, notify, serve
+from ._service import server_starter as server_starter  # for the launcher alone
 from ._services import send_trial as send_trial  # for the command line alone
-
-if TYPE_CHECKING:
-    from ._server import start_server as start_server  # for the host alone
 
 __all__ = ["ADDRESS", "DEFAULT_PORT", "FORMATS", "LEVELS", "Address", "Checked", "Configuration", "Gedis", "Http"]
 __all__ += ["JsonLines", "Limits", "Ready", "SecretsFile", "TextLines", "check", "logging_to", "new_secret", "notify"]
 __all__ += ["parse_address", "read_configuration", "read_options", "read_role", "read_secrets", "require_role"]
 __all__ += ["serve"]
-
-
-def __getattr__(name: str) -> object:
-    """Import `start_server` when it is first used: only it needs the libraries of the extra ``server``."""
-    if name != "start_server":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from ._server import start_server
-
-    return start_server

@@ -20,10 +20,10 @@ from ..address import Address
 from ..bcdb import is_folder
 from ..configuration import OPTIONS, Configuration, Option, resolved
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
+from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
 from ..private_files import is_open_to_others
 from ..released import with_released
 from ..schema import near_miss, shown
-from ..threebot import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
 from ._access import mistakes_in, read_role, safe_name
 from ._listen import Certificate, listen_tcp
 from ._options import Gedis, Http, Limits, read_options

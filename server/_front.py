@@ -14,8 +14,8 @@ from ..actors import CALLS, Call, CallActor, Context, call_of
 from ..address import Address
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import NotFound
+from ..host import Calls, Health, ServerFigures
 from ..schema import brief, closest
-from ..threebot import Calls, Health, ServerFigures
 from ._access import Access
 from ._options import Http, Limits
 

@@ -18,9 +18,9 @@ from pathlib import Path
 
 from ..address import HTTP, Address
 from ..errors import Conflict, InputError, Unavailable, WorkloadManagerError
+from ..host import State, certificate_check
 from ..private_files import is_open_to_others
 from ..schema import brief
-from ..threebot import State, certificate_check
 from ._options import Gedis
 
 logger = logging.getLogger(__name__)

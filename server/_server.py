@@ -21,7 +21,7 @@ import uvloop
 from ..actors import RateLimit
 from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
-from ..threebot import Runtime, ServerFigures, WorkloadManager, info_of
+from ..host import Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Access, Login, Watch
 from ._front import THREAD, Front, Names
 from ._listen import Certificate, Listener, listen

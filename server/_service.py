@@ -12,14 +12,14 @@ import socket
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
-from typing import Any
+from functools import partial
 
 from ..address import parse_address, parse_http_address
 from ..bcdb import without_password
 from ..errors import Unavailable
-from ..threebot import WorkloadManager, default_path, start
+from ..host import Runtime, WorkloadManager, default_path, start_host
 from ._configuration import Checked
-from ._options import PAGES
+from ._options import PAGES, read_options
 
 logger = logging.getLogger(__name__)
 
@@ -84,9 +84,9 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
         requests = _stop_requests(stack)
         _tune(stack)
         _raise_file_limit(gedis.limits.maximum_connections)
-        settings: dict[str, Any] = dict(configuration.settings)
-        manager = start(
-            configuration.store, gedis=gedis, http=checked.http, packages=configuration.packages, **settings
+        starter = server_starter(gedis, checked.http)
+        manager = start_host(
+            configuration.store, configuration.settings, packages=configuration.packages, start_server=starter
         )
         stack.callback(manager.stop)
         gc.freeze()  # the collector can skip what exists now, as it lives until the end
@@ -103,6 +103,14 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
             raise Unavailable("the server or the workload manager stopped unexpectedly; the log has the cause")
         logger.info("stopping after %s", arrived.name)
     logger.info("stopped; everything that was answered is stored")
+
+
+def server_starter(gedis: object, http: object) -> Callable[[Runtime], None]:
+    """Check the options of a server, and return a function that starts it for a workload manager."""
+    options = read_options(gedis, http)  # says what to install, before the import fails
+    from ._server import start_server
+
+    return partial(start_server, options)
 
 
 def _report(ready: Ready) -> None:

@@ -15,7 +15,7 @@ import pytest
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 FOLDERS = (
-    *("actors", "bcdb", "cli", "client", "directory", "drafts", "models", "node"),
+    *("actors", "bcdb", "cli", "client", "directory", "drafts", "host", "models", "node"),
     *("rules", "schema", "server", "threebot", "web"),
 )
 LAYERS = {
@@ -33,21 +33,17 @@ LAYERS = {
     "actors": 4,
     "directory": 5,
     "drafts": 6,
-    "threebot": 6,
+    "host": 6,
     "web": 7,
     "client": 7,
     "server": 8,
     "node": 8,
-    "cli": 9,
-    "": 10,
+    "launcher": 9,
+    "cli": 10,
+    "threebot": 11,
+    "": 12,
 }
-UPWARD = {
-    ("threebot/client.py", "client"),  # old import paths
-    *((f"threebot/{old}.py", "server") for old in ("gedis", "service")),
-    ("cli/shop/test_shop.py", ""),  # which is copied to users, and imports as they do
-    ("threebot/_start.py", "server"),  # which `start` loads when it is given an address
-}
-"""The only places that import what is above them, each with what it is."""
+COPIED_TO_USERS = Path("cli/shop/test_shop.py")  # it imports as their programs do
 LONGEST_FUNCTION = 60
 LONGEST_MODULE = 400
 
@@ -103,7 +99,7 @@ def wrong_imports(module, nodes):
     found = []
     for line, target in imported_modules(module, nodes):
         top = target.split(".")[0]
-        if top == importer or (module.as_posix(), top) in UPWARD:
+        if top == importer or module == COPIED_TO_USERS:
             continue
         if top not in LAYERS or LAYERS[top] >= LAYERS[importer]:
             found.append(f"{module}:{line} imports {target or 'the root'}")

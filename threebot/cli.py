@@ -1,7 +1,5 @@
 """The old import path of the command line, for console scripts of an earlier version."""
 
-from importlib import import_module
+from ..cli import main
 
 __all__ = ["main"]
-
-main = import_module("workloadmanager.cli").main

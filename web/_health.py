@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ..bcdb import Histogram
 from ..errors import PermissionDenied
-from ..threebot import State
+from ..host import State
 from ._site import Facts, Visit
 
 _MINUTES = 60

@@ -17,9 +17,9 @@ from starlette.responses import Response
 from ..actors import Caller, Context, Request, Role, sees_queues
 from ..address import parse_address
 from ..errors import InputError, NotFound
+from ..host import Health
 from ..rules import Case, Purpose, WorkloadKind, total_of, workloads_of
 from ..schema import brief
-from ..threebot import Health
 
 HOUR, DAY = 3600, 86400
 _LONG_ID = 14

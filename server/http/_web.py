@@ -25,7 +25,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 from ...actors import HOST, Caller, Role, sees_queues
 from ...address import Address
 from ...errors import PermissionDenied, WorkloadManagerError
-from ...threebot import CONTENT_TYPE
+from ...host import CONTENT_TYPE
 from ...web import Site, dashboard_routes, missing_page
 from .._front import THREAD, Front
 from .._options import Limits

@@ -4,7 +4,7 @@ import gc
 
 import pytest
 
-from ..threebot.conftest import write_package
+from ..host.conftest import write_package
 
 __all__ = ["write_package"]
 

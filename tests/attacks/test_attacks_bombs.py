@@ -19,7 +19,7 @@ from workloadmanager.errors import InputError, SchemaError
 from workloadmanager.schema import Registry
 from workloadmanager.signing import sign
 
-from ..threebot.conftest import MANIFEST
+from ..host.conftest import MANIFEST
 
 DEEP = 100_000
 WIDE = 100_000

@@ -8,9 +8,9 @@ from pathlib import Path
 import tomlkit
 
 from workloadmanager.errors import SchemaError, WorkloadManagerError
+from workloadmanager.host import TomlFile, read_manifest
+from workloadmanager.host._manifest import MANIFEST
 from workloadmanager.text_files import text_of
-from workloadmanager.threebot import TomlFile, read_manifest
-from workloadmanager.threebot._manifest import MANIFEST
 
 from .outcome import attempt
 

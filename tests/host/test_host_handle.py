@@ -13,8 +13,8 @@ import workloadmanager
 from workloadmanager.actors import CALLS, Actor, ActorStopped
 from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.errors import InputError, NotFound, Overloaded, Unavailable
+from workloadmanager.host._runtime import Calls  # what the methods of the handle are made of
 from workloadmanager.threebot import WorkloadManager
-from workloadmanager.threebot._runtime import Calls  # what the methods of the handle are made of
 
 GATED = """\
 import pykka

@@ -11,7 +11,7 @@ import re
 import sys
 import time
 import traceback
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from graphlib import CycleError, TopologicalSorter
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
@@ -23,7 +23,6 @@ from ..actors import CallActor, call_of
 from ..errors import Conflict, Problem, SchemaError, WorkloadManagerError, in_words
 from ..schema import Registry, near_miss
 from ._manifest import MANIFEST, Manifest, PackageStatus, Records, Stage, discover, own_manifest
-from ._runtime import WorkloadManager
 from ._supervisor import ActorClass
 
 if TYPE_CHECKING:
@@ -56,13 +55,14 @@ class Loaded(NamedTuple):
 class Loader:
     """Loads packages one after another, and records the status of each."""
 
-    def __init__(self, given_clock: Callable[[], float] | None = None) -> None:
+    def __init__(self, given_clock: Callable[[], float] | None, attributes: Collection[str]) -> None:
         clock = given_clock or time.time
         self.records = Records()
         self.packages: list[Loaded] = []  # each after those that it needs; this package is the first
         self.clock = lambda: int(clock())  # in seconds since 1970
         self.has_system_clock = given_clock is None
         self.registry = Registry(clock=self.clock)
+        self._attributes = attributes  # those of the handle, after which no call can be named
         self._owners: dict[str, str] = {}  # the packages of the models, by url
 
     def load_own(self, extra_actors: Mapping[str, ActorClass]) -> Loaded:
@@ -161,7 +161,7 @@ class Loader:
         for name in loaded.names:
             if name in taken:
                 raise Conflict(f'the package {taken[name]} already has a call "{name}"', path=f"actors.{name}")
-            if hasattr(WorkloadManager, name):
+            if name in self._attributes:
                 message = f'rename the call "{name}": the handle already has an attribute of this name'
                 raise Conflict(message, path=f"actors.{name}")
 

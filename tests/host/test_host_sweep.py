@@ -8,8 +8,8 @@ from world import EXPIRED, Clock, World
 
 import workloadmanager
 from workloadmanager.bcdb import Filter
+from workloadmanager.host._start import Sweep  # the host's own; it has no doorway
 from workloadmanager.rules import NextAction
-from workloadmanager.threebot._start import Sweep  # the host's own; it has no doorway
 
 IN_TIME = EXPIRED["expiration_provisioning"]
 """Seconds in which a reservation has to be signed and paid."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from math import inf
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 import msgspec
 
@@ -18,9 +18,7 @@ from ..actors import clock_warning
 from ..bcdb import Vitals, is_folder
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
-
-if TYPE_CHECKING:
-    from ._runtime import Runtime
+from ._runtime import Runtime
 
 _NEARLY_FULL, _ALMOST_FULL = 0.8, 0.95
 """The shares of a limit from which a check warns, and from which the store's size is ``wrong``."""

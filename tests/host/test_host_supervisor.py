@@ -7,7 +7,7 @@ import pykka
 import pytest
 
 from workloadmanager.errors import Unavailable
-from workloadmanager.threebot._supervisor import Supervisor  # it has no public name: hosts call start()
+from workloadmanager.host._supervisor import Supervisor  # it has no public name: hosts call start()
 
 from ..server.hosting import Logged
 
@@ -36,7 +36,7 @@ def supervisor():
 @pytest.fixture
 def told():
     """What the supervisor logs, so that a test waits for a restart and not for a while."""
-    logger, handler = logging.getLogger("workloadmanager.threebot._supervisor"), Logged()
+    logger, handler = logging.getLogger("workloadmanager.host._supervisor"), Logged()
     logger.addHandler(handler)
     logger.setLevel(logging.INFO)
     yield handler

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from workloadmanager.errors import SchemaError
-from workloadmanager.threebot import read_manifest
+from workloadmanager.host import read_manifest
 
 SAMPLE = """\
 [source]

@@ -1,0 +1,38 @@
+"""The host of the actors: it loads packages, starts and supervises their actors, and reports health and metrics.
+
+Programs import its public names from `workloadmanager.threebot`.
+"""
+
+from ._handle import CONTENT_TYPE, WorkloadManager, call_method
+from ._health import (
+    Check,
+    Health,
+    State,
+    backup_check,
+    certificate_check,
+    clock_check,
+    deadline_check,
+    disk_check,
+    info_of,
+    room_check,
+    share_check,
+)
+from ._manifest import (
+    PackageRecord,
+    PackageStatus,
+    Records,
+    Stage,
+    folder_at,
+    folders_of,
+    is_package_name,
+    read_manifest,
+)
+from ._runtime import Calls, PackageContext, Runtime, ServerFigures
+from ._start import default_path, read_fields, read_settings, start_host
+from ._toml_file import TomlFile
+
+__all__ = ["CONTENT_TYPE", "Calls", "Check", "Health", "PackageContext", "PackageRecord", "PackageStatus", "Records"]
+__all__ += ["Runtime", "ServerFigures", "Stage", "State", "TomlFile", "WorkloadManager", "backup_check", "call_method"]
+__all__ += ["certificate_check", "clock_check", "deadline_check", "default_path", "disk_check", "folder_at"]
+__all__ += ["folders_of", "info_of", "is_package_name", "read_fields", "read_manifest", "read_settings", "room_check"]
+__all__ += ["share_check", "start_host"]

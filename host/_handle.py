@@ -1,0 +1,152 @@
+"""The handle of a running workload manager, with each documented call as a method."""
+
+import inspect
+from collections.abc import Callable, Iterator, Mapping
+from types import MethodType
+from typing import Any, Self, cast
+
+from ..actors import CALLS, CallActor, call_of
+from ..bcdb import Store
+from ..directory import Directory, Phonebook
+from ..errors import InputError
+from ..schema import Registry, near_miss
+from ._health import Health, health_of
+from ._manifest import PackageRecord
+from ._runtime import Runtime
+from ._supervisor import ActorClass, ActorRef
+
+CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+"""The content type of the metrics, for HTTP."""
+
+
+def call_method(name: str, actor_class: ActorClass) -> Callable[..., Any]:
+    """Return a method for a call, with the signature and docstring of its actor. It uses ``_call`` of its object."""
+    signature = inspect.signature(lambda self, **arguments: None)  # noqa: ARG005 - of a plain actor, which takes anything
+    if issubclass(actor_class, CallActor):
+        call = getattr(actor_class, call_of(actor_class).name)
+        try:
+            signature = inspect.signature(call, eval_str=True)
+        except (NameError, AttributeError, TypeError, SyntaxError):  # as for a type that only type checkers import
+            signature = inspect.signature(call)
+
+    def method(self: Any, *positional: object, **arguments: object) -> object:  # noqa: ANN401 - a handle or a client
+        if positional:
+            known = [each.name for each in signature.parameters.values() if each.kind is each.KEYWORD_ONLY]
+            example = known[0] if known else "argument"
+            raise InputError(f"{name} takes its arguments by name: {name}({example}=…)", call=name)
+        return self._call(name, arguments)
+
+    method.__name__ = method.__qualname__ = name
+    method.__doc__ = inspect.getdoc(actor_class)
+    shown = signature.replace(return_annotation=inspect.Signature.empty)
+    method.__signature__ = shown  # type: ignore[attr-defined]  # allowed, but not in the type of functions
+    return method
+
+
+class WorkloadManager:
+    """A running workload manager, made by `start`. End it with a ``with`` block, or by `stop`.
+
+    Every documented call is a method that takes its arguments by name (``docs/calls.md``), and so is every call of the
+    other packages that run. They raise errors of `workloadmanager.errors`: `Unavailable` if the actor is restarting,
+    or if no answer came in time and nothing is known of the outcome.
+    """
+
+    def __init__(self, parts: Runtime) -> None:
+        self._runtime = parts
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def __repr__(self) -> str:
+        if not self.running:
+            return "<WorkloadManager, stopped>"
+        packages = [name for name, record in self.packages.items() if record.status == "running"]
+        return f"<WorkloadManager on {self._runtime.place}, {len(self.actors)} calls of {', '.join(packages)}>"
+
+    def __getattr__(self, name: str) -> Callable[..., Any]:
+        """Return a call of another package as a method."""
+        actor_ref = None if name.startswith("_") else self.actors.get(name)
+        if actor_ref is None:
+            raise AttributeError(f'there is no call "{name}"{near_miss(name, dir(self))}')
+        return MethodType(call_method(name, actor_ref.actor_class), self)
+
+    def __dir__(self) -> Iterator[str]:
+        return iter({*super().__dir__(), *self.actors})
+
+    @property
+    def running(self) -> bool:
+        """Whether it runs; a handle that was stopped stays stopped."""
+        return self._runtime.stopper.running
+
+    @property
+    def actors(self) -> Mapping[str, ActorRef]:
+        """The Pykka references of the actors, by the name of their call, also after a restart."""
+        return self._runtime.supervisor.actors
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        """The addresses for other processes, as ``tcp://127.0.0.1:8901``; empty without ``gedis`` in `start`."""
+        return self._runtime.addresses()
+
+    @property
+    def phonebook(self) -> Phonebook:
+        """The phonebook: the one in the store, or the one that `start` was given."""
+        return cast("Phonebook", self._runtime.context.phonebook)
+
+    @property
+    def directory(self) -> Directory:
+        """The directory: the one in the store, or the one that `start` was given."""
+        return cast("Directory", self._runtime.context.directory)
+
+    @property
+    def store(self) -> Store:
+        """The document store."""
+        return self._runtime.context.store
+
+    @property
+    def registry(self) -> Registry:
+        """The schemas of all packages."""
+        return self._runtime.context.registry
+
+    @property
+    def packages(self) -> Mapping[str, PackageRecord]:
+        """The record of each package that was found, by name."""
+        return self._runtime.loader.records
+
+    @property
+    def restarts(self) -> dict[str, int]:
+        """How often each actor was restarted, by the name of its call."""
+        return self._runtime.supervisor.restarts
+
+    def metrics(self) -> str:
+        """Return metrics as text that Prometheus reads (``docs/operating.md``, "Seeing it run").
+
+        Raises:
+            Unavailable: it was stopped, or the store cannot be read.
+        """
+        from ._metrics import metrics_of  # here, because it imports prometheus_client
+
+        return metrics_of(self._runtime)
+
+    def health(self) -> Health:
+        """Return its health. Each check says what was found and what to do."""
+        return health_of(self._runtime)
+
+    async def acall(self, name: str, /, **arguments: Any) -> Any:  # noqa: ANN401 - arguments and reply are the call's own
+        """Make a call from a coroutine, without blocking its event loop, and return the reply or raise its error."""
+        return await self._runtime.calls.ask_async(name, arguments)
+
+    def stop(self) -> None:
+        """Stop the actors, finish all submitted changes, and close the store. Stopping twice is no error."""
+        self._runtime.stopper.stop()
+
+    def _call(self, name: str, arguments: Mapping[str, Any]) -> object:
+        return self._runtime.calls.ask(name, arguments)
+
+
+for _name, _actor_class in CALLS.items():
+    for _alias in (_name, *call_of(_actor_class).aliases):
+        setattr(WorkloadManager, _alias, call_method(_alias, _actor_class))

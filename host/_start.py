@@ -1,0 +1,208 @@
+"""Starts the parts of a workload manager in order, with the operator's settings."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+import threading
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple, TypeVar
+
+import pykka
+
+from ..actors import Context, RateLimit, clock_warning, expire_due
+from ..actors import Directory as AnyDirectory
+from ..actors import Phonebook as AnyPhonebook
+from ..bcdb import Timekeeper, open_store, without_password
+from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS, Directory, Phonebook
+from ..errors import InputError, Problem, WorkloadManagerError
+from ..rules import Settings
+from ..schema import near_miss, shown
+from ._handle import WorkloadManager
+from ._loader import Loaded, Loader
+from ._manifest import folder_at, folders_of, own_manifest
+from ._runtime import Calls, PackageContext, Runtime, Stopper
+from ._supervisor import Supervisor
+
+logger = logging.getLogger(__name__)
+
+_ARGUMENTS = ("path", "phonebook", "directory", "clock", "packages", "gedis", "http")
+T = TypeVar("T")
+
+_SMALLEST_MAP = 1024**2
+
+
+def start_host(
+    path: str | Path | None,
+    settings: Mapping[str, object],
+    *,
+    packages: Iterable[str | Path] | None,
+    start_server: Callable[[Runtime], None] | None,
+    phonebook: AnyPhonebook | None = None,
+    directory: AnyDirectory | None = None,
+    clock: Callable[[], float] | None = None,
+) -> WorkloadManager:
+    """Start the store, the actors, the other packages and a server, or nothing. See `workloadmanager.start`."""
+    place, folders = _place(path), None if packages is None else folders_of(packages)
+    stopper = Stopper()
+    try:
+        loader = Loader(clock, dir(WorkloadManager))
+        stopper.callback(loader.unload)
+        runtime = _start_parts(place, phonebook, directory, settings, loader, stopper, at_once=folders is not None)
+        if folders is not None:
+            loader.load(folders, partial(_start_package, runtime))
+        if start_server is not None:
+            start_server(runtime)
+    except BaseException:
+        stopper.stop()
+        raise
+    return WorkloadManager(runtime)
+
+
+def default_path() -> Path:
+    """Return the default folder of the store, in the user's data directory."""
+    import platformdirs  # only needed here
+
+    return platformdirs.user_data_path("workloadmanager") / "bcdb"
+
+
+def _place(path: str | Path | None) -> str:
+    """Return the path or address of the store for `open_store`; a leading ``~`` is the user's home."""
+    if not isinstance(path, str | Path | None):
+        raise InputError(f"give the folder of the store as a text or a Path, not {shown(path)}", path="path")
+    place = str(default_path() if path is None else path)
+    return str(folder_at(place)) if place.startswith("~") else place
+
+
+def _start_parts(
+    place: str,
+    phonebook: AnyPhonebook | None,
+    directory: AnyDirectory | None,
+    settings: Mapping[str, object],
+    loader: Loader,
+    stopper: Stopper,
+    *,
+    at_once: bool,
+) -> Runtime:
+    """Open the store, and start the actors of this package: `at_once`, or each at its first call."""
+    extra_actors = {**(DIRECTORY_CALLS if directory is None else {}), **(PHONEBOOK_CALLS if phonebook is None else {})}
+    registry, clock, own = loader.registry, loader.clock, loader.load_own(extra_actors)
+    chosen = read_settings(settings, _ARGUMENTS)
+    store = open_store(place, map_size=chosen.map_size, allow_read_only=not at_once)
+    stopper.callback(store.close)
+    if phonebook is None:
+        phonebook = Phonebook(store, registry)
+    if directory is None:
+        directory = Directory(store, registry, phonebook, clock)
+    supervisor = Supervisor(lambda: stopper.stop(wait=False))
+    stopper.callback(supervisor.stop)
+    context = Context(store, registry, phonebook, directory, clock, chosen.rules)
+    if loader.has_system_clock:
+        context.timekeeper = Timekeeper(store, clock, found=lambda _: logger.warning("%s", clock_warning(context)))
+    calls = Calls(supervisor.actors, chosen.timeout, context.meters)
+    stopper.callback(calls.close)
+    runtime = Runtime(without_password(place), context, supervisor, calls, loader, stopper)
+    _start_actors(own, supervisor, context, at_once=at_once)
+    loader.records.runs(own.manifest.name, own.actors)
+    store.listen(partial(_log_states, context))
+    context.feed.follow(store)
+    supervisor.start("_sweep", Sweep, context, ticks=True)
+    return runtime
+
+
+def _log_states(context: Context, entries: Sequence[tuple[int, bytes]]) -> None:
+    """Log each reservation whose state changed."""
+    for reservation_id, entry in entries if logger.isEnabledFor(logging.INFO) else ():
+        event: Any = context.documents.history.decode(entry)
+        before, after = event.from_state or "new", event.to_state
+        if before != after:
+            facts = {"call": event.call, "who": event.who}
+            logger.info("reservation %d: %s → %s", reservation_id, before, after, extra=facts)
+
+
+def _start_package(runtime: Runtime, loaded: Loaded) -> None:
+    """Start the actors of another package, or none of them."""
+    try:
+        _start_actors(loaded, runtime.supervisor, PackageContext.of(runtime.context, loaded.manifest, runtime.calls))
+    except WorkloadManagerError:
+        runtime.supervisor.stop_actors(list(loaded.actors))
+        raise
+
+
+def _start_actors(loaded: Loaded, supervisor: Supervisor, context: Context, *, at_once: bool = True) -> None:
+    supervisor.aliases.update(loaded.names)
+    for name, actor_class in loaded.actors.items():
+        (supervisor.start if at_once else supervisor.start_later)(name, actor_class, context)
+
+
+class Sweep(pykka.ThreadingActor):
+    """Applies the deadlines that have passed, at its start and with each message.
+
+    Lists and polls apply deadlines as well (``docs/states.md``, "Deadlines").
+    """
+
+    def __init__(self, context: Context) -> None:
+        super().__init__()
+        self._context = context
+        self._warnings = RateLimit(60)
+
+    def on_start(self) -> None:
+        """Apply what became due while nothing ran."""
+        self.on_receive(None)
+
+    def on_receive(self, _message: object) -> None:
+        """Apply all due deadlines. The message is ignored."""
+        try:
+            expire_due(self._context)
+        except WorkloadManagerError as error:
+            if self._warnings.take() is not None:
+                logger.warning("deadlines could not be applied, trying again: %s", error)
+
+
+class HostSettings(NamedTuple):
+    """The settings of a workload manager."""
+
+    rules: Settings
+    timeout: float  # seconds that a call waits for its answer
+    map_size: int  # the maximum size of the store in bytes
+
+
+def read_settings(given: Mapping[str, object], others: Iterable[str] = ()) -> HostSettings:
+    """Return the operator's settings, with the manifest's defaults for the rest. Refuse all mistakes at once.
+
+    ``others`` are further names to suggest for an unknown setting.
+    """
+    wanted: dict[str, Any] = {**own_manifest().settings, **given}
+    host = {name: wanted.pop(name) for name in ("timeout", "map_size")}
+    rules = read_fields(Settings, wanted, "setting", (*host, *others), _host_problems(**host))
+    return HostSettings(rules, **host)
+
+
+def read_fields(
+    kind: type[T], given: Mapping[str, Any], noun: str, others: Iterable[str] = (), more: Iterable[Problem] = ()
+) -> T:
+    """Return a dataclass that checks its fields, some of which are given. Refuse all mistakes at once.
+
+    ``others`` are further names to suggest for an unknown one, and ``more`` further mistakes.
+    """
+    known = [*inspect.signature(kind).parameters]
+    found = [
+        Problem(f"unknown {noun}{near_miss(name, [*known, *others])}", name) for name in given if name not in known
+    ]
+    try:
+        made = kind(**{name: value for name, value in given.items() if name in known})
+    except InputError as error:
+        found += error.errors
+    if found := [*found, *more]:
+        raise InputError.of(found)
+    return made
+
+
+def _host_problems(timeout: Any, map_size: Any) -> Iterator[Problem]:  # noqa: ANN401 - checked here
+    if not isinstance(timeout, int | float) or isinstance(timeout, bool) or not 0 < timeout <= threading.TIMEOUT_MAX:
+        yield Problem(f"give the seconds to wait for an answer, more than 0, not {shown(timeout)}", "timeout")
+    if not isinstance(map_size, int) or isinstance(map_size, bool) or map_size < _SMALLEST_MAP:
+        message = f"give the maximum size of the store in bytes, {_SMALLEST_MAP} or more, not {shown(map_size)}"
+        yield Problem(message, "map_size")

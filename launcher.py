@@ -1,0 +1,215 @@
+"""Starts a workload manager in this process: by `start`, or by the name of a package, as in the original shell."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any
+
+from .actors import Directory, Phonebook
+from .errors import Conflict, Unavailable
+from .host import (
+    PackageRecord,
+    PackageStatus,
+    Records,
+    WorkloadManager,
+    folder_at,
+    folders_of,
+    read_manifest,
+    start_host,
+)
+from .schema import near_miss
+
+if TYPE_CHECKING:
+    from .server import Gedis, Http
+
+
+def start(
+    path: str | Path | None = None,
+    *,
+    phonebook: Phonebook | None = None,
+    directory: Directory | None = None,
+    clock: Callable[[], float] | None = None,
+    packages: Iterable[str | Path] | None = (),
+    timeout: float | None = None,
+    map_size: int | None = None,
+    gedis: str | Iterable[str] | Gedis | None = None,
+    http: str | Iterable[str] | Http | None = None,
+    **settings: object,
+) -> WorkloadManager:
+    """Start the workload manager, with every package that is installed or named.
+
+    Several can run in one process, each on its own store. The end of the process stops them.
+
+    Arguments:
+        path: the folder of the store, which is created if missing; ``:memory:`` for a temporary store; or the address
+            of a database. The default is in the user's data directory.
+        phonebook: a host's own phonebook; the one in the store by default.
+        directory: a host's own directory; the one in the store by default.
+        clock: returns the current time in seconds since 1970, and is always right; the system's by default.
+        packages: folders of further packages. ``packages`` of the handle says whether each one runs. None suits a
+            program that makes a few calls and ends: it loads no other package, starts each actor at its first call,
+            and opens a store for reading if this user cannot write to it.
+        timeout: how many seconds a call waits for its answer; a setting, 60 by default.
+        map_size: the maximum size of the store in bytes; a setting, 1 TiB by default, which uses only address space.
+        gedis: where to serve the calls to other processes, as ``tcp://127.0.0.1:8901``: one address or several, or a
+            `workloadmanager.server.Gedis` with further options; nowhere by default.
+        http: where to serve them over HTTP, as ``127.0.0.1:8900`` or ``https://grid.example:8900``: one address or
+            several, or a `workloadmanager.server.Http` with further options; nowhere by default.
+        settings: the operator's other settings, instead of those in package.toml (``docs/operating.md``).
+
+    Raises:
+        InputError: an argument or a setting is invalid; all mistakes at once.
+        SchemaError: this package itself cannot be loaded.
+        Conflict: the store is already open in this process, or an address is in use.
+        Unavailable: the store cannot be opened, or an actor or a server does not start. Nothing keeps running.
+    """
+    start_server = None
+    if gedis is not None or http is not None:
+        from .server import server_starter  # here, so that programs without a server start faster
+
+        start_server = server_starter(gedis, http)
+    named = {"timeout": timeout, "map_size": map_size}
+    settings |= {name: value for name, value in named.items() if value is not None}
+    return start_host(
+        path,
+        settings,
+        packages=packages,
+        start_server=start_server,
+        phonebook=phonebook,
+        directory=directory,
+        clock=clock,
+    )
+
+
+class Packages:
+    """The packages of this process, each found by its name as an attribute.
+
+    One workload manager runs for all of them. The first ``start()`` of any package starts it, with every package that
+    is installed or was added by then.
+    """
+
+    def __init__(self) -> None:
+        self._added: list[Path] = []
+        self._handle: WorkloadManager | None = None
+        self._lock = threading.RLock()
+
+    def __repr__(self) -> str:
+        return repr(self._records())
+
+    def __getattr__(self, name: str) -> Package:
+        found = [] if name.startswith("_") else [record.name for record in self.list()]
+        if name not in found:
+            raise AttributeError(f'there is no package "{name}"{near_miss(name, found)}')
+        return Package(self, name)
+
+    def __dir__(self) -> Iterator[str]:
+        return iter({*super().__dir__(), *(record.name for record in self.list())})
+
+    def add(self, path: str | Path) -> Package:
+        """Add the package in a folder. It runs after the next start.
+
+        Raises:
+            InputError: the path is invalid.
+            SchemaError: the folder has no manifest, or one with mistakes; all of them at once.
+            Conflict: another package has its name.
+        """
+        root = folder_at(path)
+        manifest = read_manifest(root)
+        with self._lock:
+            self._records().found(manifest)
+            self._added.append(root)
+        return Package(self, manifest.name)
+
+    def list(self) -> list[PackageRecord]:
+        """Return a record of each package, with its status."""
+        return list(self._records().values())
+
+    def start(self, name: str, path: str | Path | None = None, **options: Any) -> WorkloadManager:  # noqa: ANN401
+        """Start the workload manager for a package, or return the one that runs; see `Package.start`."""
+        with self._lock:
+            running = self._running
+            if running and (path is not None or options):
+                raise Conflict("the workload manager is already running; stop it before a start with other options")
+            more = folders_of(options.pop("packages", ()))
+            handle = self._handle = running or start(path, packages=[*self._added, *more], **options)
+            record = handle.packages.get(name)
+            if record is None:
+                raise Conflict(f'"{name}" was added after the start: call package.{name}.stop(), then start()')
+            if record.status is PackageStatus.FAILED:
+                if not running:
+                    handle.stop()
+                raise Unavailable(f'the package "{name}" does not run ({record.stage}): {record.reason}')
+            return handle
+
+    def stop(self) -> None:
+        """Stop the workload manager, if it runs."""
+        with self._lock:
+            if self._handle is not None:
+                self._handle.stop()
+                self._handle = None
+
+    def _records(self) -> Records:
+        with self._lock:
+            records = Records.of(self._added)
+            handle = self._running  # read once, because another thread can stop it
+            for record in handle.packages.values() if handle else ():
+                records.keep(record)
+            return records
+
+    @property
+    def _running(self) -> WorkloadManager | None:
+        return self._handle if self._handle is not None and self._handle.running else None
+
+
+class Package:
+    """One package of this process, by its name."""
+
+    def __init__(self, packages: Packages, name: str) -> None:
+        self._packages = packages
+        self._name = name
+
+    def __repr__(self) -> str:
+        return repr(self.record)
+
+    @property
+    def record(self) -> PackageRecord:
+        """Its record, with its status."""
+        return next(record for record in self._packages.list() if record.name == self._name)
+
+    def start(self, path: str | Path | None = None, **options: Any) -> WorkloadManager:  # noqa: ANN401 - those of `start`
+        """Start the workload manager with all packages; if it runs already, return its handle.
+
+        Arguments:
+            path: the folder of the store, or ``:memory:``; a folder of the user's own data by default.
+            options: the other arguments of `workloadmanager.start`.
+
+        Raises:
+            Conflict: it runs already and options were given, or this package was added after its start.
+            Unavailable: this package does not run; the message says why.
+            WorkloadManagerError: whatever `workloadmanager.start` raises.
+        """
+        return self._packages.start(self._name, path, **options)
+
+    def stop(self) -> None:
+        """Stop the workload manager, if it runs, and with it all packages."""
+        self._packages.stop()
+
+
+class J:
+    """``j`` of the original shell, which leads to the packages."""
+
+    def __init__(self, packages: Packages) -> None:
+        self.threebot = SimpleNamespace(package=packages)
+
+    def __repr__(self) -> str:
+        return "<j: threebot>"
+
+
+package = Packages()
+"""The packages of this process: ``package.workloadmanager.start()``."""
+
+j = J(package)
+"""The same from the root of the original shell: ``j.threebot.package.workloadmanager.start()``."""
