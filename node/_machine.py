@@ -43,13 +43,13 @@ class Machine:
     """The workloads on this machine. Each step can be repeated, so that a node can go on after a crash."""
 
     def __init__(self, node_id: str, unseal: Callable[[str], str], options: Options) -> None:
-        self._node_id, self._options = node_id, options
-        self._folder = options.folder / "workloads"
+        folder = options.folder.absolute()  # programs have another working folder
+        self._node_id, self._options, self._folder = node_id, options, folder / "workloads"
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o711)  # users of containers have to pass through
         self._jobs, podman = Jobs(), Podman()
-        self._images = Images(node_id, options.folder / "images", podman)
+        self._images = Images(node_id, folder / "images", podman)
         self.networks = Networks(node_id, unseal, options.nameserver, options.public_ip6)
-        self.logs, names = Logs(options.folder / "logs"), self._folder / "resolv.conf"
+        self.logs, names = Logs(folder / "logs"), self._folder / "resolv.conf"
         names.write_text(f"nameserver {GATE}\n", encoding="ascii")
         parts = (podman, self._images, self.networks, self.logs)
         self._containers = Containers(names, *parts, unseal, options.root_size)

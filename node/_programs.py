@@ -25,6 +25,9 @@ _LIBC, _NETWORK = ctypes.CDLL(None, use_errno=True), 0x40000000  # the second is
 _PATIENCE = 60.0  # seconds that a program may take
 QUICK = 10.0  # seconds for a question that needs no work
 _REST = 10.0  # seconds for which podman is left alone after it did not answer, so that not every call waits again
+_FOLDER = "/proc"
+"""The working folder of programs, where nobody can create files. For each container, podman starts conmon, which writes
+a file ``oom`` there if the container runs out of memory."""
 
 
 def run(*words: object, seconds: float = _PATIENCE, text: str = "") -> str:
@@ -32,7 +35,7 @@ def run(*words: object, seconds: float = _PATIENCE, text: str = "") -> str:
     # It ends with the agent: otherwise, the next agent would do the same work at the same time.
     command = ["setpriv", "--pdeathsig", "TERM", "--", *map(str, words)]
     try:
-        done = subprocess.run(command, input=text, capture_output=True, text=True, errors="replace", timeout=seconds)  # noqa: S603
+        done = subprocess.run(command, input=text, capture_output=True, errors="replace", timeout=seconds, cwd=_FOLDER)  # noqa: S603
     except subprocess.TimeoutExpired:
         raise TimeoutError(f"{words[0]} did not answer within {seconds:g} seconds") from None
     if done.returncode:

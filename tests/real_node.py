@@ -194,7 +194,10 @@ class RealNode(Host):
     def __init__(self, grid, number, *options, network=NEAR):
         super().__init__(grid.internet, number, network)
         self.folder = grid.folder / self.name
-        self._command = [sys.executable, "-m", "workloadmanager.cli", "node", "run", "--folder", self.folder]
+        self.started_in = grid.folder / f"shell-{self.name}"
+        self.started_in.mkdir()
+        folder = os.path.relpath(self.folder, self.started_in)
+        self._command = [sys.executable, "-m", "workloadmanager.cli", "node", "run", "--folder", folder]
         self._command += ["--farm", grid.farm, "--connect", grid.address, "--every", "0.3", "--root-size", "1GiB"]
         self._command += ["--address", self.address, *options]
         self.log = grid.folder / f"{self.name}.log"
@@ -205,7 +208,8 @@ class RealNode(Host):
         """Start the agent, with the variables in ``environment``."""
         command = ["nsenter", f"--net=/run/netns/{self.name}", *map(str, [*self._command, *options])]
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, **self.environment})
+            environment = {**os.environ, **self.environment}
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=environment, cwd=self.started_in)
         return self
 
     def kill(self, number=signal.SIGKILL):

@@ -55,6 +55,12 @@ def test_a_program_that_needs_more_memory_ends_and_its_customer_reads_why(here, 
     assert re.fullmatch("it .*out of memory; its last output: begins", here.messages(reservation)["1"])
 
 
+def test_a_container_that_runs_out_of_memory_leaves_no_file_where_the_node_was_started(here, start):
+    """The program that watches a container, conmon, would write ``oom`` there."""
+    here.wait(start("dd if=/dev/zero of=/dev/null bs=200M count=1"), "error")
+    assert list(here.nodes[0].started_in.iterdir()) == []
+
+
 def test_a_program_that_ends_is_started_again_and_its_customer_reads_its_last_lines(here, start):
     reservation = start("echo no database; exit 3")
     here.wait(reservation, "error")
