@@ -77,7 +77,7 @@ def explained_values(module: ModuleType) -> dict[str, str]:
 def section(name: str) -> str:
     """Return the section of one module."""
     module = public_module(name)
-    sources = (".rules", ".configuration", name)
+    sources = (".rules", ".configuration", ".launcher", name)
     values = {key: text for source in sources for key, text in explained_values(public_module(source)).items()}
     rows = []
     for public in sorted(module.__all__):
