@@ -119,6 +119,16 @@ def test_a_customer_is_told_in_the_last_tenth_of_the_time(world):
     assert waiting(world) == []
 
 
+def test_of_a_long_order_its_customer_is_told_seven_days_before_the_end(world):
+    end = NOW + 365 * 86400
+    one = world.bring("deploy", world.order(expiration_reservation=end))
+    world.report(f"{one.id}-1", world.north)
+    world.clock.now = end - 7 * 86400 - 1
+    assert waiting(world) == []
+    world.clock.now += 1
+    assert waiting(world) == [("alice.3bot", "end", [one.id], False)]
+
+
 def test_money_that_has_to_go_back_waits_until_it_is_back(world):
     """Also after the reservation is over, and after a restart."""
     one = world.bring("pay")

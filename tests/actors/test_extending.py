@@ -8,14 +8,19 @@ DAY = 86400
 HOUR = 3600
 
 
-@pytest.fixture
-def running(own):
-    """A reservation with a disk at each of two farmers, which ends in an hour."""
+def on_both(own):
+    """The data of an order with a disk at each of two farmers."""
     volumes = [
         {"workload_id": number, "node_id": machine.node_id, "size": 10}
         for number, machine in enumerate((own.north, own.south), 1)
     ]
-    one = own.bring("deploy", own.order(volumes=volumes))
+    return own.order(volumes=volumes)
+
+
+@pytest.fixture
+def running(own):
+    """A reservation with a disk at each of two farmers, which ends in an hour."""
+    one = own.bring("deploy", on_both(own))
     for number, machine in enumerate((own.north, own.south), 1):
         own.report(f"{one.id}-{number}", machine)
     return one
@@ -139,6 +144,28 @@ def test_only_a_signature_that_names_the_request_counts(own, running):
         own.answer("extend", running, own.alice, until=until, number=2)
 
 
+@pytest.mark.parametrize("own", [{"unbound_signatures": "accept"}], indirect=True)
+@pytest.mark.parametrize("form", ["id-bound", "plain"])
+def test_signatures_of_older_programs_say_nothing_about_a_later_end(own, running, form):
+    """Whatever the operator accepts for other purposes."""
+    until = end_of(running) + DAY
+    own.extend(running, until)
+    for call, person in (("sign_extend", own.dave), ("sign_extend_paid", own.frank), ("sign_decline", own.frank)):
+        signed = {"reservation_id": running.id, "tid": person.tid, "signature": person.sign(running, "delete", form)}
+        refusal = own.refused(call, **signed, **({} if call == "sign_decline" else {"until": until}))
+        assert (refusal.kind, refusal.path) == ("permission", "signature")
+
+
+def test_the_signed_order_keeps_its_first_end_and_each_workload_has_its_own(own, running):
+    until = end_of(running) + DAY
+    own.extend(running, until, own.frank)
+    stored = own.get(running).reservation
+    assert (stored.json, stored.data_reservation) == (running.json, running.data_reservation)
+    durations = [own.call("workload_get", gwid=f"{running.id}-{number}").duration for number in (1, 2)]
+    assert durations == [HOUR + DAY, HOUR]
+    assert own.status(running).ends == end_of(running), "the earlier one"
+
+
 def test_a_declined_order_is_invalid_and_says_why(own):
     one = own.bring("pay")
     assert own.answer("decline", one, own.frank, reason="no disks left").next_action == "invalid"
@@ -158,11 +185,7 @@ def refunds(own, reservation):
 
 
 def test_money_for_an_order_that_never_ran_is_named_until_it_is_back(own):
-    volumes = [
-        {"workload_id": number, "node_id": machine.node_id, "size": 10}
-        for number, machine in enumerate((own.north, own.south), 1)
-    ]
-    one = own.bring("pay", own.order(volumes=volumes))
+    one = own.bring("pay", on_both(own))
     own.sign(one, "farmer", own.frank)
     own.clock.now += HOUR
     assert own.state(one) == "invalid"
@@ -172,6 +195,48 @@ def test_money_for_an_order_that_never_ran_is_named_until_it_is_back(own):
     own.call("payment_returned", reservation_id=one.id, tid=own.frank.tid)
     own.call("payment_returned", reservation_id=one.id, tid=own.frank.tid)
     assert refunds(own, one) == [(own.grace.tid, 0)]
+
+
+def test_money_at_one_farmer_is_named_if_another_declines(own):
+    one = own.bring("pay", on_both(own))
+    own.sign(one, "farmer", own.frank)
+    own.answer("decline", one, own.grace)
+    assert refunds(own, one) == [(own.frank.tid, 0)]
+    assert waiting(own) == {("alice", "payment_returned"), ("frank", "refund")}
+
+
+def test_who_deletes_an_order_that_ran_gets_no_money_back(own, running):
+    own.sign(running, "delete", own.bob, own.carol)
+    assert refunds(own, running) == []
+
+
+def test_a_payment_after_the_three_days_brings_nothing_back_and_is_named(own, running):
+    until = end_of(running) + 10 * DAY
+    own.extend(running, until, own.frank)
+    own.clock.now = end_of(running) + 3 * DAY
+    own.answer("extend-paid", running, own.grace, until=until)
+    assert deleting(own, running) == [False, True]
+    assert refunds(own, running) == [(own.grace.tid, 1)]
+
+
+def test_a_payment_for_a_request_that_was_replaced_moves_no_end_and_is_named(own, running):
+    first, second = end_of(running) + DAY, end_of(running) + 2 * DAY
+    own.extend(running, first)
+    own.extend(running, second, own.grace)
+    own.answer("extend-paid", running, own.frank, until=first, number=1)
+    assert (own.status(running).ends, refunds(own, running)) == (end_of(running), [(own.frank.tid, 1)])
+    own.answer("extend-paid", running, own.frank, until=second)
+    assert (own.status(running).ends, refunds(own, running)) == (second, [(own.frank.tid, 1)])
+
+
+def test_a_farmer_who_was_paid_cannot_decline_and_one_who_declined_can_still_be_paid(own, running):
+    until = end_of(running) + DAY
+    own.extend(running, until, own.frank)
+    with pytest.raises(Conflict, match="sign_decline is not possible"):
+        own.answer("decline", running, own.frank)
+    own.answer("decline", running, own.grace)
+    own.answer("extend-paid", running, own.grace, until=until)
+    assert (own.status(running).ends, refunds(own, running)) == (until, [])
 
 
 def test_money_for_time_after_a_deletion_is_named(own, running):

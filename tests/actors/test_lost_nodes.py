@@ -53,6 +53,18 @@ def test_giving_up_a_node_deletes_nothing_until_the_customer_has_the_money_back(
     assert own.gone(f"{running.id}-2", own.south).next_action == "deleted"
 
 
+def test_what_a_lost_node_ran_is_over_at_its_end_though_nobody_reports_it(own):
+    """The money is still named, and the node deletes it if it ever polls again."""
+    running = own.bring("deploy")
+    own.report(f"{running.id}-1", own.north)
+    lose(own, own.north)
+    own.clock.now = running.data_reservation.expiration_reservation
+    assert (own.state(running), lost(own, running)) == ("deleted", (["lost"], [(own.frank.tid, 0)]))
+    assert [each.to_delete for each in own.polled(own.north, running)] == [True]
+    own.gone(f"{running.id}-1", own.north)
+    assert own.polled(own.north, running) == []
+
+
 def test_a_reservation_that_waits_only_for_a_lost_node_is_deleted(own):
     deleting = own.bring("delete")
     lose(own, own.north, OPERATOR)

@@ -216,7 +216,9 @@ def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     network = {"workload_id": 2, "name": "net", "iprange": "10.1.0.0/16", "network_resources": [resource]}
     data |= {"volumes": [], "networks": [network]}
     data["containers"] = [{**container, "volumes": [mount], "network_connection": [connection]}]
-    assert cli(*REGISTER, "--sign-with", "alice", stdin=json.dumps(reservation)).status == 0
+    data["expiration_reservation"] = "+365d"
+    registered = cli(*REGISTER, "--sign-with", "alice", stdin=json.dumps(reservation))
+    assert "Container 2-1 uses disk 1-1, which ends before it" in registered.out
     assert "Container 2-1 uses its disk 1-1." in cli("reservation", "get", "1").out
     assert "container 2-1 uses its disk 1-1): confirm with --yes" in cli("reservation", "delete", "1").err
     assert "Container 2-1 uses its disk 1-1." in cli("reservation", "delete", "1", "--key", "alice").out

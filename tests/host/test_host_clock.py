@@ -20,7 +20,8 @@ def grid(tmp_path, monkeypatch):
         made = world.bring("deploy", world.order(expiration_reservation=world.clock.now + 30 * DAY))
 
     def start(days=0, *, polls=True):
-        monkeypatch.setattr(time, "time", lambda: right() + days * DAY)
+        start.days = days
+        monkeypatch.setattr(time, "time", lambda: right() + start.days * DAY)
         manager = workloadmanager.start(world.path, packages=None)
         if polls:
             manager.workloads_list(node_id=world.north.node_id)
@@ -48,6 +49,27 @@ def test_a_start_with_a_wrong_clock_ends_nothing(grid, caplog, days, polls):
         assert grid.state(manager) == "deploy"
         assert manager.clock_confirm().gap == 0
     assert "deadlines follow" not in caplog.text
+
+
+@pytest.mark.parametrize("days", [2000, -2000])
+def test_a_clock_that_jumps_while_it_runs_ends_nothing(grid, days):
+    with grid() as manager:
+        grid.days = days
+        assert grid.state(manager) == "deploy"
+        assert "deadlines follow" in manager.reservations_attention().clock
+        grid.days = 0
+        assert (grid.state(manager), manager.reservations_attention().clock) == ("deploy", "")
+
+
+def test_servers_that_share_a_database_end_nothing_by_a_clock_of_their_own(new_database, monkeypatch):
+    """Also one that starts before any node has polled."""
+    right = time.time
+    with World(path=new_database(), clock=Clock(int(right()))) as world:
+        made = world.bring("deploy")
+    monkeypatch.setattr(time, "time", lambda: right() + 2000 * DAY)
+    with workloadmanager.start(world.path, packages=None) as manager:
+        assert [each.to_delete for each in manager.workloads_list(node_id=world.north.node_id).workloads] == [False]
+        assert manager.reservation_get(reservation_id=made.id).next_action == "deploy"
 
 
 def test_health_and_attention_say_that_deadlines_do_not_follow_the_clock(grid):

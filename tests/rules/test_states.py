@@ -34,6 +34,8 @@ EVENTS = {
     "result is error": lambda world, one: world.report(f"{one.id}-1", world.north, "error"),
     "result is deleted": lambda world, one: world.report(f"{one.id}-1", world.north, "deleted"),
     "workload is gone": lambda world, one: world.gone(f"{one.id}-1", world.north),
+    "alice extends": lambda world, one: world.answer("extend", one, world.alice, until=world.clock.now + 86400),
+    "frank declines": lambda world, one: world.answer("decline", one, world.frank),
 }
 
 STATES = ("create", "sign", "pay", "deploy", "delete", "invalid", "deleted")
@@ -52,6 +54,8 @@ result is ok        -        -        -        deploy   -        -        -
 result is error     -        -        -        deploy   -        -        -
 result is deleted   -        -        -        deploy   deleted  -        =
 workload is gone    -        -        -        -        deleted  -        =
+alice extends       -        -        -        deploy   -        -        -
+frank declines      invalid  invalid  invalid  -        -        -        -
 """
 CELLS = [
     (line[:19].strip(), state, outcome)
