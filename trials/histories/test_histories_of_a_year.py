@@ -2,8 +2,8 @@
 
 from histories.year import Year
 
-A_DAY, A_YEAR = 50, 20_000
-"""For so many steps of the other histories, one more day passes, up to a year; then there are more years."""
+A_YEAR = 20_000
+"""For so many steps of the other histories, one more year passes."""
 
 
 def test_orders_are_looked_after_until_their_end(amount, first_seed, tmp_path):
@@ -11,4 +11,4 @@ def test_orders_are_looked_after_until_their_end(amount, first_seed, tmp_path):
     for seed in range(first_seed, first_seed + 1 + amount["steps"] // A_YEAR):
         print(f"--hypothesis-seed={seed}")
         with Year(str(tmp_path / f"year-{seed}"), seed) as year:
-            year.run(days=min(365, amount["steps"] // A_DAY))
+            year.run()

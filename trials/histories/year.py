@@ -1,9 +1,10 @@
 """A year in the life of orders: people who sleep, machines that fail, and a manager whose clock is wrong.
 
-It knows the true time, and what was paid for. After each event it checks that
+It knows by itself the true time, for how long the manager was off, who signed and what was paid for. It checks that
 
 - nothing is deleted that is paid for, unless its customer gave it up,
-- what is over is deleted, only later by the time for which the manager was off,
+- what is over is deleted, only later by the time for which the manager was off, and by three days for a farmer who has
+  not answered a request,
 - whoever is named by ``reservations_attention`` can do what it says,
 - each payment bought time, or is named until its customer has it back.
 """
@@ -12,6 +13,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from random import Random
 from typing import Any
 
@@ -34,6 +36,8 @@ class Times:
 
     now: int = NOW
     ahead: int = 0
+    lag: int = 0  # by how much deadlines can be late: from the last poll before each outage until its end
+    noted: tuple[int, int] = (NOW, 0)  # the time and the lag when a node polled last, or the clock was confirmed
     is_doubted: bool = False  # whether the manager compares it with what it stored, as it does with the system's clock
 
     def __call__(self):
@@ -43,6 +47,16 @@ class Times:
     def shown(self):
         """Return what the clock shows, right or wrong."""
         return self.now + self.ahead
+
+    def note(self):
+        """Remember a moment at which the manager is known to be on."""
+        self.noted = self.now, self.lag
+
+    def pass_while_off(self, seconds):
+        """Let time pass for which the manager is off."""
+        self.now += seconds
+        then, lag = self.noted
+        self.lag = lag + self.now - then
 
 
 @dataclass
@@ -57,7 +71,15 @@ class Order:
     returned: set[tuple[int, int]] = field(default_factory=set)  # the payments that are back
     tried: set[str] = field(default_factory=set)  # the workloads that are deleted to try them again
     dropped: set[str] = field(default_factory=set)  # the nodes that were given up, and the money for them is back
-    is_given_up: bool = False  # whether enough signed the deletion
+    deleting: set[int] = field(default_factory=set)  # who signed the deletion
+    asked: int = 0  # the end that its customer asked for last
+    declined: set[int] = field(default_factory=set)  # the farmers who declined it
+
+    @property
+    def is_given_up(self):
+        """Whether enough signed the deletion."""
+        request = self.signed.data_reservation.signing_request_delete
+        return len(self.deleting) >= (request.quorum_min if request.signers else 1)
 
 
 class Machine:
@@ -71,6 +93,7 @@ class Machine:
         """Do what the manager says, and report it; a report can get lost."""
         year, call, self.is_lost = self.year, self.year.world.call, False
         found = call("workloads_list", caller=node(self.entry), node_id=self.entry.node_id, cursor=self.cursor)
+        year.times.note()
         for each in found.workloads:
             gwid, order = each.workload_id, year.orders[each.content["reservation_id"]]
             self.cursor = max(self.cursor, order.signed.id + 1)
@@ -117,6 +140,7 @@ class Year:
         # One order outlives the year: while there is no deadline, the manager takes any clock as right.
         first = world.bring("deploy", world.order(expiration_reservation=NOW + 2 * YEAR))
         self.orders[first.id] = Order(first, world.alice, {world.frank.tid: NOW + 2 * YEAR})
+        self.poll()  # nor does it know the time before a node has polled
 
     def __enter__(self):
         return self
@@ -124,9 +148,9 @@ class Year:
     def __exit__(self, *_):
         self.world.manager.stop()
 
-    def run(self, days=365):
+    def run(self):
         """Let a year pass, a day or two at a time, and then everything end."""
-        while self.times.now < NOW + days * DAY:
+        while self.times.now < NOW + YEAR:
             self.times.now += self.random.randrange(2 * DAY)
             for _ in range(4):
                 self.happen()
@@ -213,15 +237,16 @@ class Year:
         if order := self.any_order():
             request = order.signed.data_reservation.signing_request_delete
             for tid in request.signers or [order.customer.tid]:
-                if self.is_awake(tid):
-                    self.attempt(lambda tid=tid: self.world.sign(order.signed, "delete", self.people[tid]))
-            order.is_given_up = self.world.state(order.signed) in ("delete", "deleted")
+                sign = partial(self.world.sign, order.signed, "delete", self.people[tid])
+                if self.is_awake(tid) and self.attempt(sign):
+                    order.deleting.add(tid)
 
     def decline(self):
         """Let a farmer decline an order, or its later end."""
         if order := self.any_order():
             person = self.people[self.random.choice(self.farmers(order))]
-            self.attempt(lambda: self.world.answer("decline", order.signed, person))
+            if self.attempt(lambda: self.world.answer("decline", order.signed, person)):
+                order.declined.add(person.tid)
 
     def pay_late(self):
         """Let a farmer confirm any payment, also one that nobody waits for."""
@@ -265,7 +290,7 @@ class Year:
         """Stop the manager for up to a month, and start it again."""
         self.world.manager.stop()
         self.times.is_doubted = False
-        self.times.now += self.random.randrange(30 * DAY)
+        self.times.pass_while_off(self.random.randrange(30 * DAY))
         self.world.manager = workloadmanager.start(self.path, clock=self.times, packages=None)
         self._follow_the_clock()
 
@@ -279,6 +304,8 @@ class Year:
         """Tell the manager that its clock is right."""
         self.world.call("clock_confirm")
         self.keeper.look()  # it looks every few seconds
+        self.times.lag = 0
+        self.times.note()
 
     # What people do
 
@@ -304,6 +331,7 @@ class Year:
         """Ask for a later end as the customer."""
         ends = self.world.status(order.signed).ends
         self.world.answer("extend", order.signed, order.customer, until=ends + added)
+        order.asked, order.declined = ends + added, set()
 
     def try_again(self, order):
         """Try a failed workload again, and give up its data."""
@@ -334,8 +362,8 @@ class Year:
 
     def check_running(self, order, gwid, farmer):
         """Check that a workload that goes on after a poll is paid for, but for the time that the manager was off."""
-        clock, gap = self.keeper.look()
-        latest = order.paid[farmer] + GRACE + max(0, self.times.now - clock + gap) + HOUR
+        is_asked = order.asked > order.paid[farmer] and farmer not in order.declined
+        latest = order.paid[farmer] + GRACE * is_asked + self.times.lag + HOUR
         assert self.times.now <= latest, f"workload {gwid} runs on, and is paid until {order.paid[farmer]}"
         assert not order.is_given_up, f"workload {gwid} runs on, though its deletion was signed"
 
