@@ -86,7 +86,7 @@ def farms_with_room(manager: Manager, wish: Wish) -> dict[int, list[Any]]:
             able[farm_id] = [nodes[node_id] for node_id in _fitting(nodes.values(), parts)[0]]
     if not able:
         _fitting(found, parts)  # raises the error that says what is missing
-    return able
+    return {farm_id: nodes for farm_id, nodes in able.items() if not any(map(is_silent, nodes))} or able
 
 
 def is_silent(node: Any) -> bool:  # noqa: ANN401 - an object of a generated type

@@ -2,11 +2,12 @@
 
 import json
 import re
+import time
 from html import unescape
 
 import pytest
 from http_app import SECRET
-from world import NOW
+from world import NOW, key_of
 
 from workloadmanager.schema import to_dict
 from workloadmanager.signing import unseal
@@ -263,3 +264,18 @@ def sent_by(page):
     for name, text in re.findall(r'<textarea [^>]*name="(\w+)"[^>]*>(.*?)</textarea>', page.response.text, re.DOTALL):
         fields.setdefault(name, []).append(unescape(text))
     return fields
+
+
+@pytest.mark.parametrize("cores", [["2"], ["12", "12"]], ids=["one node is enough", "two nodes are needed"])
+def test_a_cheap_place_that_is_silent_for_a_day_is_not_chosen(priced, send, monkeypatch, cores):
+    for farm_id, machine in ((1, priced.north), (2, priced.south)):
+        total = priced.call("nodes_get", node_id=machine.node_id).total_resources
+        priced.call(
+            "nodes_add", node={"node_id": key_of(str(farm_id)).node_id, "farm_id": farm_id, "total_resources": total}
+        )
+    priced.clock.now += 2 * DAY
+    monkeypatch.setattr(time, "time", priced.clock)
+    for node_id in (priced.south.node_id, key_of("2").node_id):
+        priced.call("nodes_uptime_update", node_id=node_id, uptime=1)
+    containers = {name: [value] * len(cores) for name, value in ONE.items()} | {"cpu": cores}
+    assert "Who is paid grace.3bot" in words(send(**containers))
