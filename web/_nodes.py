@@ -136,7 +136,7 @@ def node_page(visit: Visit) -> Facts:
         "farmer": visit.person(place.farmer_tid),
         "silent": look == "silent",
         "availability": node.availability,
-        "approve": f"{visit.connect}workloadmanager node approve {quote(node_id)}",
+        "command": lambda verb: f"{visit.connect}workloadmanager node {verb} {quote(node_id)}",
         "waiting": waiting,
         "seen": 0 if look == "never" else node.seen,
         "others": f"{count(others, 'other node')} of the farm {'is' if others == 1 else 'are'} online"
