@@ -106,7 +106,7 @@ class Connection(asyncio.Protocol):
         buffer, session = self._buffer, self._session
         try:
             while buffer and not session.is_closing and not self._is_stuck():
-                command, size = next_command(buffer, self._limits) or ([], 0)
+                command, size = next_command(buffer, self._limits)
                 if not size or (command and not self._can_start(command, size)):
                     break
                 if command:

@@ -25,7 +25,7 @@ _EMPTY = re.compile(rb"(?:\*(?:0|-1)\r\n|\r?\n)+").match
 """Arrays without parts and empty lines, with which Redis tools separate commands."""
 _PING = re.compile(rb"PING\r?\n", re.IGNORECASE).match
 """The only command that is accepted as plain text: tools use it to test whether a server answers."""
-_LONGEST_HEADER = 32
+_LONGEST_LINE = 32  # bytes; the lines that begin a command and its parts are shorter
 
 _NO_COMMAND = (
     "the server speaks the Redis protocol here, not HTTP: a command is an array of bulk strings, which begins with *; "
@@ -34,11 +34,11 @@ _NO_COMMAND = (
 _NO_PART = "each part of a command is a bulk string: $, its length in bytes, and the bytes"
 
 
-def next_command(data: bytearray, limits: Limits) -> tuple[list[bytes], int] | None:
+def next_command(data: bytearray, limits: Limits) -> tuple[list[bytes], int]:
     """Parse the first command of the received data.
 
     Returns:
-        Its parts, and its size; no parts if the data is to be skipped. None if the command is incomplete.
+        Its parts, and its size; no parts if the data is to be skipped, and the size 0 if the command is incomplete.
 
     Raises:
         InputError: the data is not a command, or the command is over a limit. What follows it cannot be parsed.
@@ -49,31 +49,30 @@ def next_command(data: bytearray, limits: Limits) -> tuple[list[bytes], int] | N
             return [], empty.end()
         if ping := _PING(data):
             return [b"PING"], ping.end()
-        _expect_more(data, 0, _NO_COMMAND)
-        return None
+        return _incomplete(data, 0, _NO_COMMAND)
     if int(head[1]) > limits.maximum_arguments:
         raise InputError(f"a command has at most {limits.maximum_arguments} parts")
     parts, end = [], head.end()
     for _ in range(int(head[1])):
         part = _BULK(data, end)
         if part is None:
-            _expect_more(data, end, _NO_PART)
-            return None
+            return _incomplete(data, end, _NO_PART)
         first, end = part.end(), part.end() + int(part[1]) + 2
         if end > limits.maximum_request_bytes:
             raise InputError(f"a command has at most {limits.maximum_request_bytes} bytes")
         if end > len(data):
-            return None
+            return [], 0
         if data[end - 2 : end] != b"\r\n":
             raise InputError("a part of a command is longer or shorter than its header says")
         parts.append(bytes(data[first : end - 2]))
     return parts, end
 
 
-def _expect_more(data: bytearray, begin: int, message: str) -> None:
-    """Refuse the data at an index, unless it can be an incomplete header."""
-    if len(data) - begin >= _LONGEST_HEADER or b"\n" in data[begin:]:
+def _incomplete(data: bytearray, begin: int, message: str) -> tuple[list[bytes], int]:
+    """Return that a command is incomplete. Refuse the data at an index if it cannot become a line of the protocol."""
+    if len(data) - begin >= _LONGEST_LINE or b"\n" in data[begin:]:
         raise InputError(message)
+    return [], 0
 
 
 OK = b"+OK\r\n"

@@ -89,6 +89,7 @@ def test_a_client_that_ends_its_side_still_gets_its_replies(manager, connect, ga
         (b"*1\r\n$3\r\nPING\r\n", "input"),
         (b"GET / HTTP/1.1\r\n", "input"),
         (b"PONG\r\n", "input"),
+        (b"*" + b"1" * 40, "input"),  # at once, although its line has not ended
     ],
 )
 def test_nothing_is_begun_behind_the_last_command(serve, connect, gate, last, kind):
