@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 import pykka
 
@@ -29,6 +31,9 @@ _TIME_TO_DELETE = 86400  # seconds
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
 LONGEST_NAME = 255
+PAGED = frozenset({"reservation_list", "workloads_list", "nodes_list", "farms_list", "users_list"})
+"""The calls whose replies are pages of a list."""
+_DIGITS = re.compile(r"[0-9]{1,20}")
 
 Actors = Mapping[str, type[pykka.ThreadingActor]]
 
@@ -170,3 +175,10 @@ class Front:
 
     def __post_init__(self) -> None:
         self.started = self.context.clock()
+
+    def one_page(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the arguments of a list with at most the server's limit, also if theirs is missing or 0."""
+        limit, most = arguments.get("limit"), self.limits.maximum_page
+        number = int(limit) if isinstance(limit, str) and _DIGITS.fullmatch(limit) else limit
+        is_too_large = number in (None, "") or (type(number) is int and (number == 0 or number > most))
+        return {**arguments, "limit": most} if is_too_large else arguments

@@ -6,7 +6,6 @@ docstring with an ``in`` and an ``out`` block. Old nodes report without their id
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from types import UnionType
@@ -287,7 +286,6 @@ def _python(letters: str) -> str:
     return _PYTHON.get(letters, "str")
 
 
-_DIGITS = re.compile(r"[0-9]{1,20}")
 _FIRST_POLL = b"default.workload_manager.workloads_list"
 """The poll of nodes of November 2019. Later ones have other names for it."""
 
@@ -315,14 +313,9 @@ def encoder_of(session: Session, name: bytes, payload: Payload, request: Request
 
 
 def _list(session: Session, payload: Payload) -> Request:
-    """Limit a page to the server's maximum, also if the limit is missing or 0."""
-    limits = session.front.limits
-    arguments = dict(payload.small())
-    limit = arguments.get("limit")
-    number = int(limit) if isinstance(limit, str) and _DIGITS.fullmatch(limit) else limit
-    if number is None or number == "" or (type(number) is int and (number == 0 or number > limits.maximum_page)):
-        arguments["limit"] = limits.maximum_page
-    return Request(arguments, session.caller, page_bytes=limits.maximum_page_bytes)
+    """Limit a page to the server's maximum."""
+    front = session.front
+    return Request(front.one_page(payload.small()), session.caller, page_bytes=front.limits.maximum_page_bytes)
 
 
 def _poll(session: Session, payload: Payload) -> Request:

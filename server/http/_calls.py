@@ -18,7 +18,7 @@ from ...actors import NAMED, Caller, Role, check_access
 from ...errors import InputError, NotFound, Problem, WorkloadManagerError
 from ...rules import node_key
 from ...schema import brief, near_miss
-from .._front import Front, Route
+from .._front import PAGED, Front, Route
 from ._identity import caller_of
 from ._requests import Handler, human, read_body, read_query, refusal, reply_with, routes
 from ._table import BASE, TABLE, WITH_BODY, Endpoint, order_of
@@ -67,7 +67,9 @@ def _by_name(front: Front, commands: dict[str, Route]) -> Handler:
             arguments = await read_body(request) or {}
             if not isinstance(arguments, dict):
                 raise InputError("send the arguments as one JSON object")
-            if "limit" in command.call.optional:
+            if command.name in PAGED:
+                arguments = front.one_page(arguments)
+            elif "limit" in command.call.optional:
                 arguments = {"limit": front.limits.maximum_page, **arguments}
             reply = await ask(front, command.name, arguments, caller)
             return await asyncio.to_thread(lambda: reply_with(request, human(reply)))  # it can be large

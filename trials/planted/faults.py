@@ -168,8 +168,8 @@ FAULTS = {
             "test_damage_to_an_index_is_named_and_healed",
         ),
         "pages have no maximum size": Fault(
-            "server/gedis/_own_calls.py",
-            "(number == 0 or number > limits.maximum_page)",
+            "server/_front.py",
+            "(number == 0 or number > most)",
             "number == 0",
             "test_a_page_is_no_longer_than_the_limit",
         ),

@@ -6,8 +6,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import httpx
 import pytest
+from http_app import Server
 from world import World
 
+from workloadmanager.server import Limits
 from workloadmanager.signing import sign
 
 from .conftest import SECRET
@@ -249,3 +251,10 @@ def test_any_call_is_made_by_its_name(ask, world):
     unknown = ask("POST", f"{API}/calls/reservation_gett", json={})
     assert (unknown.status_code, unknown.json()["kind"]) == (404, "not_found")
     assert "reservation_get" in unknown.json()["detail"]
+
+
+@pytest.mark.parametrize("arguments", [{}, {"limit": 0}, {"limit": None}, {"limit": "3"}], ids=str)
+def test_a_list_that_is_called_by_its_name_is_no_longer_than_a_page(world, request, arguments):
+    ask = Server(world, limits=Limits(maximum_page=2))
+    request.addfinalizer(ask.stop)
+    assert len(ask("POST", f"{API}/calls/users_list", json=arguments).json()["users"]) == 2
