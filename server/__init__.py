@@ -7,11 +7,11 @@ from ..address import DEFAULT_PORT, Address, parse_address
 from ..configuration import ADDRESS, FORMATS, LEVELS, Configuration
 from ._access import read_role
 from ._configuration import Checked, SecretsFile, check, new_secret, read_configuration, read_secrets, require_role
+from ._configuration import send_trial as send_trial  # for the command line alone
 from ._logs import JsonLines, TextLines, logging_to
 from ._options import Gedis, Http, Limits, read_options
 from ._service import Ready, notify, serve
 from ._service import server_starter as server_starter  # for the launcher alone
-from ._services import send_trial as send_trial  # for the command line alone
 
 __all__ = ["ADDRESS", "DEFAULT_PORT", "FORMATS", "LEVELS", "Address", "Checked", "Configuration", "Gedis", "Http"]
 __all__ += ["JsonLines", "Limits", "Ready", "SecretsFile", "TextLines", "check", "logging_to", "new_secret", "notify"]

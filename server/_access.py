@@ -5,20 +5,15 @@ from __future__ import annotations
 import hashlib
 import re
 import secrets as random
-import time
-from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections import Counter, OrderedDict
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ..actors import Actor, Caller, Context, Role, id_of
-from ..address import Address
 from ..errors import InputError, NotFound, Overloaded, PermissionDenied
 from ..rules import login_bytes, verifies
 from ..schema import NOT_SET, near_miss, shown
-
-if TYPE_CHECKING:
-    from ._options import Gedis
 
 SESSION_SECONDS = 12 * 3600
 """The lifetime of a session token."""
@@ -27,7 +22,6 @@ _CHALLENGE_BYTES = 32
 _CHALLENGE_SECONDS = 60
 _MOST_WRONG = 5
 _WRONG_SECONDS = 60
-_MOST_KEPT = 10_000  # sessions, and as many challenges; above it the oldest is dropped
 _SIGNATURE = re.compile(r"[0-9a-fA-F]{128}")
 
 
@@ -52,28 +46,23 @@ class Access:
 
     def __init__(
         self,
-        options: Gedis,
+        secrets: Mapping[str, str],
+        operator_keys: Iterable[str],
         context: Context,
         ask: Callable[[str, Callable[[], object]], Awaitable[Any]],
-        *,
-        monotonic: Callable[[], float] = time.monotonic,
+        monotonic: Callable[[], float],
     ) -> None:
-        self._is_open = options.is_open
-        self._operator_keys = tuple(bytes.fromhex(key) for key in options.operator_keys)
+        self._operator_keys = tuple(bytes.fromhex(key) for key in operator_keys)
         self._context = context
         self._ask = ask
         self._monotonic = monotonic
         self._key = random.token_bytes(32)
-        self._secrets = {self._digest(secret.encode()): read_role(role) for role, secret in options.secrets.items()}
+        self._secrets = {self._digest(secret.encode()): read_role(role) for role, secret in secrets.items()}
         self.has_secrets = bool(self._secrets)  # whether anybody can log in with a secret
-        self._sessions: dict[bytes, tuple[Caller, float]] = {}
-        self._challenges: dict[str, Challenge] = {}
+        self._sessions = OrderedDict[bytes, tuple[Caller, float]]()
+        self._challenges = OrderedDict[str, Challenge]()
         self._wrong: Counter[str] = Counter()  # wrong logins in this minute, by the client's host
         self._wrong_until = 0.0
-
-    def anonymous(self, address: Address) -> Caller:
-        """Return the caller for clients that are not logged in, at an address of the server."""
-        return Caller(Role.guest if self._is_open(address) else Role.stranger)
 
     def by_secret(self, secret: bytes, role: str = "", *, host: str = "") -> Caller:
         """Return the caller that a secret belongs to. A ``role`` that does not exist is ignored.
@@ -108,7 +97,7 @@ class Access:
         signed = login_bytes(role, text, origin).decode()
         challenge = Challenge(role, text, signed, self._monotonic() + _CHALLENGE_SECONDS)
         if origin:
-            _keep(self._challenges, text, challenge)
+            remember(self._challenges, text, challenge)
         return challenge
 
     async def by_signature(self, role: str, text: str, signature: str, *, host: str) -> Caller:
@@ -174,7 +163,7 @@ class Access:
     def open_session(self, caller: Caller) -> str:
         """Open a session, and return its token."""
         token = random.token_urlsafe(32)
-        _keep(self._sessions, self._digest(token.encode()), (caller, self._monotonic() + SESSION_SECONDS))
+        remember(self._sessions, self._digest(token.encode()), (caller, self._monotonic() + SESSION_SECONDS))
         return token
 
     def by_token(self, token: str) -> Caller | None:
@@ -201,10 +190,12 @@ class Access:
             raise TooManyLogins(f"more than {_MOST_WRONG} wrong logins came from your address; wait a minute")
 
 
-def _keep(kept: dict[Any, Any], key: object, value: object) -> None:
-    if len(kept) >= _MOST_KEPT:
-        del kept[next(iter(kept))]
+def remember(kept: OrderedDict[Any, Any], key: object, value: object, most: int = 10_000) -> None:
+    """Put an entry last. If there are too many then, drop the first: clients must not be able to fill the memory."""
     kept[key] = value
+    kept.move_to_end(key)
+    if len(kept) > most:
+        kept.popitem(last=False)
 
 
 _TID = re.compile(r"[1-9][0-9]{0,9}")
@@ -243,7 +234,7 @@ def _is_name(text: str) -> bool:
     return text.isprintable() and text == text.strip() and 1 <= len(text.encode()) <= LONGEST_NODE_ID
 
 
-def mistakes_in(secrets: object, *, others: tuple[str, ...] = ()) -> Iterator[tuple[str, str]]:
+def mistakes_in_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Iterator[tuple[str, str]]:
     """Yield each mistake in a mapping of secrets, as the role and a message.
 
     A secret has at least 20 characters, 8 of them different: letters, digits and ``. _ ~ -``, because it is part of

@@ -19,12 +19,14 @@ from urllib.parse import quote
 from ..address import Address
 from ..bcdb import is_folder
 from ..configuration import OPTIONS, Configuration, Option, resolved
-from ..errors import Conflict, InputError, Problem, WorkloadManagerError
+from ..directory import url_for
+from ..errors import Conflict, InputError, NotFound, Problem, Unavailable, WorkloadManagerError
 from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
 from ..private_files import is_open_to_others
 from ..released import with_released
 from ..schema import near_miss, shown
-from ._access import mistakes_in, read_role, safe_name
+from ._access import mistakes_in_secrets, read_role, safe_name
+from ._apprise import send
 from ._listen import Certificate, listen_tcp
 from ._options import Gedis, Http, Limits, read_options
 
@@ -155,6 +157,24 @@ def check(configuration: Configuration, found: list[Problem] | None = None) -> C
     return Checked(configuration, gedis, http)
 
 
+def send_trial(http: Http, service: str) -> None:
+    """Send a trial with a service, given as ``ntfy:bob``. Without an address, a service for mail writes to its sender.
+
+    Raises:
+        NotFound: there is no such service.
+        InputError: it needs an address, or one of another form.
+        Unavailable: it did not take the message.
+    """
+    name, _, address = service.partition(":")
+    if name not in http.notify:
+        raise NotFound(f"there is no service {shown(name)} below [notify]{near_miss(name, http.notify)}")
+    url = http.notify[name]
+    if address or not url.startswith("mailto"):
+        url_for(url, address)
+    if not send(url, address, f"Trial of {http.title}", f"Notifications arrive here: {http.url}", grid=http.title):
+        raise Unavailable(f"{name} did not take the message; check its URL, and whether it can be reached from here")
+
+
 def _same(configuration: Configuration, kind: type[Gedis | Http]) -> dict[str, Any]:
     """Return the options of a class that a configuration has, too."""
     return {each.name: getattr(configuration, each.name) for each in fields(kind) if each.name in OPTIONS}
@@ -265,7 +285,7 @@ def read_secrets(file: Path) -> SecretsFile:
     notify = toml.table(_NOTIFY)
     for name in [name for name, secret in notify.items() if not isinstance(secret, str)]:
         toml.refuse("a secret is a text in quotes", f"{_NOTIFY}.{name}")
-    for role, message in mistakes_in(found, others=(_OPERATOR_KEYS,)):
+    for role, message in mistakes_in_secrets(found, others=(_OPERATOR_KEYS,)):
         toml.problems.append(replace(toml.problem(message, role), path=safe_name(role)))
     try:
         keys = Gedis(operator_keys=toml.tables.get(_OPERATOR_KEYS, ())).operator_keys

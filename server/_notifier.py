@@ -19,8 +19,8 @@ from ..directory import Wishes, wishes_in
 from ..errors import WorkloadManagerError
 from ..rules import PURPOSE_OF, SIGNING, NextAction, tasks_of
 from ..web import TODO, date, sign_path
+from ._apprise import send
 from ._options import Http
-from ._services import send
 
 logger = logging.getLogger(__name__)
 

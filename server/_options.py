@@ -16,8 +16,8 @@ from ..address import Address, parse_address, parse_http_address
 from ..configuration import ADDRESS
 from ..errors import InputError, Problem
 from ..schema import shown
-from ._access import mistakes_in, safe_name
-from ._services import mistakes_in_services
+from ._access import mistakes_in_secrets, safe_name
+from ._apprise import mistakes_in_services
 
 PAGES = "/metrics"
 """The path of addresses that serve only metrics and health."""
@@ -110,7 +110,7 @@ class Gedis:
         reader.check("give the file as a text or a Path", (str, os.PathLike, NoneType), "tls_certificate", "tls_key")
         reader.check("give limits as a Limits", Limits, "limits")
         reader.check("give a mapping from roles to secrets", Mapping, "secrets")
-        for role, message in mistakes_in(self.secrets):
+        for role, message in mistakes_in_secrets(self.secrets):
             reader.refuse(message, f"secrets.{safe_name(role)}".removesuffix("."))
         if self.insecure is True and self.closed is True:
             reader.refuse("insecure and closed exclude each other: give one of them", "insecure")

@@ -14,6 +14,7 @@ from collections import deque
 from concurrent.futures import Future
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import uvloop
@@ -22,11 +23,11 @@ from ..actors import RateLimit
 from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
 from ..host import Runtime, ServerFigures, WorkloadManager, info_of
-from ._access import LOGIN, WATCH, Access, Login, Watch
-from ._front import THREAD, Front, Names
+from ._access import LOGIN, WATCH, Login, Watch
+from ._front import STOP_SECONDS, THREAD, Front, Names
 from ._listen import Certificate, Listener, listen
-from ._options import PAGES, Gedis, Http
-from .gedis import Connection, error_line
+from ._options import Gedis, Http
+from .gedis import Connection, Connections, error_line
 
 if TYPE_CHECKING:
     from .http import Web
@@ -36,8 +37,6 @@ logger = logging.getLogger(__name__)
 _OWN_FILES = 20  # the least number of files that a process has open besides its connections
 _LOG_INTERVAL = 60.0  # seconds between log lines for the same problem
 _PAUSE = 1.0  # seconds between checks of the timeouts, and before accept() is tried again
-_POLL_INTERVAL = 0.01  # seconds between checks whether all connections have ended
-_STOP_TIMEOUT = 10  # seconds for commands in progress when the server stops
 _MOST_HALF_CLOSED = 64  # rejected connections that stay half open, so that their clients can read the error
 _HTTP_503 = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 2\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
@@ -49,16 +48,12 @@ class Server:
 
     loop: asyncio.AbstractEventLoop
 
-    def __init__(self, options: Gedis, front: Front, *, pause: float = _PAUSE) -> None:
+    def __init__(self, front: Front, *, pause: float = _PAUSE) -> None:
         self.front = front
-        self.connections: set[Connection] = set()
-        self.large: dict[Connection, int] = {}  # the bytes that connections with large buffers hold
-        self.held = 0  # the sum of these
+        self.gedis = Connections(front)  # those of the Redis protocol
         self.web: Web | None = None  # handles HTTP; set before the start if there are addresses for it
-        self._options = options
         self._pause = pause
-        self._certificate = Certificate(options)
-        self._waiting: dict[Connection, None] = {}  # large ones that take turns above the total limit, in order
+        self._certificate = Certificate(front.gedis)
         self._listeners: list[Listener] = []
         self._connecting: set[asyncio.Task[None]] = set()  # connections being set up, as by a TLS handshake
         self._half_closed: deque[socket.socket] = deque()  # the latest rejected connections
@@ -71,30 +66,21 @@ class Server:
         """The addresses that it listens on, with their ports; empty if it does not run."""
         return tuple(map(str, self.front.bound))
 
-    @property
-    def is_full(self) -> bool:
-        """Whether all connections together hold more bytes than the limit."""
-        return self.held > self.front.limits.maximum_total_waiting_bytes
-
     def start(self) -> None:
         """Listen on every address, and return when all are served. Raises the errors of `listen`, and `Unavailable`."""
-        self._listeners = listen((*self._options.addresses, *self.front.http.addresses))
+        self._listeners = listen((*self.front.gedis.addresses, *self.front.http.addresses))
         self.front.bound = tuple(listener.address for listener in self._listeners)
         _running.add(self)
         files, most = resource.getrlimit(resource.RLIMIT_NOFILE)[0], self.front.limits.maximum_connections
         if files != resource.RLIM_INFINITY and files < most + _OWN_FILES:
-            message, advice = (
-                "this process can open %d files, too few for maximum_connections of %d: %s",
-                "raise the limit",
-            )
-            logger.warning(message, files, most, f"{advice} (ulimit -n {most + _OWN_FILES})")
+            message = "this process can open %d files, too few for maximum_connections of %d: %s"
+            logger.warning(message, files, most, f"raise the limit (ulimit -n {most + _OWN_FILES})")
         self._thread.start()
         if failure := self._ready.exception():
             self._thread.join()
             raise Unavailable(f"the server does not start: {in_words(failure)}") from failure
-        for listener in self._listeners:
-            role = self.front.access.anonymous(listener.address).role
-            logger.info("listening on %s; clients that are not logged in are %ss", listener.address, role)
+        for each in self.front.bound:
+            logger.info("listening on %s; clients that are not logged in are %ss", each, self.front.anonymous(each))
 
     def stop(self) -> None:
         """Accept no more connections, finish commands in progress within ten seconds, close, and end the thread."""
@@ -102,7 +88,7 @@ class Server:
             with contextlib.suppress(RuntimeError):  # the loop has crashed, which was logged
                 self.loop.call_soon_threadsafe(self.front.stopping.set)
             if threading.current_thread() is not self._thread:
-                self._thread.join(_STOP_TIMEOUT + 5)
+                self._thread.join(STOP_SECONDS + 5)
                 if self._thread.is_alive():
                     logger.error("the server is busy and did not stop; its thread ends with the process")
         self._close_listeners()
@@ -113,28 +99,10 @@ class Server:
             self.front.figures,
             most_connections=self.front.limits.maximum_connections,
             runs=self._thread.is_alive(),
-            connections=len(self.connections),
+            connections=len(self.gedis.open),
             certificate_until=self._certificate.until,
             certificate_problem=self._certificate.problem,
         )
-
-    def hold(self, connection: Connection, size: int, *, is_stuck: bool = False) -> bool:
-        """Record how many bytes a connection holds, 0 if few, and return whether it may read more.
-
-        Above the total limit, large connections read one at a time, in the order in which they exceeded it. One that is
-        stuck because its client reads no replies does not block the others.
-        """
-        self.held += size - self.large.pop(connection, 0)
-        if size:
-            self.large[connection] = size
-        waiting = self._waiting
-        if size and self.is_full and not is_stuck:
-            waiting.setdefault(connection)
-        elif connection in waiting:
-            del waiting[connection]
-            if waiting:
-                self.loop.call_soon(next(iter(waiting)).process_commands)
-        return connection not in waiting or connection is next(iter(waiting))
 
     def release_sockets(self) -> None:
         """Release the sockets in a forked child; the parent serves them.
@@ -142,17 +110,14 @@ class Server:
         Their descriptors are redirected to ``/dev/null``, not closed: the cleanup of the event loop closes them later,
         and must not close other files that reused the numbers.
         """
-        connections = (*self.connections, *(self.web.connections() if self.web else ()))
+        connections = (*self.gedis.open, *(self.web.connections() if self.web else ()))
         sockets = [each.transport.get_extra_info("socket") for each in connections]
         sockets += [listener.socket for listener in self._listeners]
         self._listeners, self.front.bound = [], ()
-        null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
-        try:
+        with Path(os.devnull).open("r+b", buffering=0) as null:
             for each in sockets:
                 if (number := each.fileno()) >= 0:  # -1 if it is closed
-                    os.dup2(null, number, inheritable=False)
-        finally:
-            os.close(null)
+                    os.dup2(null.fileno(), number, inheritable=False)
 
     def _run(self) -> None:
         """Run the event loop until the server is stopped. If it crashes, the host goes on without it."""
@@ -186,7 +151,7 @@ class Server:
             await asyncio.gather(*accepting, *self._connecting, return_exceptions=True)
             if self.web is not None:
                 self.web.close()
-            await self._close_connections()
+            await self.gedis.close()
             await web
             sweep.cancel()
             for client in self._half_closed:
@@ -203,7 +168,7 @@ class Server:
                     logger.error("cannot accept connections: %s", in_words(error))
                 await asyncio.sleep(_PAUSE)
                 continue
-            number = len(self._connecting) + len(self.connections) + len(self.web.connections() if self.web else ())
+            number = len(self._connecting) + len(self.gedis.open) + len(self.web.connections() if self.web else ())
             if number >= self.front.limits.maximum_connections:
                 self._reject(client, listener.address)
                 continue
@@ -233,10 +198,10 @@ class Server:
 
     async def _connect(self, client: socket.socket, address: Address) -> None:
         """Make a connection from an accepted socket, with TLS if the address needs it."""
-        is_encrypted = address.scheme in ENCRYPTED
+        is_encrypted, web = address.scheme in ENCRYPTED, self.web if address.scheme in HTTP else None
         try:
             await self.loop.connect_accepted_socket(
-                lambda: self.web.connect(address) if self.web and address.scheme in HTTP else Connection(self, address),
+                lambda: web.connect(address) if web else Connection(self.gedis, address, self.loop),
                 client,
                 ssl=self._certificate.context if is_encrypted else None,
                 ssl_handshake_timeout=self.front.limits.request_seconds if is_encrypted else None,
@@ -244,32 +209,13 @@ class Server:
         except OSError as error:  # the client has disconnected, or the TLS handshake failed
             logger.info("cannot set up a connection on %s: %s", address, in_words(error))
 
-    async def _close_connections(self) -> None:
-        """Let each connection finish the commands in progress; abort those that are too slow."""
-        for connection in list(self.connections):
-            connection.finish()
-        until = self.loop.time() + _STOP_TIMEOUT
-        while self.connections and self.loop.time() < until:
-            await asyncio.sleep(_POLL_INTERVAL)
-        if left := list(self.connections):
-            logger.warning("aborting %d connections that did not end within %g s", len(left), _STOP_TIMEOUT)
-            for connection in left:
-                connection.transport.abort()
-            await asyncio.sleep(0)
-
     async def _sweep(self) -> None:
         """Check the timeouts of all connections at intervals."""
         while True:
             await asyncio.sleep(self._pause)
-            now, unsent = self.front.monotonic(), 0
-            for connection in list(self.connections):
-                try:
-                    unsent += connection.sweep(now)
-                except Exception:
-                    logger.exception("cannot check the timeouts of a connection")
-            self.front.figures.unsent = unsent
+            self.gedis.sweep(self.front.monotonic())
             if self.web is not None:
-                self.web.sweep(now)
+                self.web.sweep(self.front.monotonic())
             self._certificate.refresh()
             self._certificate.warn(self.front.context.clock())
 
@@ -300,24 +246,23 @@ def start_server(options: tuple[Gedis, Http], runtime: Runtime) -> None:
     packages = [(f"{each.manifest.threebot}.{each.manifest.name}", each.actors) for each in others]
     front = Front(
         calls=runtime.calls,
-        access=Access(gedis, runtime.context, runtime.calls.ask_async),
         names=Names(own.actors, packages),
         context=runtime.context,
         version=own.manifest.version,
         health=manager.health,
         metrics=manager.metrics,
         info=lambda: info_of(runtime),
-        limits=gedis.limits,
+        gedis=gedis,
         http=http,
     )
-    server = Server(gedis, front)
+    server = Server(front)
     runtime.server, runtime.addresses = server.figures, lambda: server.addresses
     runtime.supervisor.start(LOGIN, Login)
     runtime.supervisor.start(WATCH, Watch)
     if http.addresses:
-        from .http import Web, http_app, pages_app  # loads the libraries for HTTP
+        from .http import Web  # loads the libraries for HTTP
 
-        server.web = Web(front, {"": http_app(front), PAGES: pages_app(front)})
+        server.web = Web(front)
     if http.notify:
         from ._notifier import Notifier
 

@@ -1,25 +1,21 @@
 """A connection of the server without a socket and without a loop: bytes in, in any pieces, and bytes out."""
 
 import queue
-import time
-from types import SimpleNamespace
 
 from workloadmanager.address import parse_address
-from workloadmanager.server._access import Access
 from workloadmanager.server._front import Front, Names
-from workloadmanager.server.gedis import Connection
+from workloadmanager.server.gedis import Connection, Connections
 from workloadmanager.threebot import Health
 
 SECONDS = 15
 """How long an answer may take before it is taken for one that never comes."""
 
 
-def make_front(context, calls, options, *, monotonic=time.monotonic, **others):
+def make_front(context, calls, options, **others):
     """Return what the connections of a server share; well and without metrics, unless these are given."""
-    access = Access(options, context, calls.ask_async, monotonic=monotonic)
     well = {"health": lambda: Health(alive=True, ready=True, checks=()), "metrics": str}
     facts = {"names": Names(), "version": "1.2.3", **well, **others}
-    return Front(calls=calls, access=access, context=context, limits=options.limits, monotonic=monotonic, **facts)
+    return Front(calls=calls, context=context, gedis=options, **facts)
 
 
 class Wire:
@@ -28,22 +24,16 @@ class Wire:
     Arguments:
         front: what the connections of a server share.
         is_open: whether clients that did not log in are guests.
+        peer: the address of the client.
     """
 
-    def __init__(self, front, *, is_open=False):
+    def __init__(self, front, *, is_open=False, peer="192.0.2.7"):
         self.replies = bytearray()
         self.is_closed = False
+        self._peer = peer
         self._answers = queue.SimpleQueue()
-        server = SimpleNamespace(
-            front=front,
-            loop=self,
-            connections=set(),
-            large={},
-            is_full=False,
-            hold=lambda _connection, _size, **_: True,
-        )
         host = "127.0.0.1" if is_open else "192.0.2.1"
-        self.connection = Connection(server, parse_address(f"tcp://{host}:8901"))
+        self.connection = Connection(Connections(front), parse_address(f"tcp://{host}:8901"), self)
         self.connection.connection_made(self)  # type: ignore[arg-type]  # it has what a connection asks of a transport
 
     def send(self, *pieces):
@@ -63,7 +53,7 @@ class Wire:
         self._answers.put((function, arguments))
 
     def get_extra_info(self, _name):
-        return "192.0.2.7", 4000
+        return self._peer, 4000
 
     def write(self, data):
         assert not self.is_closed

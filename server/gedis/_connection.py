@@ -1,4 +1,4 @@
-"""A connection of the Redis protocol: reads commands, and answers them in order and within the limits."""
+"""The connections of the Redis protocol: each reads commands, and answers them in order and within the limits."""
 
 from __future__ import annotations
 
@@ -7,45 +7,99 @@ import logging
 from collections import deque
 from contextlib import suppress
 from time import perf_counter
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from ...actors import Role
 from ...address import Address
 from ...errors import InputError, Overloaded, WorkloadManagerError
-from ._resp import Pending, error_line, next_command
-from ._session import Session
-
-if TYPE_CHECKING:
-    from .._server import Server
+from .._front import STOP_SECONDS, Front
+from ._commands import handle
+from ._resp import error_line, next_command
+from ._session import Pending, Session
 
 logger = logging.getLogger(__name__)
 
-_SMALL = 64 * 1024  # bytes that a connection can always hold; the server counts only larger amounts
+_SMALL = 64 * 1024  # bytes that a connection can always hold; only larger amounts are counted
 _FIRST_BATCH = 8
 """How many commands of one call are pending at once before the size of the replies is known."""
 _LINGER = 1.0  # seconds for the client to close first after the last reply, which it could lose otherwise
 _STRANGER_IDLE_SECONDS = 60  # after this, a stranger loses its connection to others
 
 
+class Connections:
+    """The open connections of a server, and the memory that they hold together."""
+
+    def __init__(self, front: Front) -> None:
+        self.front = front
+        self.open: set[Connection] = set()
+        self.large: dict[Connection, int] = {}  # the bytes that connections with large buffers hold
+        self.held = 0  # the sum of these
+        self._waiting: dict[Connection, None] = {}  # large ones that take turns above the total limit, in order
+
+    @property
+    def is_full(self) -> bool:
+        """Whether all connections together hold more bytes than the limit."""
+        return self.held > self.front.limits.maximum_total_waiting_bytes
+
+    def hold(self, connection: Connection, size: int, *, is_stuck: bool = False) -> bool:
+        """Record how many bytes a connection holds, 0 if few, and return whether it may read more.
+
+        Above the total limit, large connections read one at a time, in the order in which they exceeded it. One that is
+        stuck because its client reads no replies does not block the others.
+        """
+        self.held += size - self.large.pop(connection, 0)
+        if size:
+            self.large[connection] = size
+        waiting = self._waiting
+        if size and self.is_full and not is_stuck:
+            waiting.setdefault(connection)
+        elif connection in waiting:
+            del waiting[connection]
+            if waiting:
+                asyncio.get_running_loop().call_soon(next(iter(waiting)).process_commands)
+        return connection not in waiting or connection is next(iter(waiting))
+
+    def sweep(self, now: float) -> None:
+        """Apply the timeouts, and count the bytes of replies that clients have not read."""
+        unsent = 0
+        for connection in list(self.open):
+            try:
+                unsent += connection.sweep(now)
+            except Exception:
+                logger.exception("cannot check the timeouts of a connection")
+        self.front.figures.unsent = unsent
+
+    async def close(self) -> None:
+        """Let each connection finish the commands in progress; abort those that are too slow."""
+        for connection in list(self.open):
+            connection.finish()
+        until = perf_counter() + STOP_SECONDS
+        while self.open and perf_counter() < until:
+            await asyncio.sleep(0.01)
+        if left := list(self.open):
+            logger.warning("aborting %d connections that did not end within %g s", len(left), STOP_SECONDS)
+            for connection in left:
+                connection.transport.abort()
+            await asyncio.sleep(0)
+
+
 class Connection(asyncio.Protocol):
     """Answers the commands of one connection.
 
     A command starts when no other is pending, or only commands of the same call, since an actor handles its messages in
-    order. So a pipeline has the same results as commands that are sent one by one.
-
-    Arguments:
-        server: the server, whose event loop calls all methods but `deliver`.
-        address: the address that the client connected to.
+    order. So a pipeline has the same results as commands that are sent one by one. The event loop calls all
+    methods but `deliver`.
     """
 
     transport: asyncio.Transport
     _session: Session
 
-    def __init__(self, server: Server, address: Address) -> None:
-        self._server = server
-        self._front = server.front
-        self._limits = server.front.limits
-        self._address = address
+    def __init__(self, connections: Connections, address: Address, loop: asyncio.AbstractEventLoop) -> None:
+        self._all = connections
+        self._front = connections.front
+        self._limits = connections.front.limits
+        self._loop = loop
+        self._address = address  # that the client connected to
         self._peer = ""
         self._buffer = bytearray()  # received, but not started
         self._pending: deque[Pending] = deque()  # commands without a reply, all of one call
@@ -62,8 +116,8 @@ class Connection(asyncio.Protocol):
         self.transport = cast("asyncio.Transport", transport)
         self.transport.set_write_buffer_limits(high=self._limits.maximum_unsent_bytes)
         host, self._peer = _peer_of(transport)
-        self._session = Session(self._front, host, self._front.access.anonymous(self._address))
-        self._server.connections.add(self)
+        self._session = Session(self._front, host, self._front.anonymous(self._address))
+        self._all.open.add(self)
         logger.debug("%s connected to %s", self._peer, self._address)
 
     def data_received(self, data: bytes) -> None:
@@ -82,14 +136,14 @@ class Connection(asyncio.Protocol):
     def connection_lost(self, error: Exception | None) -> None:
         """Forget the connection. Later answers are dropped."""
         self._pending.clear()
-        self._server.connections.discard(self)
-        self._server.hold(self, 0)
+        self._all.open.discard(self)
+        self._all.hold(self, 0)
         logger.debug("%s disconnected%s", self._peer, f": {error}" if error else "")
 
     def deliver(self, pending: Pending, value: object, error: BaseException | None) -> None:
         """Pass an actor's answer to the event loop, from any thread."""
         with suppress(RuntimeError):  # the loop is closed
-            self._server.loop.call_soon_threadsafe(self._on_answer, pending, value, error)
+            self._loop.call_soon_threadsafe(self._on_answer, pending, value, error)
 
     def finish(self) -> None:
         """Answer the pending commands, and close."""
@@ -122,26 +176,24 @@ class Connection(asyncio.Protocol):
 
     def _is_stuck(self) -> bool:
         """Return whether the client has to read replies first."""
-        most = _SMALL if self._server.is_full else self._limits.maximum_unsent_bytes
+        most = _SMALL if self._all.is_full else self._limits.maximum_unsent_bytes
         return self.transport.get_write_buffer_size() > most
 
     def _can_start(self, command: list[bytes], size: int) -> bool:
         return not self._pending or (
             command[0] == self._command
-            and len(self._pending) < self._most_pending
+            and len(self._pending) < min(self._most_pending, self._limits.maximum_outstanding)
             and self._pending_bytes + size <= self._limits.maximum_waiting_bytes
         )
 
     def _start(self, command: list[bytes], size: int) -> None:
         """Answer a command, or send it to its actor."""
-        pending = self._session.handle(command)
+        pending = handle(self._session, command)
         pending.size, pending.deliver = size, self.deliver
         if not self._pending:
             self._command = command[0]
             # The server's own calls run one by one: a login changes the replies to the commands after it.
-            self._most_pending = min(
-                self._limits.maximum_outstanding, _FIRST_BATCH if pending.actor == pending.call else 1
-            )
+            self._most_pending = _FIRST_BATCH if pending.actor == pending.call else 1
         self._pending_bytes += size
         self._pending.append(pending)
         if pending.reply:
@@ -149,16 +201,15 @@ class Connection(asyncio.Protocol):
             return
         try:
             self._front.calls.ask_into(pending.actor, pending.message, pending)
-        except WorkloadManagerError as error:
-            pending.set_exception((type(error), error, None))
+        except WorkloadManagerError:
+            pending.set_exception()
 
     def _on_answer(self, pending: Pending, value: object, error: BaseException | None) -> None:
         """Send an actor's answer in its turn. Drop it if the connection is closed or the answer is too late."""
         if pending.reply or not self._pending:
             return
         pending.reply = self._session.reply(pending, value, error)
-        most = 1 + self._limits.maximum_unsent_bytes // len(pending.reply)  # the next replies are probably as large
-        self._most_pending = min(self._limits.maximum_outstanding, most)
+        self._most_pending = 1 + self._limits.maximum_unsent_bytes // len(pending.reply)  # the next may be as large
         self._send()
         self.process_commands()
 
@@ -190,13 +241,13 @@ class Connection(asyncio.Protocol):
             self.transport.abort()
 
     def _update_flow_control(self) -> None:
-        """Tell the server how many bytes the connection holds, and pause or resume reading."""
+        """Record how many bytes the connection holds, and pause or resume reading."""
         held = len(self._buffer) + self._pending_bytes + self.transport.get_write_buffer_size()
-        if held <= _SMALL and self not in self._server.large:
+        if held <= _SMALL and self not in self._all.large:
             return
         is_stuck = self._is_stuck()
         has_enough = len(self._buffer) > _SMALL and (is_stuck or bool(self._pending))
-        if self._server.hold(self, held if held > _SMALL else 0, is_stuck=is_stuck) and not has_enough:
+        if self._all.hold(self, held if held > _SMALL else 0, is_stuck=is_stuck) and not has_enough:
             self.transport.resume_reading()
         else:
             self.transport.pause_reading()
@@ -234,9 +285,8 @@ class Connection(asyncio.Protocol):
             if seconds >= longest and self.transport.is_reading():
                 self._refuse(InputError(f"the rest of a command did not arrive within {longest} s"))
             elif seconds >= longest:
-                self._refuse(
-                    Overloaded(f"no buffer space was free for a large command within {longest} s; try again later")
-                )
+                message = f"no buffer space was free for a large command within {longest} s; try again later"
+                self._refuse(Overloaded(message))
         else:
             is_stranger = self._session.caller.role is Role.stranger
             longest = min(limits.idle_seconds, _STRANGER_IDLE_SECONDS) if is_stranger else limits.idle_seconds

@@ -1,27 +1,22 @@
-"""The calls that the server answers itself, and the requests that it changes for nodes of 2019 and 2020.
+"""The calls that the server answers itself: the description of all calls, health, metrics and logins.
 
 Each call is a function that declares it as an actor does: with keyword-only parameters, all of them texts, and a
-docstring with an ``in`` and an ``out`` block. Old nodes report without their id, and sign texts that keep every byte.
+docstring with an ``in`` and an ``out`` block.
 """
 
-from __future__ import annotations
-
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
-from types import UnionType
-from typing import TYPE_CHECKING, Any, TypeAlias
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, TypeAlias
 
 import msgspec
 
-from ...actors import Access, Call, Caller, Request, Role, read_call, schemas_of, sees_queues
-from ...errors import InputError, NotFound, PermissionDenied, Problem, WorkloadManagerError
+from ...actors import Access, Caller, read_call, schemas_of, sees_queues
+from ...errors import InputError, NotFound, PermissionDenied, Problem
 from ...schema import NOT_SET, NOT_SET_64, Property, Schema, brief, near_miss, shown
-from .._access import LOGIN, LONGEST_NODE_ID, WATCH
+from .._access import LOGIN, WATCH
 from .._front import OWN_NAMESPACE, Front, Route
-from ._resp import Encode, LazyArguments, Payload, Pending, read_payload
-
-if TYPE_CHECKING:
-    from ._session import Session
+from ._resp import Encode, read_payload
+from ._session import Pending, Session
 
 Answer: TypeAlias = Callable[..., bytes | Pending]
 """Answers a call, or prepares the message for the actor that does."""
@@ -29,7 +24,7 @@ Answer: TypeAlias = Callable[..., bytes | Pending]
 OWN_CALLS: dict[bytes, Answer] = {}
 """The function for each call, by lower-case name. It gets the session and the arguments of the command."""
 
-DECLARATIONS: list[Call] = []
+_ROUTES: list[Route] = []  # their declarations
 
 
 def _own(name: str) -> Callable[[Answer], None]:
@@ -43,7 +38,7 @@ def _own(name: str) -> Callable[[Answer], None]:
             found = function(session, payload.encode, **texts_of(payload.small(), call.required, call.optional))
             return msgspec.structs.replace(found, call=name) if isinstance(found, Pending) else found
 
-        DECLARATIONS.append(call)
+        _ROUTES.append(Route(name, call, OWN_NAMESPACE, (name,)))
         OWN_CALLS[name.encode()] = answer
 
     return declare
@@ -92,7 +87,7 @@ def _api_meta(session: Session, encode: Encode, *, package: str = "") -> bytes:
     """
     name, cache = package.lower().rpartition(".")[2], session.front.descriptions
     if (name, encode) not in cache:
-        cache[name, encode] = encode(describe(session.front, DECLARATIONS, name))
+        cache[name, encode] = encode(describe(session.front, name))
     return cache[name, encode]
 
 
@@ -111,10 +106,7 @@ def _health(session: Session, encode: Encode) -> Pending:
     checks = (Ldict)  # name, state (ok, warning or wrong), sentence, and next: what to do
     ```
     """
-    hidden: dict[str, object] = {"checks": []} if session.caller.role is Role.stranger else {}
-    return Pending(
-        actor=WATCH, message=session.front.health, encode=lambda health: encode({**health.as_dict(), **hidden})
-    )
+    return Pending(actor=WATCH, message=partial(session.front.health_for, session.caller), encode=encode)
 
 
 @_own("system.metrics")
@@ -213,19 +205,19 @@ _PYTHON = {
 """Python types by the letters of the schema language; all others are ``str``."""
 
 
-def describe(front: Front, own: Iterable[Call], package: str = "") -> dict[str, Any]:
-    """Describe the calls of a package, or of all, and the schemas that they use. The server's ``own`` calls come last.
+def describe(front: Front, package: str = "") -> dict[str, Any]:
+    """Describe the calls of a package, or of all, and the schemas that they use. The server's own calls come last.
 
     Raises:
         NotFound: no package of this name has calls.
     """
     registry = front.context.registry
-    routes = [*front.names.routes, *(Route(call.name, call, OWN_NAMESPACE, (call.name,)) for call in own)]
-    packages = sorted({_package(route) for route in routes})
+    routes = [*front.names.routes.values(), *_ROUTES]
+    packages = sorted({route.package for route in routes})
     if package and package not in packages:
         raise NotFound(f'no package "{brief(package)}" has calls{near_miss(package, packages)}', path="package")
     packages = [package] if package else packages
-    routes = [route for route in routes if _package(route) in packages]
+    routes = [route for route in routes if route.package in packages]
     schemas = {route.name: schemas_of(route.call, registry, namespace=route.namespace) for route in routes}
     waiting, used = [schema for pair in schemas.values() for schema in pair], dict[str, Schema]()
     while waiting:
@@ -241,16 +233,12 @@ def describe(front: Front, own: Iterable[Call], package: str = "") -> dict[str, 
     }
 
 
-def _package(route: Route) -> str:
-    return route.namespace.rpartition(".")[2]
-
-
 def _call(route: Route, arguments: Schema, reply: Schema) -> dict[str, Any]:
     call = route.call
     inline = reply.url.startswith(_INLINE)
     return {
         "name": route.name,
-        "package": _package(route),
+        "package": route.package,
         "command": route.names[0],
         "names": list(route.names),
         "help": call.help,
@@ -284,95 +272,3 @@ def _python(letters: str) -> str:
     if letters.startswith("L"):
         return f"list[{_python(letters[1:])}]"
     return _PYTHON.get(letters, "str")
-
-
-_FIRST_POLL = b"default.workload_manager.workloads_list"
-"""The poll of nodes of November 2019. Later ones have other names for it."""
-
-
-def encoder_of(session: Session, name: bytes, payload: Payload, request: Request) -> Encode:
-    """Return the function that encodes the reply to a call.
-
-    For a poll of a node of 2019, it also reports the deletions for which the node has had enough time.
-    """
-    if name.lower() != _FIRST_POLL:
-        return payload.encode
-    node_id = str(request.arguments.get("node_id") or request.caller.node_id)
-
-    def encode(reply: Any) -> bytes:  # noqa: ANN401 - an object of a model
-        front = session.front
-        for workload in reply.workloads if node_id else ():
-            gwid = workload.workload_id
-            if workload.to_delete and front.deletions.are_over(node_id, gwid, front.context.clock()):
-                report = Request({"workload_id": gwid, "node_id": node_id}, request.caller, is_assumed=True)
-                with suppress(WorkloadManagerError):  # it is told once more, and reported a day later
-                    front.calls.ask_into("workload_deleted", report, None)
-        return payload.encode(reply)
-
-    return encode
-
-
-def _list(session: Session, payload: Payload) -> Request:
-    """Limit a page to the server's maximum."""
-    front = session.front
-    return Request(front.one_page(payload.small()), session.caller, page_bytes=front.limits.maximum_page_bytes)
-
-
-def _poll(session: Session, payload: Payload) -> Request:
-    """Record which node polled from where, and limit its page."""
-    node_id = payload.small().get("node_id")
-    if session.caller.role is Role.guest and isinstance(node_id, str) and 0 < len(node_id) <= LONGEST_NODE_ID:
-        now = session.front.context.clock()
-        session.nodes.note(node_id, now)
-        session.front.recent_polls.note(session.host, node_id, now)
-    return _list(session, payload)
-
-
-def _report(session: Session, payload: Payload) -> Request:
-    """Add the nodes that a guest can be: those that polled on its connection, else those of its host."""
-    caller, front = session.caller, session.front
-    if caller.role is Role.guest:
-        here = session.nodes
-        nodes = here.known() if here else front.recent_polls.at(session.host, front.context.clock())
-        caller = msgspec.structs.replace(caller, nodes=nodes)
-    return Request(payload.arguments, caller)
-
-
-def _result(session: Session, payload: Payload) -> Request:
-    """Keep the data of a result as the text that the node signed."""
-    return _report(session, _with_text(payload, "result", "data_json"))
-
-
-def _register(session: Session, payload: Payload) -> Request:
-    """Keep the ``json`` of a reservation as the text that the customer signed, if it was sent as a JSON value."""
-    return Request(_with_text(payload, "reservation", "json", kept=str | None).arguments, session.caller)
-
-
-def _with_text(payload: Payload, outer: str, inner: str, *, kept: type | UnionType = str) -> Payload:
-    """Return a payload in which a field of an argument has the exact text that was sent.
-
-    Values of the types ``kept`` stay as they are.
-    """
-
-    def read() -> dict[str, Any]:
-        arguments, argument = dict(payload.arguments), payload.arguments.get(outer)
-        if isinstance(argument, dict) and not isinstance(argument.get(inner, ""), kept):
-            raw = msgspec.json.decode(payload.text, type=dict[str, msgspec.Raw])[outer]
-            text = bytes(msgspec.json.decode(raw, type=dict[str, msgspec.Raw])[inner]).decode()
-            arguments[outer] = {**argument, inner: text}
-        return arguments
-
-    return msgspec.structs.replace(payload, arguments=LazyArguments(read)) if payload.text else payload
-
-
-REQUESTS: Mapping[str, Callable[[Session, Payload], Request]] = {
-    "reservation_list": _list,
-    "nodes_list": _list,
-    "farms_list": _list,
-    "users_list": _list,
-    "workloads_list": _poll,
-    "workload_deleted": _report,
-    "set_workload_result": _result,
-    "reservation_register": _register,
-}
-"""The functions that build the requests of calls that need more than their arguments, by the name of the actor."""

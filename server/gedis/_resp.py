@@ -1,20 +1,18 @@
-"""Parses commands and writes replies of the Redis protocol."""
+"""The Redis protocol as bytes: commands, the payloads of calls, replies and errors."""
 
 from __future__ import annotations
 
 import json
 import re
-import sys
 from collections import UserDict
 from collections.abc import Callable, Mapping
 from enum import StrEnum
 from functools import cached_property, partial
-from time import perf_counter
+from types import UnionType
 from typing import Any
 
 import msgspec
 
-from ...actors import ErrorDetails
 from ...errors import InputError, Problem, WorkloadManagerError
 from ...schema import Schema, brief, shown
 from .._options import Limits
@@ -80,7 +78,7 @@ PONG = b"+PONG\r\n"
 
 _LEVEL = 40  # the level of an error in the log records that the original framework sent as its errors
 
-Reply = str | bytes | int | None | list["Reply"] | Mapping[str, "Reply"]
+Reply = str | int | None | list["Reply"] | Mapping[str, "Reply"]
 """A reply of a session command."""
 
 
@@ -103,8 +101,6 @@ def reply(value: Reply, protocol: int) -> bytes:
         return b":%d\r\n" % value
     if isinstance(value, str):
         return bulk(value.encode())
-    if isinstance(value, bytes):
-        return bulk(value)
     parts = [part for pair in value.items() for part in pair] if isinstance(value, Mapping) else value
     head = b"%%%d\r\n" % len(value) if protocol >= 3 and isinstance(value, Mapping) else b"*%d\r\n" % len(parts)
     return head + b"".join(reply(part, protocol) for part in parts)
@@ -117,14 +113,8 @@ def error_line(error: WorkloadManagerError, call: str = "", code: str = "ERR") -
     """
     call = error.call or call
     problems = [Problem(each.message, each.path) for each in error.errors]  # no sources: they are files of the host
-    has_source = any(each.source for each in error.errors)
-    facts: dict[str, object] = {
-        "message": "; ".join(map(str, problems)) if has_source else str(error),
-        "level": _LEVEL,
-        "context": call,
-        "cat": error.kind,
-        "kind": error.kind,
-    }
+    message = "; ".join(map(str, problems)) if any(each.source for each in error.errors) else str(error)
+    facts = {"message": message, "level": _LEVEL, "context": call, "cat": error.kind, "kind": error.kind}
     more = {"path": error.path, "call": call, "errors": [each.as_dict() for each in problems]}
     more |= {"next_step": error.next_step, "advice": error.advice}
     facts |= {name: value for name, value in more.items() if value}
@@ -160,6 +150,19 @@ class Payload(msgspec.Struct, frozen=True):
         if not isinstance(self.arguments, dict):
             raise InputError(f"the arguments of this call have at most {_SMALL} bytes")
         return self.arguments
+
+    def with_text(self, outer: str, inner: str, kept: type | UnionType) -> Mapping[str, Any]:
+        """Return the arguments, with the exact text that was sent in a field of one, unless it has a type ``kept``."""
+
+        def read() -> dict[str, Any]:
+            arguments, argument = dict(self.arguments), self.arguments.get(outer)
+            if isinstance(argument, dict) and not isinstance(argument.get(inner, ""), kept):
+                raw = msgspec.json.decode(self.text, type=dict[str, msgspec.Raw])[outer]
+                text = bytes(msgspec.json.decode(raw, type=dict[str, msgspec.Raw])[inner]).decode()
+                arguments[outer] = {**argument, inner: text}
+            return arguments
+
+        return LazyArguments(read) if self.text else self.arguments
 
 
 def read_payload(command: list[bytes], content: Format, response: Format) -> Payload:
@@ -220,18 +223,15 @@ def _read_header(header: bytes, content: Format, response: Format) -> tuple[Form
 
 def _decoded(payload: bytes, content: Format) -> dict[str, Any]:
     """Decode a payload; raise `InputError` if it is not an object."""
-    decode, name = (
-        (msgspec.msgpack.decode, "MessagePack map")
-        if content is Format.msgpack
-        else (msgspec.json.decode, "JSON object")
-    )
     if not payload:
         raise InputError("the payload is empty; without arguments, send {} or nothing at all")
+    decode = msgspec.msgpack.decode if content is Format.msgpack else msgspec.json.decode
     try:
         return decode(payload, type=dict[str, Any])
     except RecursionError as error:
         raise InputError("the payload is nested too deeply") from error
     except ValueError as error:
+        name = "MessagePack map" if content is Format.msgpack else "JSON object"
         raise InputError(f"the payload is not a {name} with UTF-8 texts: {brief(str(error))}") from error
 
 
@@ -260,26 +260,3 @@ def msgpack_reply(reply: object) -> bytes:
     """Return a reply as MessagePack in a bulk string; an object of a schema in its stored form."""
     schema = getattr(type(reply), "__schema__", None)
     return bulk((schema.encode if isinstance(schema, Schema) else msgspec.msgpack.encode)(reply))
-
-
-class Pending(msgspec.Struct, eq=False):
-    """A command without a reply yet. If it needs an actor, that sets the answer here, from its own thread."""
-
-    reply: bytes = b""  # empty until there is an answer
-    actor: str = ""  # the name of the actor in the process
-    message: object = None  # for the actor
-    encode: Encode = json_reply  # for the reply
-    call: str = ""  # the name of the command in errors
-    size: int = 0  # the bytes of the command
-    since: float = msgspec.field(default_factory=perf_counter)
-    deliver: Callable[[Pending, object, BaseException | None], None] | None = None  # takes the value or the error
-
-    def set(self, value: object = None) -> None:
-        """Answer with a value."""
-        if self.deliver:
-            self.deliver(self, value, None)
-
-    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
-        """Answer with an error; without one, with the error that is being handled."""
-        if self.deliver:
-            self.deliver(self, None, (exc_info or sys.exc_info())[1] or RuntimeError("there is no error"))

@@ -1,28 +1,59 @@
-"""The session of a connection: takes commands, and returns replies, or messages for the actors that reply."""
+"""The session of a connection: who its client is, its messages to actors, and the replies for their answers.
 
-from __future__ import annotations
+Nodes of 2019 and 2020 need help here: they report without their id, and the first ones never report a deletion.
+"""
 
 import logging
-from collections.abc import Callable, Mapping
-from typing import NoReturn
+import sys
+from collections import OrderedDict
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from time import perf_counter
+from typing import Any
 
-from ...actors import Caller, Request, Role, check_access
-from ...bcdb import next_origin, origin_name
-from ...errors import InputError, PermissionDenied, WorkloadManagerError
-from ...schema import brief
-from .._access import LOGIN, Challenge
-from .._front import LONGEST_NAME, Front, Polls, Route
+import msgspec
+
+from ...actors import Caller, ErrorDetails, Request, Role, check_access
+from ...errors import PermissionDenied, WorkloadManagerError
+from .._access import LOGIN, LONGEST_NODE_ID, Challenge, remember
+from .._front import PAGED, Front, Route
 from .._logs import log_fault
-from ._own_calls import OWN_CALLS, REQUESTS, encoder_of
-from ._resp import OK, PONG, Format, Pending, Reply, bulk, error_line, read_payload, reply, verbatim
+from ._resp import Encode, Format, error_line, json_reply, read_payload
 
 logger = logging.getLogger(__name__)
 
 _MOST_FAILURES = 5
+_MOST_NODES = 64  # nodes of one host or connection; with more, the sender of a report is unknown
+_POLL_SECONDS = 3600  # how long the poll of a host counts
+_TIME_TO_DELETE = 86400  # seconds
+_FIRST_POLL = b"default.workload_manager.workloads_list"
+"""The poll of nodes of November 2019. Later ones have other names for it."""
+
+
+class Pending(msgspec.Struct, eq=False):
+    """A command without a reply yet. If it needs an actor, that sets the answer here, from its own thread."""
+
+    reply: bytes = b""  # empty until there is an answer
+    actor: str = ""  # the name of the actor in the process
+    message: object = None  # for the actor
+    encode: Encode = json_reply  # for the reply
+    call: str = ""  # the name of the command in errors
+    size: int = 0  # the bytes of the command
+    since: float = msgspec.field(default_factory=perf_counter)
+    deliver: Callable[..., None] = lambda *_: None  # takes this command, and the value or the error
+
+    def set(self, value: object = None) -> None:
+        """Answer with a value."""
+        self.deliver(self, value, None)
+
+    def set_exception(self, exc_info: ErrorDetails | None = None) -> None:
+        """Answer with an error; without one, with the error that is being handled."""
+        self.deliver(self, None, (exc_info or sys.exc_info())[1] or RuntimeError("there is no error"))
 
 
 class Session:
-    """Answers the commands of one connection, or prepares the messages for the actors that do."""
+    """The state of one connection."""
 
     def __init__(self, front: Front, host: str, anonymous: Caller) -> None:
         self.front = front
@@ -42,9 +73,9 @@ class Session:
         self.name = ""  # set by CLIENT SETNAME
         self.challenge: Challenge | None = None  # the one that the client can answer
         self.in_transaction = False  # after MULTI, everything up to EXEC or DISCARD is refused
-        self.nodes = Polls()  # on this connection
+        self._polls = OrderedDict[str, int]()  # when each node polled on this connection
 
-    def failed(self) -> None:
+    def count_failed_login(self) -> None:
         """Count a failed login, and close the connection after a few."""
         self._failures += 1
         logger.info("a login from %s failed", self.host)
@@ -52,15 +83,28 @@ class Session:
             logger.warning("closing a connection from %s after %d failed logins", self.host, self._failures)
             self.is_closing = True
 
-    def handle(self, command: list[bytes]) -> Pending:
-        """Answer a command, or prepare the message for its actor. Errors are answers too: nothing is raised."""
-        self.front.figures.commands += 1
-        route = self.front.names.find(command[0])
-        try:
-            answer = self._answer(command) if route is None or self.in_transaction else self._ask(route, command)
-        except Exception as error:  # noqa: BLE001 - a client can send anything
-            answer = self._refusal(error, command[0][:LONGEST_NAME].lower(), route)
-        return Pending(answer) if isinstance(answer, bytes) else answer
+    def prepare(self, route: Route, command: list[bytes]) -> Pending:
+        """Prepare the message for the actor of a call."""
+        check_access(route.call, self.caller)
+        payload = read_payload(command, self.content, self.response)
+        arguments, caller, encode, page_bytes = payload.arguments, self.caller, payload.encode, 0
+        if route.name in PAGED:
+            arguments, page_bytes = self.front.one_page(payload.small()), self.front.limits.maximum_page_bytes
+        elif route.name == "set_workload_result":  # signatures cover every byte of these texts
+            arguments = payload.with_text("result", "data_json", kept=str)
+        elif route.name == "reservation_register":
+            arguments = payload.with_text("reservation", "json", kept=str | None)
+        if caller.role is Role.guest and route.name == "workloads_list":
+            self._note_poll(arguments.get("node_id"))
+        elif caller.role is Role.guest and route.name in ("set_workload_result", "workload_deleted"):
+            caller = Caller(Role.guest, nodes=self._likely_nodes())
+        if command[0].lower() == _FIRST_POLL and (node_id := arguments.get("node_id") or caller.node_id):
+            encode = partial(self._assume_deletions, str(node_id), encode)
+        request = Request(arguments, caller, page_bytes=page_bytes)
+        if logger.isEnabledFor(logging.DEBUG):
+            facts = {"request": request.name, "connection": self.number, "caller": str(caller)}
+            logger.debug("calling %s", route.call.name, extra=facts)
+        return Pending(b"", route.name, request, encode, route.name, since=request.since)
 
     def reply(self, pending: Pending, value: object, error: BaseException | None) -> bytes:
         """Return the reply for an actor's answer: a value or an error."""
@@ -68,271 +112,40 @@ class Session:
             try:
                 return pending.encode(value)
             except Exception as fault:  # noqa: BLE001 - an actor of another package can answer with anything
-                return self._error(fault, pending.call)
+                return self.error_reply(fault, pending.call)
         if pending.actor == LOGIN and isinstance(error, PermissionDenied):
-            self.failed()
-        return self._error(self.front.calls.error_for_caller(pending.actor, error), pending.call)
+            self.count_failed_login()
+        return self.error_reply(self.front.calls.error_for_caller(pending.actor, error), pending.call)
 
-    def _ask(self, route: Route, command: list[bytes]) -> Pending:
-        check_access(route.call, self.caller)
-        payload = read_payload(command, self.content, self.response)
-        make_request = REQUESTS.get(route.name)
-        request = make_request(self, payload) if make_request else Request(payload.arguments, self.caller)
-        if logger.isEnabledFor(logging.DEBUG):
-            facts = {"request": request.name, "connection": self.number, "caller": str(self.caller)}
-            logger.debug("calling %s", route.call.name, extra=facts)
-        encode = encoder_of(self, command[0], payload, request)
-        return Pending(b"", route.name, request, encode, route.name, since=request.since)
-
-    def _answer(self, command: list[bytes]) -> bytes | Pending:
-        """Answer a command that is not the call of an actor."""
-        name = command[0][:LONGEST_NAME].lower()
-        if self.in_transaction and name not in (b"quit", b"reset"):
-            self.in_transaction = name not in (b"exec", b"discard")
-            if name == b"discard":
-                return OK
-            raise Refused("EXECABORT" if name == b"exec" else "ERR", InputError(NO_TRANSACTION))
-        if answer := COMMANDS.get(name):
-            return answer(self, command[1:])
-        if name.startswith(CONFIGURE):
-            return configure(self, command)
-        raise self.front.names.unknown(command[0], COMMANDS)
-
-    def _refusal(self, error: Exception, name: bytes, route: Route | None) -> bytes:
-        """Count a command that was refused before it reached an actor, and return the reply. Nothing of it is kept."""
-        call, code = route.call.name if route else brief(name.decode("ascii", "replace")), "ERR"
-        if isinstance(error, Refused):
-            code, error = error.code, error.error
-        elif isinstance(error, PermissionDenied) and self.caller.role is Role.stranger:
-            code = "NOAUTH"
-        if isinstance(error, WorkloadManagerError):
-            counted = call if route or name in COMMANDS else "unknown"
-            self.front.context.meters.of(counted).refuse(error.kind)
-            if logger.isEnabledFor(logging.DEBUG):
-                facts = {"connection": self.number, "caller": str(self.caller), "kind": error.kind}
-                logger.debug("%s was refused", counted, extra={"request": origin_name(next_origin()), **facts})
-        return self._error(error, call, code)
-
-    def _error(self, error: BaseException, call: str, code: str = "ERR") -> bytes:
-        """Return the reply for an error."""
+    def error_reply(self, error: BaseException, call: str, code: str = "ERR") -> bytes:
+        """Return the reply for an error. An unexpected one is logged."""
         if not isinstance(error, WorkloadManagerError):
             error = log_fault(error, call, connection=self.number)
         return error_line(error, call, code)
 
+    def _note_poll(self, node_id: object) -> None:
+        """Remember that a node polled on this connection, and from this host."""
+        if isinstance(node_id, str) and 0 < len(node_id) <= LONGEST_NODE_ID:
+            of_host, now = self.front.polls.get(self.host) or OrderedDict(), self.front.context.clock()
+            remember(self.front.polls, self.host, of_host)
+            for polls in (self._polls, of_host):
+                remember(polls, node_id, now, most=_MOST_NODES + 1)  # one more shows that there are too many
 
-_LONGEST_CLIENT_NAME = 255
-_LONGEST_ECHO = 64 * 1024
-_DAY = 86400
-_IGNORED = frozenset({b"setinfo", b"no-evict", b"no-touch"})  # after CLIENT; they have no effect here
+    def _likely_nodes(self) -> tuple[str, ...]:
+        """Return the nodes that polled on this connection, else from its host; none if some may have been dropped."""
+        since = self.front.context.clock() - _POLL_SECONDS
+        nodes = self._polls or [node for node, when in self.front.polls.get(self.host, {}).items() if when > since]
+        return tuple(nodes) if len(nodes) <= _MOST_NODES else ()
 
-CONFIGURE = b"config_"
-"""The prefix of the original framework's commands that set the formats of a connection."""
-
-NO_TRANSACTION = (
-    "transactions are not supported, and nothing between MULTI and EXEC is executed; "
-    "send the commands without them: pipeline(transaction=False) in redis-py, pipeline() instead of multi() elsewhere"
-)
-
-
-class Refused(Exception):
-    """An error with the code by which Redis libraries know it."""
-
-    def __init__(self, code: str, error: WorkloadManagerError) -> None:
-        super().__init__(code, error)
-        self.code = code
-        self.error = error
-
-
-def _ping(session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "PING", 0, 1)
-    return _echo(session, words) if words else PONG
-
-
-def _echo(_session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "ECHO", 1, 1)
-    if len(words[0]) > _LONGEST_ECHO:
-        raise InputError(f"ECHO takes at most {_LONGEST_ECHO} bytes")
-    return bulk(words[0])
-
-
-def _auth(session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "AUTH", 1, 2)
-    _log_in(session, words)
-    return OK
-
-
-def _log_in(session: Session, words: list[bytes]) -> None:
-    """Give the connection the role of a secret. If the name before the secret is a role, it must be the same one."""
-    access = session.front.access
-    if not access.has_secrets and session.anonymous.role is Role.guest:
-        return  # nodes of 2019 send AUTH if their address has a user, and give up if it is refused
-    role = words[0].decode(errors="surrogateescape") if len(words) > 1 else ""
-    try:
-        session.caller = access.by_secret(words[-1], role)
-    except PermissionDenied as error:
-        if access.has_secrets:
-            session.failed()
-        state = "not logged in" if session.caller == session.anonymous else f"still logged in as {session.caller}"
-        error.message += f"; you are {state}"
-        raise Refused("WRONGPASS", error) from error
-
-
-def _hello(session: Session, words: list[bytes]) -> bytes:
-    protocol, login, name = session.protocol, list[bytes](), session.name
-    if words and words[0] not in (b"2", b"3"):
-        raise Refused("NOPROTO", InputError("the server speaks version 2 and 3 of the Redis protocol"))
-    if words:
-        protocol = int(words.pop(0))
-    while words:
-        match words[0].lower(), words[1:]:
-            case b"auth", [user, secret, *rest]:
-                login = [user, secret]
-            case b"setname", [given, *rest]:
-                name = _client_name(given)
-            case _:
-                raise InputError("HELLO takes a version, then AUTH with a name and a secret, and SETNAME with a name")
-        words = rest
-    if login:
-        _log_in(session, login)
-    session.name, session.protocol = name, protocol
-    facts: dict[str, Reply] = {
-        "server": "workloadmanager",
-        "version": session.front.version,
-        "proto": protocol,
-        "id": session.number,
-        "mode": "standalone",
-        "role": "master",
-        "modules": [],
-    }
-    return reply(facts, protocol)
-
-
-def _client(session: Session, words: list[bytes]) -> bytes:
-    match [word.lower() for word in words[:1]], words[1:]:
-        case [word], _ if word in _IGNORED:
-            return OK
-        case [b"setname"], [name]:
-            session.name = _client_name(name)
-            return OK
-        case [b"getname"], []:
-            return reply(session.name or None, session.protocol)
-        case [b"id"], []:
-            return reply(session.number, session.protocol)
-        case [b"info" | b"list"], _:
-            age = max(session.front.context.clock() - session.since, 0)
-            who = f"id={session.number} addr={session.host} name={session.name} age={age}"
-            return verbatim(f"{who} user={session.caller} resp={session.protocol}\n", session.protocol)
-    raise InputError("CLIENT takes SETNAME with a name, GETNAME, ID, INFO, LIST and SETINFO here")
-
-
-def _command(session: Session, words: list[bytes]) -> bytes:
-    """Describe no commands; ``system.api_meta`` describes the calls."""
-    answers: dict[bytes, Reply] = {b"count": 0, b"docs": {}, b"info": [None] * len(words[1:])}
-    return reply(answers.get(b"".join(words[:1]).lower(), []), session.protocol)
-
-
-def _config(session: Session, words: list[bytes]) -> bytes:
-    if words and words[0].lower() == b"get":
-        names = (brief(word.decode("ascii", "replace")) for word in words[1:])
-        return reply(dict.fromkeys(names, ""), session.protocol)  # tools expect a value for each name
-    raise InputError("CONFIG takes only GET, and returns no values; the server is configured when it is started")
-
-
-def _info(session: Session, words: list[bytes]) -> bytes:
-    """Return sections of ``name:value`` lines, all or those named; strangers see the first one only."""
-    front = session.front
-    now = front.context.clock()
-    uptime = max(now - front.started, 0)
-    sections: dict[str, Mapping[str, object]] = {
-        "server": {
-            "workloadmanager_version": front.version,
-            "redis_version": front.version,  # tools read the version of a Redis server
-            "redis_mode": "standalone",
-            "server_time_usec": now * 1_000_000,
-            "uptime_in_seconds": uptime,
-            "uptime_in_days": uptime // _DAY,
-        }
-    }
-    if session.caller.role is not Role.stranger:
-        sections |= front.info()
-    names = {word.decode("ascii", "replace").lower() for word in words}
-    if not names or names & {"all", "default", "everything"}:
-        names = set(sections)
-    text = "\r\n".join(
-        "".join((f"# {name.capitalize()}\r\n", *(f"{key}:{value}\r\n" for key, value in values.items())))
-        for name, values in sections.items()
-        if name in names
-    )
-    return verbatim(text, session.protocol)
-
-
-def _select(_session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "SELECT", 1, 1)
-    if words[0] != b"0":
-        raise InputError("there is only one database: SELECT 0")
-    return OK
-
-
-def _quit(session: Session, _words: list[bytes]) -> bytes:
-    session.is_closing = True
-    return OK
-
-
-def _reset(session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "RESET", 0, 0)
-    session.reset()
-    return b"+RESET\r\n"
-
-
-def _multi(session: Session, _words: list[bytes]) -> NoReturn:
-    """Refuse a transaction as a whole. Some Redis libraries use one by default."""
-    session.in_transaction = True
-    raise InputError(NO_TRANSACTION)
-
-
-def configure(session: Session, command: list[bytes]) -> bytes:
-    """Set the format of payloads, of replies, or of both. Anything else is ignored, and also answered with OK."""
-    try:
-        chosen = Format(command[1].decode().lower() if len(command) == 2 else "")
-    except ValueError:
-        return OK
-    what = command[0].lower().removeprefix(CONFIGURE)
-    if what in (b"format", b"content_type"):
-        session.content = chosen
-    if what in (b"format", b"response_type"):
-        session.response = chosen
-    return OK
-
-
-def _client_name(word: bytes) -> str:
-    """Return the name that a client gives its connection, or refuse it if it is not one printable word."""
-    name = word.decode("ascii", "replace")
-    if len(name) > _LONGEST_CLIENT_NAME or not (name.isascii() and name.isprintable()) or " " in name:
-        raise InputError(f"the name of a client is one word in ASCII of at most {_LONGEST_CLIENT_NAME} characters")
-    return name
-
-
-def _check_count(words: list[bytes], name: str, least: int, most: int) -> None:
-    """Refuse a command with the wrong number of arguments."""
-    if not least <= len(words) <= most:
-        wanted = f"{least} to {most}" if least != most else str(most)
-        raise InputError(f"{name} takes {wanted} argument{'' if wanted == '1' else 's'}, not {len(words)}")
-
-
-COMMANDS: Mapping[bytes, Callable[[Session, list[bytes]], bytes | Pending]] = {
-    b"ping": _ping,
-    b"system.ping": _ping,
-    b"echo": _echo,
-    b"auth": _auth,
-    b"hello": _hello,
-    b"client": _client,
-    b"command": _command,
-    b"config": _config,
-    b"info": _info,
-    b"select": _select,
-    b"quit": _quit,
-    b"reset": _reset,
-    b"multi": _multi,
-    **OWN_CALLS,
-}
-"""The functions for the commands that the server answers itself, by lower-case name. They get the arguments."""
+    def _assume_deletions(self, node_id: str, encode: Encode, reply: Any) -> bytes:  # noqa: ANN401 - an object of a model
+        """Report the deletions for which a node of 2019 has had enough time, and encode the reply to its poll."""
+        told, now = self.front.deletions, self.front.context.clock()
+        for gwid in (workload.workload_id for workload in reply.workloads if workload.to_delete):
+            if (node_id, gwid) not in told:
+                remember(told, (node_id, gwid), now)
+            elif now - told[node_id, gwid] >= _TIME_TO_DELETE:
+                del told[node_id, gwid]
+                report = Request({"workload_id": gwid, "node_id": node_id}, self.caller, is_assumed=True)
+                with suppress(WorkloadManagerError):  # it is told once more, and reported a day later
+                    self.front.calls.ask_into("workload_deleted", report, None)
+        return encode(reply)

@@ -1,5 +1,5 @@
 """The HTTP API under ``/api/v2`` (``docs/http.md``)."""
 
-from ._web import Web, http_app, pages_app
+from ._web import Web, http_app
 
-__all__ = ["Web", "http_app", "pages_app"]
+__all__ = ["Web", "http_app"]

@@ -35,7 +35,7 @@ _STEP = re.compile(r"\[([0-9]+)\]|([^.\[\]]+)")  # an index or a name in the pat
 
 def call_routes(front: Front) -> list[HttpRoute]:
     """Return the routes for all calls that run on this server."""
-    commands = {command.name: command for command in front.names.routes}
+    commands = front.names.routes
     lines = [
         (endpoint.method, BASE + endpoint.path, EndpointHandler(front, endpoint, commands[endpoint.call]).answer)
         for endpoint in TABLE

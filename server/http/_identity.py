@@ -67,7 +67,7 @@ def caller_of(request: Request, front: Front) -> Caller:
         return caller
     if "x-forwarded-for" in request.headers:
         return Caller(Role.stranger)  # a proxy on this machine forwards it from anywhere
-    return access.anonymous(address_of(request, front))
+    return front.anonymous(address_of(request, front))
 
 
 def _bearer_of(request: Request) -> str:
@@ -98,7 +98,7 @@ def command_address(request: Request, front: Front) -> tuple[str, bool]:
     for served in sorted(front.bound, key=lambda each: each.is_local):  # prefer addresses that other machines can reach
         if served.scheme in ("tcp", "tls"):
             address = served if served.is_local else replace(served, host=request.url.hostname or served.host)
-            return str(address), front.access.anonymous(served).role is Role.stranger
+            return str(address), front.anonymous(served).role is Role.stranger
     return "", False
 
 

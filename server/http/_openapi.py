@@ -78,8 +78,7 @@ def docs_routes(front: Front) -> list[HttpRoute]:
 
 def describe(front: Front) -> _Json:
     """Return the OpenAPI description as plain data."""
-    calls = {route.name: route for route in front.names.routes}
-    writer = _Writer(front)
+    calls, writer = front.names.routes, _Writer(front)
     paths: dict[str, _Json] = {}
     for endpoint in TABLE:
         if endpoint.call in calls:

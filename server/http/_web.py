@@ -22,13 +22,13 @@ from starlette.routing import BaseRoute, Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
-from ...actors import HOST, Caller, Role, sees_queues
+from ...actors import HOST, Caller, sees_queues
 from ...address import Address
 from ...errors import PermissionDenied, WorkloadManagerError
 from ...host import CONTENT_TYPE
 from ...web import Site, dashboard_routes, missing_page
-from .._front import THREAD, Front
-from .._options import Limits
+from .._front import STOP_SECONDS, THREAD, Front
+from .._options import PAGES, Limits
 from ._calls import call_routes
 from ._events import event_routes
 from ._identity import Guard, caller_of, command_address, enter_by_form, leave, session_routes
@@ -46,21 +46,15 @@ _MOST_HEADERS = 16 * 1024  # bytes of request line and headers
 _SMALL = 64 * 1024  # bytes; smaller requests are accepted even if large ones have used up the memory limit
 _IDLE = 75
 """Seconds until an idle connection is closed. Nodes poll more often, and proxies close theirs after 60."""
-_SHUTDOWN = 10  # seconds for finishing current requests when the server stops
 
 
 class Web:
-    """Answers HTTP requests on the connections that the server accepts.
+    """Answers HTTP requests on the connections that the server accepts."""
 
-    Arguments:
-        front: has the limits and the trusted proxies.
-        apps: the applications by path of their address.
-    """
-
-    def __init__(self, front: Front, apps: Mapping[str, ASGIApp]) -> None:
+    def __init__(self, front: Front) -> None:
         self._limits = front.limits
-        self._configs: dict[str, uvicorn.Config] = {}
-        for path, app in apps.items():
+        self._configs: dict[str, uvicorn.Config] = {}  # by the path of an address
+        for path, app in {"": http_app(front), PAGES: _pages_app(front)}.items():
             self._configs[path] = config = uvicorn.Config(
                 _Limited(app, front.limits),
                 http="h11",
@@ -72,7 +66,7 @@ class Web:
                 proxy_headers=bool(front.http.proxies),
                 forwarded_allow_ips=list(front.http.proxies),
                 timeout_keep_alive=min(_IDLE, front.limits.idle_seconds),
-                timeout_graceful_shutdown=_SHUTDOWN,
+                timeout_graceful_shutdown=STOP_SECONDS,
             )
             config.load()
         self._server = uvicorn.Server(next(iter(self._configs.values())))
@@ -198,13 +192,13 @@ def http_app(front: Front) -> Starlette:
     return _application(front, served, {404: on_missing})
 
 
-def pages_app(front: Front) -> Starlette:
+def _pages_app(front: Front) -> Starlette:
     """Return an application with only health and metrics, for a separate address without logins."""
     return _application(front, _monitoring(front, lambda _: HOST))
 
 
 def _monitoring(front: Front, identify: Callable[[Request], Caller]) -> list[Route]:
-    """Return the routes for monitoring. Strangers see only whether the server is alive and ready."""
+    """Return the routes for monitoring."""
 
     async def metrics(request: Request) -> Response:
         if not sees_queues(identify(request)):
@@ -212,11 +206,8 @@ def _monitoring(front: Front, identify: Callable[[Request], Caller]) -> list[Rou
         return Response(await asyncio.to_thread(front.metrics), headers=_FRESH, media_type=CONTENT_TYPE)
 
     async def check(request: Request) -> Response:
-        health = await asyncio.to_thread(front.health)
-        facts = health.as_dict()
-        if identify(request).role is Role.stranger:
-            facts["checks"] = []
-        is_well = health.alive if request.url.path == "/health" else health.ready
+        facts = await asyncio.to_thread(front.health_for, identify(request))
+        is_well = facts["alive" if request.url.path == "/health" else "ready"]
         return JSONResponse(facts, 200 if is_well else 503, headers=_FRESH)
 
     return routes([("GET", "/metrics", metrics), ("GET", "/health", check), ("GET", "/ready", check)])

@@ -12,7 +12,7 @@ from workloadmanager.cli._text import plain
 from workloadmanager.errors import InputError, WorkloadManagerError
 from workloadmanager.schema import schema_of, to_dict, to_json
 from workloadmanager.server import Gedis, logging_to
-from workloadmanager.server.gedis._session import COMMANDS  # all that is answered without an actor
+from workloadmanager.server.gedis._commands import COMMANDS  # all that is answered without an actor
 
 from ..server.hosting import Client, command, write_gates
 from .canaries import CANARY, SECRET_PLACES, exchanged, settle, with_canaries

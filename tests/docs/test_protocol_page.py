@@ -8,13 +8,13 @@ from workloadmanager.errors import InputError, Problem
 from workloadmanager.server import Limits
 from workloadmanager.server._front import Names
 from workloadmanager.server.gedis import error_line
+from workloadmanager.server.gedis._commands import COMMANDS  # the table from which the server answers
 from workloadmanager.server.gedis._resp import Format
-from workloadmanager.server.gedis._session import COMMANDS  # the table from which the server answers
 
 from .pages import PAGES, REPOSITORY
 
 PAGE = (REPOSITORY / "docs" / "gedis.md").read_text(encoding="utf-8")
-ROUTES = Names().routes
+ROUTES = Names().routes.values()
 PREFIXES = sorted({name.rpartition(".")[0] for route in ROUTES for name in route.names})
 
 

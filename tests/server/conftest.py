@@ -86,7 +86,7 @@ def serve(manager, seconds):
                 metrics=manager.metrics,
                 info=lambda: {"clients": {"connected_clients": 3}},
             )
-            server = Server(options, front, pause=0.005)
+            server = Server(front, pause=0.005)
             server.start()
             servers.callback(server.stop)
             return server

@@ -232,7 +232,7 @@ def test_what_all_connections_hold_is_bounded_and_everybody_is_answered(serve, c
     gate.entered()
     other = connect(server)
     assert [other.ask(PING) for _ in range(50)] == [b"PONG"] * 50
-    assert server.held < 80 * LARGE  # half of what they send
+    assert server.gedis.held < 80 * LARGE  # half of what they send
     gate.open()
     assert [word_of(client.reply()) for client in clients] == ["wait"] * 8
     for thread in sending:
@@ -245,7 +245,7 @@ def test_half_a_large_command_keeps_no_large_ones_of_others_waiting(serve, conne
     half, *others = (connect(server) for _ in range(3))
     large = command(HOLD, json.dumps({"word": "a"}) + " " * 20 * LARGE)
     half.send(large[: 2 * LARGE])
-    while server.held < 2 * LARGE:
+    while server.gedis.held < 2 * LARGE:
         time.sleep(0.01)
     assert [word_of(other.ask(large)) for other in others] == ["a"] * 2
 
@@ -256,7 +256,7 @@ def test_who_reads_nothing_keeps_no_large_command_of_others_waiting(serve, conne
     readers = [connect(server) for _ in range(3)]
     for reader in readers:
         reader.send(say("x", 20 * LARGE))
-    while server.held < 10 * LARGE:
+    while server.gedis.held < 10 * LARGE:
         time.sleep(0.01)
     other = connect(server)
     for _ in range(3):

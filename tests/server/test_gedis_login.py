@@ -208,7 +208,7 @@ def test_no_secret_is_ever_shown(secret):
 
 def test_a_minute_after_many_wrong_logins_an_address_is_listened_to_again(seconds):
     """HTTP has no connection that could be closed; a right secret is always taken."""
-    access = Access(Gedis(secrets=SECRETS), None, None, monotonic=seconds)
+    access = Access(SECRETS, (), None, None, seconds)
 
     def log_in(secret=b"wrong"):
         try:

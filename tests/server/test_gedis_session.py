@@ -4,6 +4,7 @@ import json
 
 import msgspec
 import pytest
+from wire import Wire
 
 import workloadmanager
 from workloadmanager import errors
@@ -247,6 +248,15 @@ def test_a_page_is_no_longer_than_the_limit(connect, serve, manager):
         assert len(client.call(users, limit=limit)["users"]) == length
     assert len(client.call(users)["users"]) == 3
     assert client.refused(users, '{"limit":"many"}')["path"] == "limit"
+
+
+def test_so_many_hosts_of_old_nodes_are_remembered_and_no_more(serve):
+    """The one that is silent for longest is forgotten."""
+    front = serve().front
+    front.polls.update(dict.fromkeys(["a", "b", *map(str, range(9_998))]))  # more than a test can connect from
+    for host in "ac":
+        Wire(front, is_open=True, peer=host).send(command("default.workload_manager.workloads_list", '{"node_id":"n"}'))
+    assert [host in front.polls for host in "abc"] == [True, False, True]
 
 
 # Who is told what

@@ -8,7 +8,6 @@ import pytest
 
 from workloadmanager import signing
 from workloadmanager.server import Gedis
-from workloadmanager.server._front import RecentPolls  # with more hosts than a test can connect from
 
 from . import payloads
 from .clients import CallFailed, Poller
@@ -278,14 +277,6 @@ def test_a_node_is_known_by_where_it_polled(grid, epoch, seconds, others, is_kno
             assert "2 nodes" in refusal(client.deleted, gwid).text
         grid.clock.now -= seconds
     assert grid.state(number) == ("deleted" if is_known else "delete")
-
-
-def test_so_many_hosts_are_remembered_and_no_more():
-    """The one that is silent for longest is forgotten."""
-    polls = RecentPolls()
-    for host in ("a", "b", *range(9_998), "a", "c"):
-        polls.note(str(host), f"node of {host}", 1)
-    assert [polls.at(host, 1) for host in "abc"] == [("node of a",), (), ("node of c",)]
 
 
 @pytest.mark.parametrize("epoch", [E3, E4], ids=str)

@@ -77,7 +77,7 @@ users_set_notifications               yes -   -   -   yes -   -   -
 
 LINES = {name: cells for name, *cells in map(str.split, MAY.strip().splitlines())}
 
-COMMANDS = {route.name: route.names[0] for route in Names().routes}
+COMMANDS = {route.name: route.names[0] for route in Names().routes.values()}
 
 
 def secret_of(role):

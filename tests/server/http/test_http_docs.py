@@ -9,10 +9,7 @@ from http_app import Server
 from openapi_spec_validator import OpenAPIV31SpecValidator
 
 from workloadmanager.server import Limits, http
-from workloadmanager.server.gedis._own_calls import (
-    DECLARATIONS,
-    describe,  # what system.api_meta replies
-)
+from workloadmanager.server.gedis._own_calls import describe  # what system.api_meta replies
 from workloadmanager.server.http._table import BASE, TABLE
 
 FAR = "http://10.0.0.1:8443"
@@ -43,7 +40,7 @@ def test_the_description_is_valid(description):
 
 def test_every_call_has_a_route(ask):
     """Also those that the server answers itself, as `system.api_meta` lists them."""
-    meta = describe(ask.front, DECLARATIONS)
+    meta = describe(ask.front)
     assert {each.call for each in TABLE} | OTHERS.keys() == {call["name"] for call in meta["calls"]}
 
 

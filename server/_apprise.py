@@ -8,14 +8,11 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 from ..directory import ADDRESS, url_for
-from ..errors import InputError, NotFound, Unavailable
-from ..schema import near_miss, shown
+from ..errors import InputError
 from ._logs import log_fault
 
 if TYPE_CHECKING:
     from apprise import NotifyBase
-
-    from ._options import Http
 
 _FORM = re.compile(r"\w+://([^/?]*@)?[^/?@{}]+([/?].*)?")
 """The form of a URL in whose host there is no address of a user."""
@@ -27,10 +24,8 @@ def mistakes_in_services(services: object) -> Iterator[tuple[str, str]]:
     for name, url in services.items() if isinstance(services, Mapping) else ():
         text = str(url)
         if text.count(ADDRESS) != 1 or not _FORM.fullmatch(text):
-            yield (
-                name,
-                f"give a URL for apprise with {ADDRESS} after the host, as mailtos://user:secret@host/?to={ADDRESS}",
-            )
+            example = f"mailtos://user:secret@host/?to={ADDRESS}"
+            yield name, f"give a URL for apprise with {ADDRESS} after the host, as {example}"
         elif unknown := re.search(r"\{\w*\}", text.replace(ADDRESS, "")):
             yield name, f"{unknown[0]} is neither in the environment, nor below [notify] in the file of secrets"
         elif find_spec("apprise") is None:
@@ -62,21 +57,3 @@ def send(url: str, address: str, title: str, body: str, *, grid: str) -> bool:
     except Exception as error:  # noqa: BLE001 - of any of a hundred services
         log_fault(error, "a service for notifications")
         return False
-
-
-def send_trial(http: Http, service: str) -> None:
-    """Send a trial with a service, given as ``ntfy:bob``. Without an address, a service for mail writes to its sender.
-
-    Raises:
-        NotFound: there is no such service.
-        InputError: it needs an address, or one of another form.
-        Unavailable: it did not take the message.
-    """
-    name, _, address = service.partition(":")
-    if name not in http.notify:
-        raise NotFound(f"there is no service {shown(name)} below [notify]{near_miss(name, http.notify)}")
-    url = http.notify[name]
-    if address or not url.startswith("mailto"):
-        url_for(url, address)
-    if not send(url, address, f"Trial of {http.title}", f"Notifications arrive here: {http.url}", grid=http.title):
-        raise Unavailable(f"{name} did not take the message; check its URL, and whether it can be reached from here")

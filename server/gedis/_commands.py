@@ -1,0 +1,267 @@
+"""Finds what answers a command, and answers the commands of Redis, which its libraries and tools expect."""
+
+import logging
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import NoReturn
+
+from ...actors import Role
+from ...bcdb import next_origin, origin_name
+from ...errors import InputError, PermissionDenied, WorkloadManagerError
+from ...schema import brief
+from .._front import LONGEST_NAME, Route
+from ._own_calls import OWN_CALLS
+from ._resp import OK, PONG, Format, Reply, bulk, reply, verbatim
+from ._session import Pending, Session
+
+logger = logging.getLogger(__name__)
+
+_LONGEST_CLIENT_NAME = 255
+_LONGEST_ECHO = 64 * 1024
+_DAY = 86400
+_IGNORED = frozenset({b"setinfo", b"no-evict", b"no-touch"})  # after CLIENT; they have no effect here
+
+_CONFIGURE = b"config_"
+"""The prefix of the original framework's commands that set the formats of a connection."""
+
+_NO_TRANSACTION = (
+    "transactions are not supported, and nothing between MULTI and EXEC is executed; "
+    "send the commands without them: pipeline(transaction=False) in redis-py, pipeline() instead of multi() elsewhere"
+)
+
+
+@dataclass
+class Refused(Exception):
+    """An error with the code by which Redis libraries know it."""
+
+    code: str
+    error: WorkloadManagerError
+
+
+def handle(session: Session, command: list[bytes]) -> Pending:
+    """Answer a command, or prepare the message for its actor. Errors are answers too: nothing is raised."""
+    session.front.figures.commands += 1
+    route = session.front.names.find(command[0])
+    try:
+        answer = session.prepare(route, command) if route and not session.in_transaction else _answer(session, command)
+    except Exception as error:  # noqa: BLE001 - a client can send anything
+        answer = _refusal(session, error, command[0][:LONGEST_NAME].lower(), route)
+    return Pending(answer) if isinstance(answer, bytes) else answer
+
+
+def _answer(session: Session, command: list[bytes]) -> bytes | Pending:
+    """Answer a command that is not the call of an actor."""
+    name = command[0][:LONGEST_NAME].lower()
+    if session.in_transaction and name not in (b"quit", b"reset"):
+        session.in_transaction = name not in (b"exec", b"discard")
+        if name == b"discard":
+            return OK
+        raise Refused("EXECABORT" if name == b"exec" else "ERR", InputError(_NO_TRANSACTION))
+    if answer := COMMANDS.get(name):
+        return answer(session, command[1:])
+    if name.startswith(_CONFIGURE):
+        return _configure(session, command)
+    raise session.front.names.unknown(command[0], COMMANDS)
+
+
+def _refusal(session: Session, error: Exception, name: bytes, route: Route | None) -> bytes:
+    """Count a command that was refused before it reached an actor, and return the reply. Nothing of it is kept."""
+    call, code = route.call.name if route else brief(name.decode("ascii", "replace")), "ERR"
+    if isinstance(error, Refused):
+        code, error = error.code, error.error
+    elif isinstance(error, PermissionDenied) and session.caller.role is Role.stranger:
+        code = "NOAUTH"
+    if isinstance(error, WorkloadManagerError):
+        counted = call if route or name in COMMANDS else "unknown"
+        session.front.context.meters.of(counted).refuse(error.kind)
+        if logger.isEnabledFor(logging.DEBUG):
+            facts = {"connection": session.number, "caller": str(session.caller), "kind": error.kind}
+            logger.debug("%s was refused", counted, extra={"request": origin_name(next_origin()), **facts})
+    return session.error_reply(error, call, code)
+
+
+def _ping(session: Session, words: list[bytes]) -> bytes:
+    _check_count(words, "PING", 0, 1)
+    return _echo(session, words) if words else PONG
+
+
+def _echo(_session: Session, words: list[bytes]) -> bytes:
+    _check_count(words, "ECHO", 1, 1)
+    if len(words[0]) > _LONGEST_ECHO:
+        raise InputError(f"ECHO takes at most {_LONGEST_ECHO} bytes")
+    return bulk(words[0])
+
+
+def _auth(session: Session, words: list[bytes]) -> bytes:
+    _check_count(words, "AUTH", 1, 2)
+    _log_in(session, words)
+    return OK
+
+
+def _log_in(session: Session, words: list[bytes]) -> None:
+    """Give the connection the role of a secret. If the name before the secret is a role, it must be the same one."""
+    access = session.front.access
+    if not access.has_secrets and session.anonymous.role is Role.guest:
+        return  # nodes of 2019 send AUTH if their address has a user, and give up if it is refused
+    role = words[0].decode(errors="surrogateescape") if len(words) > 1 else ""
+    try:
+        session.caller = access.by_secret(words[-1], role)
+    except PermissionDenied as error:
+        if access.has_secrets:
+            session.count_failed_login()
+        state = "not logged in" if session.caller == session.anonymous else f"still logged in as {session.caller}"
+        error.message += f"; you are {state}"
+        raise Refused("WRONGPASS", error) from error
+
+
+def _hello(session: Session, words: list[bytes]) -> bytes:
+    protocol, login, name = session.protocol, list[bytes](), session.name
+    if words and words[0] not in (b"2", b"3"):
+        raise Refused("NOPROTO", InputError("the server speaks version 2 and 3 of the Redis protocol"))
+    if words:
+        protocol = int(words.pop(0))
+    while words:
+        match words[0].lower(), words[1:]:
+            case b"auth", [user, secret, *rest]:
+                login = [user, secret]
+            case b"setname", [given, *rest]:
+                name = _client_name(given)
+            case _:
+                raise InputError("HELLO takes a version, then AUTH with a name and a secret, and SETNAME with a name")
+        words = rest
+    if login:
+        _log_in(session, login)
+    session.name, session.protocol = name, protocol
+    facts: dict[str, Reply] = {"server": "workloadmanager", "version": session.front.version, "proto": protocol}
+    return reply({**facts, "id": session.number, "mode": "standalone", "role": "master", "modules": []}, protocol)
+
+
+def _client(session: Session, words: list[bytes]) -> bytes:
+    match [word.lower() for word in words[:1]], words[1:]:
+        case [word], _ if word in _IGNORED:
+            return OK
+        case [b"setname"], [name]:
+            session.name = _client_name(name)
+            return OK
+        case [b"getname"], []:
+            return reply(session.name or None, session.protocol)
+        case [b"id"], []:
+            return reply(session.number, session.protocol)
+        case [b"info" | b"list"], _:
+            age = max(session.front.context.clock() - session.since, 0)
+            who = f"id={session.number} addr={session.host} name={session.name} age={age}"
+            return verbatim(f"{who} user={session.caller} resp={session.protocol}\n", session.protocol)
+    raise InputError("CLIENT takes SETNAME with a name, GETNAME, ID, INFO, LIST and SETINFO here")
+
+
+def _command(session: Session, words: list[bytes]) -> bytes:
+    """Describe no commands; ``system.api_meta`` describes the calls."""
+    answers: dict[bytes, Reply] = {b"count": 0, b"docs": {}, b"info": [None] * len(words[1:])}
+    return reply(answers.get(b"".join(words[:1]).lower(), []), session.protocol)
+
+
+def _config(session: Session, words: list[bytes]) -> bytes:
+    if words and words[0].lower() == b"get":
+        names = (brief(word.decode("ascii", "replace")) for word in words[1:])
+        return reply(dict.fromkeys(names, ""), session.protocol)  # tools expect a value for each name
+    raise InputError("CONFIG takes only GET, and returns no values; the server is configured when it is started")
+
+
+def _info(session: Session, words: list[bytes]) -> bytes:
+    """Return sections of ``name:value`` lines, all or those named; strangers see the first one only."""
+    front = session.front
+    now = front.context.clock()
+    uptime = max(now - front.started, 0)
+    sections: dict[str, Mapping[str, object]] = {
+        "server": {
+            "workloadmanager_version": front.version,
+            "redis_version": front.version,  # tools read the version of a Redis server
+            "redis_mode": "standalone",
+            "server_time_usec": now * 1_000_000,
+            "uptime_in_seconds": uptime,
+            "uptime_in_days": uptime // _DAY,
+        }
+    }
+    if session.caller.role is not Role.stranger:
+        sections |= front.info()
+    names = {word.decode("ascii", "replace").lower() for word in words}
+    if not names or names & {"all", "default", "everything"}:
+        names = set(sections)
+    text = "\r\n".join(
+        "".join((f"# {name.capitalize()}\r\n", *(f"{key}:{value}\r\n" for key, value in values.items())))
+        for name, values in sections.items()
+        if name in names
+    )
+    return verbatim(text, session.protocol)
+
+
+def _select(_session: Session, words: list[bytes]) -> bytes:
+    _check_count(words, "SELECT", 1, 1)
+    if words[0] != b"0":
+        raise InputError("there is only one database: SELECT 0")
+    return OK
+
+
+def _quit(session: Session, _words: list[bytes]) -> bytes:
+    session.is_closing = True
+    return OK
+
+
+def _reset(session: Session, words: list[bytes]) -> bytes:
+    _check_count(words, "RESET", 0, 0)
+    session.reset()
+    return b"+RESET\r\n"
+
+
+def _multi(session: Session, _words: list[bytes]) -> NoReturn:
+    """Refuse a transaction as a whole. Some Redis libraries use one by default."""
+    session.in_transaction = True
+    raise InputError(_NO_TRANSACTION)
+
+
+def _configure(session: Session, command: list[bytes]) -> bytes:
+    """Set the format of payloads, of replies, or of both. Anything else is ignored, and also answered with OK."""
+    try:
+        chosen = Format(command[1].decode().lower() if len(command) == 2 else "")
+    except ValueError:
+        return OK
+    what = command[0].lower().removeprefix(_CONFIGURE)
+    if what in (b"format", b"content_type"):
+        session.content = chosen
+    if what in (b"format", b"response_type"):
+        session.response = chosen
+    return OK
+
+
+def _client_name(word: bytes) -> str:
+    """Return the name that a client gives its connection, or refuse it if it is not one printable word."""
+    name = word.decode("ascii", "replace")
+    if len(name) > _LONGEST_CLIENT_NAME or not (name.isascii() and name.isprintable()) or " " in name:
+        raise InputError(f"the name of a client is one word in ASCII of at most {_LONGEST_CLIENT_NAME} characters")
+    return name
+
+
+def _check_count(words: list[bytes], name: str, least: int, most: int) -> None:
+    """Refuse a command with the wrong number of arguments."""
+    if not least <= len(words) <= most:
+        wanted = f"{least} to {most}" if least != most else str(most)
+        raise InputError(f"{name} takes {wanted} argument{'' if wanted == '1' else 's'}, not {len(words)}")
+
+
+COMMANDS: Mapping[bytes, Callable[[Session, list[bytes]], bytes | Pending]] = {
+    b"ping": _ping,
+    b"system.ping": _ping,
+    b"echo": _echo,
+    b"auth": _auth,
+    b"hello": _hello,
+    b"client": _client,
+    b"command": _command,
+    b"config": _config,
+    b"info": _info,
+    b"select": _select,
+    b"quit": _quit,
+    b"reset": _reset,
+    b"multi": _multi,
+    **OWN_CALLS,
+}
+"""The functions for the commands that the server answers itself, by lower-case name. They get the arguments."""
