@@ -1,7 +1,5 @@
 """The phonebook and the directory: users, farms and nodes in the store (``docs/directory.md``)."""
 
-from __future__ import annotations
-
 from ..actors import calls_in
 from ..models.documents import FarmEntry, NodeEntry, Proof, UserEntry
 from . import _farmer_calls, _find_calls, _node_calls, _notification_calls, _user_calls

@@ -4,8 +4,6 @@ A registration looks up its users and nodes before it is stored. If one of them 
 not see the registration, which then waits until it expires.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from itertools import islice
@@ -23,7 +21,6 @@ from ._phonebook import Phonebook
 T = TypeVar("T")
 
 _NAMED = 3
-
 
 UPDATED = {
     "out": """\
@@ -46,15 +43,18 @@ class EntryCall(CallActor):
     def _phonebook(self) -> Phonebook:
         return cast("Phonebook", self._context.phonebook)
 
-    def _check_farmer(self, farmer_tid: int, path: str, *, guests: bool = False, who: str = "the farmer") -> None:
-        """Raise `PermissionDenied` unless the caller is the operator, this farmer or, with ``guests``, a guest.
+    @property
+    def _is_operator(self) -> bool:
+        return self._caller.role in (Role.host, Role.operator)
 
-        ``who`` is what an error calls the farmer.
+    def _check_owner(self, tid: int, path: str, *, guests: bool = False, who: str = "the farmer") -> None:
+        """Raise `PermissionDenied` unless the caller is the operator, this user or, with ``guests``, a guest.
+
+        ``who`` is what an error calls the user.
         """
         caller = self._caller
-        is_farmer = caller.role is Role.user and caller.tid == farmer_tid
-        is_guest = guests and caller.role is Role.guest
-        if not (is_farmer or is_guest or caller.role in (Role.host, Role.operator)):
+        is_owner = caller.role is Role.user and caller.tid == tid
+        if not (is_owner or self._is_operator or (guests and caller.role is Role.guest)):
             rule = f"only the operator and {who} can do this"
             typed = f"{rule}: log in with --role user:NAME --login KEY"
             raise PermissionDenied(f"{rule}; you are {caller}", path=path, next_step=typed, advice=rule)

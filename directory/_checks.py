@@ -1,7 +1,5 @@
 """Checks of entries and names before they are stored (``docs/directory.md``, "Limits")."""
 
-from __future__ import annotations
-
 import math
 import re
 import unicodedata
@@ -40,8 +38,7 @@ def same_name(name: str) -> str:
 
 def refuse(problems: Iterable[Problem]) -> None:
     """Raise an `InputError` with the first fifty problems, if there are any."""
-    found = tuple(islice(problems, _MOST_PROBLEMS))
-    if found:
+    if found := tuple(islice(problems, _MOST_PROBLEMS)):
         raise InputError.of(found)
 
 
@@ -201,10 +198,8 @@ def _interface_problems(interface: Interface, path: str) -> Iterator[Problem]:
 def _public_problems(public: PublicInterface, path: str) -> Iterator[Problem]:
     """Yield the contradictions in a public interface. An empty one removes the interface."""
     if not public.master and (public.ipv4 or public.ipv6 or public.gw4 or public.gw6):
-        message = (
-            "must be the interface that it uses, such as eth0; to remove the public interface, leave all fields empty"
-        )
-        yield Problem(message, f"{path}.master")
+        advice = "to remove the public interface, leave all fields empty"
+        yield Problem(f"must be the interface that it uses, such as eth0; {advice}", f"{path}.master")
     if public.master and not (public.ipv4 or public.ipv6):
         yield Problem("a public interface needs an address: give ipv4, ipv6 or both", f"{path}.ipv4")
     for version, address, gateway in ((4, public.ipv4, public.gw4), (6, public.ipv6, public.gw6)):

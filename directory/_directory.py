@@ -1,17 +1,14 @@
 """The directory: farms, and the nodes in them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from decimal import Decimal
 from itertools import chain
 from shlex import quote
 
-import msgspec
 from msgspec.structs import astuple
 
 from ..actors import Phonebook as AnyPhonebook
-from ..bcdb import Change, Key, Reader, Store, Transaction
+from ..bcdb import Change, Key, Store, Transaction
 from ..errors import Conflict, InputError, NotFound
 from ..models.documents import Amount, FarmEntry, NodeEntry, Proof
 from ..rules import Availability, Tariff, node_key, with_fields
@@ -29,14 +26,7 @@ from ._checks import (
     refuse,
     value_problems,
 )
-from ._entries import (
-    AVAILABILITY,
-    Entries,
-    change_availability,
-    facts_of,
-    read_availability,
-    without_unset_values,
-)
+from ._entries import AVAILABILITY, FARMS_LEFT, Entries, change_availability, facts_of, without_unset_values
 
 _AMOUNTS = ("total_resources", "used_resources", "reserved_resources")
 _OWN = ("node_id_v1", "os_version", "address", "location", "uptime", *_AMOUNTS, "ifaces", "wg_ports")
@@ -162,7 +152,7 @@ class Directory:
         key = entry.public_key_hex.lower() if own_key is None else own_key.hex()
 
         def change(transaction: Transaction) -> NodeEntry:
-            known, left = self.nodes.read(transaction, entry.node_id), farms_left(transaction, entry.node_id)
+            known, left = self.nodes.read(transaction, entry.node_id), FARMS_LEFT.get(transaction, entry.node_id)
             if entry.farm_id not in left:  # a node keeps reporting the farm that it was moved from
                 self.farms.existing(transaction, entry.farm_id, "node.farm_id")
             if known is None:
@@ -183,9 +173,8 @@ class Directory:
             if approved:
                 change_availability(transaction, entry.node_id, waits=False)
             others = {"public_key_hex": key or known.public_key_hex, "approved": approved or known.approved}
-            return self.nodes.put(
-                transaction, known.node_id, with_fields(known, **reported, **others, updated=self._clock())
-            )
+            stored = with_fields(known, **reported, **others, updated=self._clock())
+            return self.nodes.put(transaction, known.node_id, stored)
 
         return change
 
@@ -193,12 +182,7 @@ class Directory:
         """Set one field of a node. The argument ``path`` has the new value."""
         part = without_unset_values(value)
         refuse(value_problems(name, part, path))
-
-        def change(transaction: Transaction) -> NodeEntry:
-            node = self.nodes.existing(transaction, node_id)
-            return self.nodes.put(transaction, node_id, with_fields(node, **{name: part}, updated=self._clock()))
-
-        return change
+        return lambda transaction: self.nodes.edit(transaction, node_id, **{name: part}, updated=self._clock())
 
     def note_poll(self, node_id: str, /) -> None:
         """Store that a node polls now, if it is in the directory."""
@@ -215,11 +199,10 @@ class Directory:
 
     def approval_change(self, node_id: str, *, approved: bool) -> Change[NodeEntry]:
         """Approve a node, or revoke the approval."""
-        set_field = self.part_change(node_id, "approved", approved, path="approved")
 
         def change(transaction: Transaction) -> NodeEntry:
             change_availability(transaction, node_id, waits=not approved)
-            return set_field(transaction)
+            return self.nodes.edit(transaction, node_id, approved=approved, updated=self._clock())
 
         return change
 
@@ -258,10 +241,9 @@ class Directory:
             several = " and ".join(f'"{node_id}"' for node_id in fitting)
             raise InputError(f'"{text}" is the beginning of {several}; give more of it', path="name")
         if not fitting:
-            short = (
-                f", or give {SHORTEST_BEGINNING} or more characters of its id" if len(text) < SHORTEST_BEGINNING else ""
-            )
-            message = f'there is no node "{brief(text)}" in the directory; add it first{short}'
+            message = f'there is no node "{brief(text)}" in the directory; add it first'
+            if len(text) < SHORTEST_BEGINNING:
+                message += f", or give {SHORTEST_BEGINNING} or more characters of its id"
             raise NotFound(message, path="name", next_step="node list")
         return fitting[0]
 
@@ -297,7 +279,7 @@ class Directory:
             if node.farm_id in tariffs and not node.free_to_use
         }
         ports = {str(node_id): node.wg_ports for node_id, node in nodes.items()}
-        return read_availability(found[AVAILABILITY].items()), asked, ports
+        return AVAILABILITY.among(found[AVAILABILITY.collection].items()), asked, ports
 
     def look_up(
         self, node_ids: Iterable[str], tids: Iterable[int] = ()
@@ -309,8 +291,9 @@ class Directory:
         """
         node_ids = list(node_ids)
         likely = {self._farm_ids[node_id] for node_id in node_ids if node_id in self._farm_ids}
-        wanted: dict[str, Iterable[Key]] = {"user": tids, "node": node_ids, "farm": likely, AVAILABILITY: node_ids}
-        found = self._store.get_documents(wanted)
+        found = self._store.get_documents(
+            {"user": tids, "node": node_ids, "farm": likely, AVAILABILITY.collection: node_ids}
+        )
         nodes, farms = facts_of(found["node"]), facts_of(found["farm"])
         if others := {node.farm_id for node in nodes.values()} - farms.keys():
             found["farm"] |= self._store.get_documents({"farm": others})["farm"]
@@ -322,12 +305,6 @@ class Directory:
             each: amount for each, amount in amounts.items() if any(0 < one < NOT_SET for one in astuple(amount))
         }
         return farmers, hardware, found
-
-
-def farms_left(reader: Reader, node_id: str) -> set[int]:
-    """Return the farms that a node was moved from. The node keeps reporting them."""
-    body = reader.document("node_moved", node_id)
-    return set() if body is None else msgspec.msgpack.decode(body, type=set[int])
 
 
 def _tariff_of(farm: FarmEntry) -> Tariff:

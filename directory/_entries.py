@@ -1,7 +1,5 @@
 """Reads and writes the entries of a collection: users, farms, nodes or proofs."""
 
-from __future__ import annotations
-
 import builtins
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -13,36 +11,46 @@ from ..actors import Page
 from ..bcdb import Key, Reader, Store, Transaction
 from ..errors import NotFound
 from ..models.documents import Amount
-from ..rules import AVAILABLE, Availability, with_fields
+from ..rules import AVAILABLE, with_fields
 from ..schema import NOT_SET, Registry, brief, schema_of, shown
 from ._checks import checked, holder_of, same_name
 
-AVAILABILITY = "node_availability"  # the collection, by node id
-
-_decode = msgspec.msgpack.Decoder(Availability).decode
-
-
-def read_availability(found: Iterable[tuple[Key, bytes]]) -> Mapping[str, Availability]:
-    """Return which orders nodes take, by node id, from documents of the collection."""
-    return {str(node_id): _decode(stored) for node_id, stored in found}
+E = TypeVar("E")
+T = TypeVar("T")
 
 
-def availability_of(reader: Reader, node_id: str) -> Availability:
-    """Return which orders a node takes."""
-    stored = reader.document(AVAILABILITY, node_id)
-    return AVAILABLE if stored is None else _decode(stored)
+class Notes(Generic[T]):
+    """A collection with small documents beside the entries of users or nodes. Those without one have the default."""
+
+    def __init__(self, collection: str, default: T) -> None:
+        self.collection, self._default = collection, default
+        self._decode = msgspec.msgpack.Decoder(type(default)).decode
+
+    def get(self, reader: Reader, key: Key) -> T:
+        """Return the document with a key, or the default."""
+        stored = reader.document(self.collection, key)
+        return self._default if stored is None else self._decode(stored)
+
+    def among(self, found: Iterable[tuple[Key, bytes]]) -> dict[Any, T]:
+        """Return some stored documents by their keys."""
+        return {key: self._decode(stored) for key, stored in found}
+
+    def put(self, transaction: Transaction, key: Key, note: T) -> None:
+        """Store a document."""
+        transaction.put_document(self.collection, key, msgspec.msgpack.encode(note))
+
+
+AVAILABILITY = Notes("node_availability", AVAILABLE)
+"""Which orders each node takes."""
+FARMS_LEFT = Notes("node_moved", frozenset[int]())
+"""The farms that each node was moved from. The node keeps reporting them."""
 
 
 def change_availability(transaction: Transaction, node_id: str, **fields: object) -> None:
-    """Change some fields of the document of a node."""
-    before = availability_of(transaction, node_id)
-    after = msgspec.structs.replace(before, **fields)
-    if after != before:
-        transaction.put_document(AVAILABILITY, node_id, msgspec.msgpack.encode(after))
-
-
-E = TypeVar("E")
-T = TypeVar("T")
+    """Change some fields of the availability of a node."""
+    before = AVAILABILITY.get(transaction, node_id)
+    if (after := with_fields(before, **fields)) != before:
+        AVAILABILITY.put(transaction, node_id, after)
 
 
 class Facts(msgspec.Struct, gc=False):
@@ -163,6 +171,10 @@ class Entries(Generic[E]):
         body = self._schema.encode(cast("Any", entry))
         transaction.put_document(self._collection, key, body, unique=unique, indexed=indexed)
         return entry
+
+    def edit(self, transaction: Transaction, key: Key, /, **fields: object) -> E:
+        """Change some fields of an entry, and return it. Raise `NotFound` if there is none."""
+        return self.put(transaction, key, with_fields(self.existing(transaction, key), **fields))
 
     def decode(self, body: bytes) -> E:
         """Return a stored entry."""

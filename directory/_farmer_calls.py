@@ -1,12 +1,8 @@
 """The calls about farms, and those by which farmers decide on their nodes."""
 
-from __future__ import annotations
-
 from concurrent.futures import Future
 from itertools import chain
 from shlex import quote
-
-import msgspec
 
 from ..actors import Page, check_numbers, expire_due, give_up_node
 from ..bcdb import Transaction
@@ -15,8 +11,7 @@ from ..models.documents import FarmEntry, NodeEntry, Price, PublicInterface
 from ..rules import with_fields
 from ._calls import UPDATED, EntryCall, first_few, is_in, refuse_reserved, reservations_of_node
 from ._checks import check_name, name_node, name_problems, node_key_problems, refuse, value_problems
-from ._directory import farms_left
-from ._entries import AVAILABILITY, change_availability, without_unset_values
+from ._entries import AVAILABILITY, FARMS_LEFT, change_availability, without_unset_values
 
 
 class NodesSetPublicIface(EntryCall):
@@ -42,17 +37,15 @@ class NodesSetPublicIface(EntryCall):
     _unknown = "ignore"
 
     def nodes_set_public_iface(self, *, node_id: str, public: PublicInterface) -> Future[object]:
-        self._check_farmer(self._farmer_of(node_id), "node_id", guests=True)
+        self._check_owner(self._farmer_of(node_id), "node_id", guests=True)
         wanted, nodes = without_unset_values(public), self._directory.nodes
         refuse(value_problems("public_config", wanted, "public"))
 
         def change(transaction: Transaction) -> object:
-            node = nodes.existing(transaction, node_id)
-            before = without_unset_values(node.public_config)
-            stored = with_fields(wanted, version=before.version)
-            if stored != before:
-                stored = with_fields(wanted, version=before.version + 1)
-                nodes.put(transaction, node_id, with_fields(node, public_config=stored, updated=self._context.clock()))
+            stored = without_unset_values(nodes.existing(transaction, node_id).public_config)
+            if with_fields(wanted, version=stored.version) != stored:
+                stored = with_fields(wanted, version=stored.version + 1)
+                nodes.edit(transaction, node_id, public_config=stored, updated=self._context.clock())
             return self._output.type(node_id=node_id, version=stored.version)
 
         return self._write(change)
@@ -74,7 +67,7 @@ class NodesSetFreeToUse(EntryCall):
     _blocks = UPDATED
 
     def nodes_set_free_to_use(self, *, node_id: str, free_to_use: bool) -> Future[object]:
-        self._check_farmer(self._farmer_of(node_id), "node_id", guests=True)
+        self._check_owner(self._farmer_of(node_id), "node_id", guests=True)
         change = self._directory.part_change(node_id, "free_to_use", free_to_use, path="free_to_use")
         return self._write(change, self._updated)
 
@@ -103,9 +96,9 @@ class NodesEdit(EntryCall):
     def nodes_edit(
         self, *, node_id: str, name: str = "", farm_id: int | None = None, public_key: str = ""
     ) -> Future[object]:
-        self._check_farmer(self._farmer_of(node_id), "node_id")
+        self._check_owner(self._farmer_of(node_id), "node_id")
         if farm_id is not None:
-            self._check_farmer(self._directory.get_farm(farm_id).threebot_id, "farm_id")
+            self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id")
         refuse(node_key_problems(node_id, public_key, "public_key"))
         directory = self._directory
 
@@ -115,11 +108,9 @@ class NodesEdit(EntryCall):
                 name_node(transaction, node_id, name, again=True)
             if farm_id not in (None, node.farm_id):
                 directory.farms.existing(transaction, farm_id, "farm_id")
-                left = farms_left(transaction, node_id) | {node.farm_id}
-                transaction.put_document("node_moved", node_id, msgspec.msgpack.encode(sorted(left)))
+                FARMS_LEFT.put(transaction, node_id, FARMS_LEFT.get(transaction, node_id) | {node.farm_id})
             key = public_key.lower() or node.public_key_hex
-            edited = with_fields(node, farm_id=farm_id or node.farm_id, public_key_hex=key)
-            return directory.nodes.put(transaction, node_id, edited)
+            return directory.nodes.edit(transaction, node_id, farm_id=farm_id or node.farm_id, public_key_hex=key)
 
         return self._write(change)
 
@@ -144,7 +135,7 @@ class NodesRemove(EntryCall):
     """
 
     def nodes_remove(self, *, node_id: str, lost: bool = False) -> Future[object]:
-        self._check_farmer(self._farmer_of(node_id), "node_id")
+        self._check_owner(self._farmer_of(node_id), "node_id")
         context = self._context
         expire_due(context)
         if lost:
@@ -157,7 +148,7 @@ class NodesRemove(EntryCall):
                 refuse_reserved(f'node "{node_id}"', reservations_of_node(transaction, node_id), "node_id", way)
             for number in list(transaction.lookup("node_proof", "node_id", node_id)):
                 transaction.delete_document("node_proof", number)
-            for collection in ("node_moved", "node_name", AVAILABILITY, "node"):
+            for collection in (FARMS_LEFT.collection, "node_name", AVAILABILITY.collection, "node"):
                 transaction.delete_document(collection, node_id)
             return node
 
@@ -185,7 +176,7 @@ class NodesApprove(EntryCall):
     """
 
     def nodes_approve(self, *, node_id: str, approved: bool = True) -> Future[object]:
-        self._check_farmer(self._farmer_of(node_id), "node_id", guests=True)
+        self._check_owner(self._farmer_of(node_id), "node_id", guests=True)
         return self._write(self._directory.approval_change(node_id, approved=approved))
 
 
@@ -205,7 +196,7 @@ class NodesPause(EntryCall):
     """
 
     def nodes_pause(self, *, node_id: str, paused: bool = True) -> Future[object]:
-        self._check_farmer(self._farmer_of(node_id), "node_id")
+        self._check_owner(self._farmer_of(node_id), "node_id")
 
         def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.existing(transaction, node_id)
@@ -233,7 +224,7 @@ class FarmsRegister(EntryCall):
     _unknown = "ignore"
 
     def farms_register(self, *, farm: FarmEntry) -> Future[object]:
-        self._check_farmer(farm.threebot_id, "farm.threebot_id", guests=True)
+        self._check_owner(farm.threebot_id, "farm.threebot_id", guests=True)
         return self._write(self._directory.farm_change(farm), lambda stored: self._output.type(farm_id=stored.id))
 
 
@@ -318,9 +309,9 @@ class FarmsEdit(EntryCall):
         resource_prices: list[Price] | None = None,
         wallet_addresses: list[str] | None = None,
     ) -> Future[object]:
-        self._check_farmer(self._directory.get_farm(farm_id).threebot_id, "farm_id")
+        self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id")
         if farmer_tid is not None:
-            self._check_farmer(farmer_tid, "farmer_tid")
+            self._check_owner(farmer_tid, "farmer_tid")
             self._context.phonebook.get(farmer_tid)
         given = {"resource_prices": without_unset_values(resource_prices), "wallet_addresses": wallet_addresses}
         lists = {field: value for field, value in given.items() if value is not None}
@@ -353,7 +344,7 @@ class FarmsRemove(EntryCall):
     """
 
     def farms_remove(self, *, farm_id: int) -> Future[object]:
-        self._check_farmer(self._directory.get_farm(farm_id).threebot_id, "farm_id")
+        self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id")
 
         def change(transaction: Transaction) -> FarmEntry:
             farm = self._directory.farms.existing(transaction, farm_id)

@@ -1,7 +1,5 @@
 """The calls that read nodes, and find nodes with room."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from operator import itemgetter
 
@@ -15,7 +13,7 @@ from ..rules import AVAILABLE, NOTHING, Availability, Room, total_of
 from ..schema import NOT_SET
 from ._calls import EntryCall, is_in
 from ._checks import LONGEST_NODE_ID
-from ._entries import AVAILABILITY, read_availability
+from ._entries import AVAILABILITY
 
 _SILENT = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so a silent node has missed two reports
 _SIZE = 300  # the approximate size of a node in the reply, in bytes
@@ -55,7 +53,7 @@ def rooms_of_nodes(context: Context, farm_id: int = 0) -> list[NodeRoom]:
     polled = {node_id: now - int(silence) for silence, node_id in context.meters.polls.silences()}
     with context.store.read() as reader:
         nodes = [_decode(stored) for _, stored in reader.documents("node")]
-        availability = read_availability(reader.documents(AVAILABILITY))
+        availability = AVAILABILITY.among(reader.documents(AVAILABILITY.collection))
     if farm_id:
         nodes = [node for node in nodes if node.farm_id == farm_id]
     for node in nodes:
@@ -138,9 +136,8 @@ class NodesList(EntryCall):
         if len(cursor.encode()) > LONGEST_NODE_ID:
             message = f"must be the last node id of the previous page, at most {LONGEST_NODE_ID} bytes"
             raise InputError(message, path="cursor")
-        page = Page(limit, self._request.page_bytes)
         nodes = self._directory.nodes.list(
-            page,
+            Page(limit, self._request.page_bytes),
             where=("farm_id", farm_id) if farm_id else None,
             after=cursor or None,
             fits=lambda node: is_in(node.location, city, country),

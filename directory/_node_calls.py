@@ -1,7 +1,5 @@
 """The calls that nodes make about themselves."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping
@@ -45,10 +43,10 @@ class NodesAdd(EntryCall):
     def nodes_add(self, *, node: NodeEntry, name: str = "") -> Future[object]:
         role = self._caller.role
         if role is Role.user:
-            self._check_farmer(self._farmer_to_be(node), "node.farm_id")
+            self._check_owner(self._farmer_to_be(node), "node.farm_id")
         else:
             acting_node(self._caller, node.node_id, path="node.node_id")
-        decides = role in (Role.host, Role.operator, Role.user)
+        decides = self._is_operator or role is Role.user
         if name and not decides:
             message = f"only the operator and the farmer can name a node; you are {self._caller}"
             raise PermissionDenied(message, path="name")
@@ -228,12 +226,12 @@ class NodesOffer(_NodeCall):
         refuse(offer_problems(kinds, images))
         offer = {"kinds": tuple(kinds), "images": tuple(images), "public_ip6": public_ip6}
 
-        def change(transaction: Transaction) -> object:
-            node = with_fields(self._directory.nodes.existing(transaction, node_id), updated=self._context.clock())
+        def change(transaction: Transaction) -> NodeEntry:
+            node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())
             change_availability(transaction, node_id, **offer)
-            return self._updated(self._directory.nodes.put(transaction, node_id, node))
+            return node
 
-        return self._write(change)
+        return self._write(change, self._updated)
 
 
 def _hash(description: dict[str, Any]) -> str:

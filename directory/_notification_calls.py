@@ -1,7 +1,5 @@
 """The calls about notifications: what users want to be told, and where (``docs/notifications.md``)."""
 
-from __future__ import annotations
-
 import re
 from concurrent.futures import Future
 from urllib.parse import quote
@@ -12,12 +10,11 @@ from ..bcdb import Reader, Transaction
 from ..errors import InputError, NotFound
 from ..schema import brief, shown
 from ._calls import EntryCall
+from ._entries import Notes
 
 ADDRESS = "{address}"
 """Stands for the address of a user in the URL of a service."""
 KINDS = ("waits", "fails", "ends")
-WISHES = "notification"
-"""The collection with the wishes of users, by threebot id."""
 _BY_MAIL = ("mail", "brevo:", "resend:", "sendgrid:", "ses:", "smtp2go:", "sparkpost:")
 """How the URLs of services that send mail begin."""
 _MAIL = re.compile(r"\w[\w.+-]*@[\w-]+(\.[\w-]+)*", re.ASCII)
@@ -34,12 +31,12 @@ class Wishes(msgspec.Struct, frozen=True, array_like=True):
     about: tuple[str, ...] = ()
 
 
-_decode = msgspec.msgpack.Decoder(Wishes).decode
+WISHES = Notes("notification", Wishes())
 
 
 def wishes_in(reader: Reader) -> dict[int, Wishes]:
     """Return the wishes of all users, by threebot id."""
-    return {int(tid): _decode(body) for tid, body in reader.documents(WISHES)}
+    return WISHES.among(reader.documents(WISHES.collection))
 
 
 def url_for(service: str, address: str) -> str:
@@ -82,11 +79,10 @@ class UsersGetNotifications(_NotificationCall):
     """
 
     def users_get_notifications(self, *, tid: int) -> object:
-        self._check_farmer(tid, "tid", who="the user")
+        self._check_owner(tid, "tid", who="the user")
         self._phonebook.get(tid)
         with self._context.store.read() as reader:
-            stored = reader.document(WISHES, tid)
-        return self._reply(_decode(stored) if stored else Wishes())
+            return self._reply(WISHES.get(reader, tid))
 
 
 class UsersSetNotifications(_NotificationCall):
@@ -106,7 +102,7 @@ class UsersSetNotifications(_NotificationCall):
     def users_set_notifications(
         self, *, tid: int, service: str = "", address: str = "", about: list[str] | None = None
     ) -> Future[object]:
-        self._check_farmer(tid, "tid", who="the user")
+        self._check_owner(tid, "tid", who="the user")
         user, services, wishes = self._phonebook.get(tid), self._context.services, Wishes()
         if service:
             if service not in services:
@@ -120,9 +116,9 @@ class UsersSetNotifications(_NotificationCall):
         def change(transaction: Transaction) -> Wishes:
             self._phonebook.users.existing(transaction, tid)
             if service:
-                transaction.put_document(WISHES, tid, msgspec.msgpack.encode(wishes))
+                WISHES.put(transaction, tid, wishes)
             else:
-                transaction.delete_document(WISHES, tid)
+                transaction.delete_document(WISHES.collection, tid)
             return wishes
 
         return self._write(change, self._reply)

@@ -1,7 +1,5 @@
 """The phonebook: threebot ids, names and public keys, and their signed changes."""
 
-from __future__ import annotations
-
 import builtins
 import hashlib
 import re
@@ -13,18 +11,17 @@ from typing import TypeAlias
 import msgspec
 
 from ..actors import Page
-from ..bcdb import Change, Key, Reader, Store, Transaction
+from ..bcdb import Change, Key, Store, Transaction
 from ..errors import Conflict, InputError, PermissionDenied, Problem
 from ..models.documents import UserEntry
 from ..rules import user_bytes, verifies, with_fields
 from ..schema import Registry, brief, near_miss, shown
 from ._checks import check_name, key_problems, name_problems, number_problems, refuse, same_name, text_problems
-from ._entries import Entries, facts_of
+from ._entries import Entries, Notes, facts_of
 
 UserChange: TypeAlias = Callable[[Transaction, UserEntry], UserEntry]
 """Changes the entry of an existing user, and returns it."""
 
-_CHANGES = "user_change"
 _FIELDS = ("name", "email", "pubkey", "ipaddr", "description")  # those that users set
 _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
 _SIGNATURE = re.compile(r"[0-9a-fA-F]{128}")
@@ -39,12 +36,6 @@ class LastChange(msgspec.Struct, frozen=True, array_like=True):
     counter: int = 0
     digest: bytes = b""
 
-    @classmethod
-    def read(cls, reader: Reader, tid: int) -> LastChange:
-        """Return the last change of a user."""
-        body = reader.document(_CHANGES, tid)
-        return cls() if body is None else msgspec.msgpack.decode(body, type=cls)
-
     def refuse_replay(self, counter: int) -> None:
         """Raise `Conflict` if the counter of a new change is not higher."""
         if counter <= self.counter:
@@ -54,9 +45,9 @@ class LastChange(msgspec.Struct, frozen=True, array_like=True):
             )
             raise Conflict(message, path="counter")
 
-    def put(self, transaction: Transaction, tid: int) -> None:
-        """Store it. It is kept after the user is removed, so that the id is not reused."""
-        transaction.put_document(_CHANGES, tid, msgspec.msgpack.encode(self))
+
+_LAST_CHANGES = Notes("user_change", LastChange())
+"""The last change of each user. It is kept after the user is removed, so that the id is not reused."""
 
 
 class Phonebook:
@@ -120,7 +111,7 @@ class Phonebook:
         """Return the counter of the last change of a user's entry; 0 if it was never changed."""
         with self._store.read() as reader:
             self.users.existing(reader, tid)
-            return LastChange.read(reader, tid).counter
+            return _LAST_CHANGES.get(reader, tid).counter
 
     def put_new(
         self, transaction: Transaction, fields: Mapping[str, str], path: str, tid: int | None = None
@@ -134,7 +125,7 @@ class Phonebook:
             tid = transaction.next_number("user")
         elif (holder := self.users.read(transaction, tid)) is not None:
             raise Conflict(f'threebot id {tid} already belongs to "{holder.name}"', path="tid")
-        elif LastChange.read(transaction, tid).counter:
+        elif _LAST_CHANGES.get(transaction, tid).counter:
             raise Conflict(f"threebot id {tid} belonged to a removed user, and cannot be reused", path="tid")
         transaction.raise_number("user", tid)
         return self.users.put(transaction, tid, self.users.new(id=tid, **fields))
@@ -171,21 +162,21 @@ class Phonebook:
         """
         digest = hashlib.sha256((json if purpose == "update" else f"{purpose} {json}").encode()).digest()
         with self._store.read() as reader:
-            key, last = self.users.existing(reader, tid).pubkey, LastChange.read(reader, tid)
+            key, last = self.users.existing(reader, tid).pubkey, _LAST_CHANGES.get(reader, tid)
         if signature and counter is not None and LastChange(counter, digest) != last:
             last.refuse_replay(counter)  # check this first: after a key change, a replay would look like a forgery
             message = user_bytes(json, tid=tid, counter=counter, purpose=purpose)
             _verify(key, signature, message, "the key in the phonebook")
 
         def once(transaction: Transaction) -> UserEntry:
-            user, last = self.users.existing(transaction, tid), LastChange.read(transaction, tid)
+            user, last = self.users.existing(transaction, tid), _LAST_CHANGES.get(transaction, tid)
             made = LastChange(last.counter + 1 if counter is None else counter, digest)
             if made == last:
                 return user
             last.refuse_replay(made.counter)
             if signature and user.pubkey != key:
                 raise PermissionDenied("the key has just been changed; sign again with the new one", path="signature")
-            made.put(transaction, tid)
+            _LAST_CHANGES.put(transaction, tid, made)
             return change(transaction, user)
 
         return once

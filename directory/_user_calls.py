@@ -1,7 +1,5 @@
 """The calls about users."""
 
-from __future__ import annotations
-
 from concurrent.futures import Future
 
 from ..actors import Access, Role, check_numbers, expire_due
@@ -23,13 +21,8 @@ class _UserCall(EntryCall):
 
     _blocks = {"out": "!tfgrid.phonebook.user.1"}  # noqa: RUF012 - as the base has it
 
-    @property
-    def _purpose(self) -> str:
-        """The purpose in the signed text of a change: ``update``, ``edit`` or ``remove``."""
-        return self._call.name.removeprefix("users_")
-
     def _check_signed(self, signature: str) -> None:
-        if not signature and self._caller.role not in (Role.host, Role.operator):
+        if not signature and not self._is_operator:
             needed, typed = "the signature of the user", "the user's key, as --sign-with KEY"
             message = f"{self._call.name} needs {needed}; only the operator can leave it out"
             raise PermissionDenied(message, path="signature", next_step=typed, advice=needed)
@@ -41,12 +34,6 @@ class _UserCall(EntryCall):
             raise InputError(f"is missing; {self._call.name} needs it with a signature", path="counter")
         if counter is not None and counter < 1:
             raise InputError(f"must be 1 or more, not {counter}", path="counter")
-
-    def _update(self, tid: int, json: str, counter: int | None, signature: str) -> Future[object]:
-        self._check_change(counter, signature)
-        return self._write(
-            self._phonebook.update(tid, json, counter=counter, signature=signature, purpose=self._purpose)
-        )
 
     def _shown(self, user: UserEntry) -> UserEntry:
         is_own = self._caller.role is Role.user and self._caller.tid == user.id
@@ -72,7 +59,7 @@ class UsersRegister(_UserCall):
 
     def users_register(self, *, json: str, signature: str = "") -> Future[object]:
         self._check_signed(signature)
-        if not self._context.settings.newcomers and self._caller.role not in (Role.host, Role.operator):
+        if not self._context.settings.newcomers and not self._is_operator:
             raise PermissionDenied("only the operator adds users here; ask for an entry")
         return self._write(self._phonebook.register(json, signature))
 
@@ -146,7 +133,8 @@ class UsersUpdate(_UserCall):
     _access = Access.anybody
 
     def users_update(self, *, tid: int, json: str, counter: int | None = None, signature: str = "") -> Future[object]:
-        return self._update(tid, json, counter, signature)
+        self._check_change(counter, signature)
+        return self._write(self._phonebook.update(tid, json, counter=counter, signature=signature))
 
 
 class UsersEdit(_UserCall):
@@ -167,7 +155,8 @@ class UsersEdit(_UserCall):
     _access = Access.anybody
 
     def users_edit(self, *, tid: int, json: str, counter: int | None = None, signature: str = "") -> Future[object]:
-        return self._update(tid, json, counter, signature)
+        self._check_change(counter, signature)
+        return self._write(self._phonebook.update(tid, json, counter=counter, signature=signature, purpose="edit"))
 
 
 class UsersRemove(_UserCall):
@@ -200,10 +189,10 @@ class UsersRemove(_UserCall):
                 advice = f"set another farmer first: workloadmanager farm edit {few.partition(',')[0]} --farmer TID"
                 raise Conflict(f"{what} is the farmer of farm {few}; {advice}", path="tid")
             transaction.delete_document("user", tid)
-            transaction.delete_document(WISHES, tid)
+            transaction.delete_document(WISHES.collection, tid)
             return user
 
-        removal = self._phonebook.signed(change, tid, "", counter=counter, signature=signature, purpose=self._purpose)
+        removal = self._phonebook.signed(change, tid, "", counter=counter, signature=signature, purpose="remove")
         # All reservations are read outside of the transaction, so that other changes do not wait.
         with context.store.read() as reader:
             seen = reader.number("reservation")
