@@ -4,8 +4,6 @@
 server, and a `NodeAgent` does the work of a node: ``docs/client.md``.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The health checks, which ``workloadmanager doctor`` shares, and the data of ``INFO``."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -1,7 +1,5 @@
 """Metrics for Prometheus. ``docs/operating.md`` says what to watch."""
 
-from __future__ import annotations
-
 import platform
 import time
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,14 +1,12 @@
 """The parts of a running workload manager, and how their actors are asked."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, fields
-from typing import Any
+from typing import Any, Self
 
 import pykka
 
@@ -58,32 +56,6 @@ class ServerFigures:
     unsent: int = 0  # bytes of replies that clients have not read yet
     certificate_until: int = 0  # when the TLS certificate expires, in seconds since 1970; 0 without one
     certificate_problem: str = ""  # why the renewed one cannot be used
-
-
-@dataclass(slots=True, eq=False, repr=False)
-class Runtime:
-    """The parts of a running workload manager."""
-
-    place: str  # the path or address of the store, without a password
-    context: Context  # shared by the actors
-    supervisor: Supervisor
-    calls: Calls
-    loader: Loader  # with the status of all packages
-    stopper: Stopper
-    addresses: Callable[[], tuple[str, ...]] = tuple  # of the server
-    server: Callable[[], ServerFigures | None] = lambda: None  # None if there is no server
-
-    @property
-    def has_database(self) -> bool:
-        """Whether the store is in a database, which can be unreachable while everything here runs."""
-        return is_database(self.place)
-
-    def inboxes(self) -> Iterator[tuple[str, int, int]]:
-        """Yield each actor's name, how many messages wait for it, and the limit."""
-        for name, actor_ref in self.supervisor.everybody.items():
-            inbox = actor_ref.actor_inbox
-            if isinstance(inbox, Inbox):
-                yield name.lstrip("_"), inbox.waiting(), inbox.limit
 
 
 class Calls:
@@ -174,6 +146,32 @@ class Calls:
         return Unavailable(message if self._is_open else "the workload manager is stopped; start it again", call=name)
 
 
+@dataclass(slots=True, eq=False, repr=False)
+class Runtime:
+    """The parts of a running workload manager."""
+
+    place: str  # the path or address of the store, without a password
+    context: Context  # shared by the actors
+    supervisor: Supervisor
+    calls: Calls
+    loader: Loader  # with the status of all packages
+    stopper: Stopper
+    addresses: Callable[[], tuple[str, ...]] = tuple  # of the server
+    server: Callable[[], ServerFigures | None] = lambda: None  # None if there is no server
+
+    @property
+    def has_database(self) -> bool:
+        """Whether the store is in a database, which can be unreachable while everything here runs."""
+        return is_database(self.place)
+
+    def inboxes(self) -> Iterator[tuple[str, int, int]]:
+        """Yield each actor's name, how many messages wait for it, and the limit."""
+        for name, actor_ref in self.supervisor.everybody.items():
+            inbox = actor_ref.actor_inbox
+            if isinstance(inbox, Inbox):
+                yield name.lstrip("_"), inbox.waiting(), inbox.limit
+
+
 @dataclass(slots=True, kw_only=True)
 class PackageContext(Context):
     """The context of an actor of another package: `workloadmanager.actors.Context` with more attributes."""
@@ -184,7 +182,7 @@ class PackageContext(Context):
     calls: Calls  # the calls of all packages
 
     @classmethod
-    def of(cls, context: Context, manifest: Manifest, calls: Calls) -> PackageContext:
+    def of(cls, context: Context, manifest: Manifest, calls: Calls) -> Self:
         """Create the context of a package from that of the host."""
         shared = {field.name: getattr(context, field.name) for field in fields(Context) if field.init}
         return cls(

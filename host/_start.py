@@ -1,7 +1,5 @@
 """Starts the parts of a workload manager in order, with the operator's settings."""
 
-from __future__ import annotations
-
 import inspect
 import logging
 import threading

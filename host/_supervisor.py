@@ -1,7 +1,5 @@
 """Starts actors, and restarts them after a crash, with growing pauses."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Runs containers with podman, each with users of its customer and a root file system of a fixed size."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """The firewall around the networks of customers: from them, nobody reaches the machine, its networks or each other."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

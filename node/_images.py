@@ -1,7 +1,5 @@
 """The images of containers: loading them, and removing those that nobody uses any more."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Mapping

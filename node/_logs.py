@@ -1,7 +1,5 @@
 """The output of containers, which their customers read at ``http://10.20.1.1/7-2/log`` in their own network."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

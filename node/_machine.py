@@ -1,7 +1,5 @@
 """This machine as a node: it deploys, checks and deletes workloads, and tells the server what it has and offers."""
 
-from __future__ import annotations
-
 import platform
 import time
 from collections.abc import Callable, Mapping

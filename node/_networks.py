@@ -4,8 +4,6 @@ Each is a network namespace of its own, with a bridge for its containers, a Wire
 the customer's computer, and a way out. So customers can use the same addresses, and cannot see each other.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Runs the programs that a node needs, such as podman, mount and nft, and work that takes long."""
 
-from __future__ import annotations
-
 import ctypes
 import logging
 import subprocess

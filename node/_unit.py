@@ -1,7 +1,5 @@
 """A workload and its places on this machine. Disks are file systems of a fixed size in files."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path
