@@ -150,11 +150,10 @@ class NodesRemove(EntryCall):
                 transaction.delete_document("node_proof", number)
             for collection in (FARMS_LEFT.collection, "node_name", AVAILABILITY.collection, "node"):
                 transaction.delete_document(collection, node_id)
+            context.meters.polls.forget(node_id)
             return node
 
-        removed = self._write(change)
-        removed.add_done_callback(lambda _: context.meters.polls.forget(node_id))
-        return removed
+        return self._write(change)
 
 
 class NodesApprove(EntryCall):

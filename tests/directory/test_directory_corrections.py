@@ -121,6 +121,19 @@ def test_a_node_stays_while_reservations_need_it(world, node_id):
     assert world.call("nodes_add", node={"node_id": f"{node_id} is gone", "farm_id": 1}).farm_id == 1, "it is free"
 
 
+def test_a_node_whose_removal_is_refused_still_counts_as_seen(world, node_id):
+    """Its polls are forgotten only with the node."""
+    world.register(world.order(volumes=[{"workload_id": 1, "node_id": node_id, "size": 1}]))
+    world.call("workloads_list", node_id=node_id)
+    seen = f'node_silence_seconds{{node="{node_id}"}}'
+    with pytest.raises(Conflict):
+        world.call("nodes_remove", node_id=node_id)
+    assert seen in world.manager.metrics()
+    world.clock.now += 601
+    world.call("nodes_remove", node_id=node_id)
+    assert seen not in world.manager.metrics()
+
+
 def test_a_farm_stays_while_it_has_nodes(ask, node_id):
     """Its id is not given again."""
     farm_id = ask("farms_register", {"farm": {"name": f"farm of {node_id}", "threebot_id": 5}}).farm_id
