@@ -31,7 +31,7 @@ class Wishes(msgspec.Struct, frozen=True, array_like=True):
     about: tuple[str, ...] = ()
 
 
-WISHES = Notes("notification", Wishes())
+WISHES = Notes("user_notification", Wishes())
 
 
 def wishes_in(reader: Reader) -> dict[int, Wishes]:

@@ -33,7 +33,11 @@ logger = logging.getLogger(__name__)
 _IMPORT_PREFIX = "threebot_package_"
 """The prefix of the import names of packages that are not installed. Each start uses new names, to load new code."""
 _numbers = itertools.count(1)
-_HOST_COLLECTIONS = dict.fromkeys(("user", "user_change", "farm", "node", "node_proof"), "the host")
+_HOST_COLLECTIONS = (
+    *("user", "user_change", "user_notification", "notification_sent", "farm", "node", "node_availability"),
+    *("node_lost", "node_moved", "node_name", "node_proof", "clock", "held", "refund", "registration_keys"),
+    *("reservation_metadata", "reserved_room"),
+)
 
 
 class Loaded(NamedTuple):
@@ -150,7 +154,7 @@ class Loader:
     def _check_collections(self, manifest: Manifest) -> None:
         """Refuse a bcdb collection that belongs to the host or to another package."""
         others = {name: loaded.manifest.name for loaded in self.packages for name in loaded.manifest.collections}
-        claimed = {**others, **_HOST_COLLECTIONS}
+        claimed = others | dict.fromkeys(_HOST_COLLECTIONS, "the host")
         for position, name in enumerate(manifest.collections):
             if name in claimed:
                 raise Conflict(f'the bcdb "{name}" belongs to {claimed[name]}', path=f"bcdbs[{position}].name")
