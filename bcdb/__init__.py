@@ -7,6 +7,7 @@ from ..released import Counts, Together, once_together
 from ._clock import Timekeeper, stored_clock
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE
+from ._open import open_store
 from ._reader import Reader
 from ._records import (
     EVERYTHING,
@@ -25,29 +26,24 @@ from ._records import (
     Vitals,
     WriterFigures,
 )
-from ._store import Store, open_store
+from ._store import Store
 from ._transaction import Transaction
 from ._writer import Change, Hear, next_origin, origin_name
 
 if TYPE_CHECKING:
-    from ._archive import Copy, copy_store
-    from ._care import (
-        Backup,
-        Compacted,
-        Contents,
+    from ._backup import Backup, Contents
+    from ._examine import (
         DatabaseExamination,
         Examination,
         Examined,
         OldReader,
         OldWork,
         Recognised,
-        compact_store,
         examine_database,
         examine_store,
         recognise_store,
-        restore_store,
-        upgrade_store,
     )
+    from ._maintenance import Compacted, Copy, compact_store, copy_store, restore_store, upgrade_store
 
 # Opening a store, and its state:
 __all__ = ["MAP_SIZE", "Histogram", "Room", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]
@@ -65,7 +61,7 @@ __all__ += ["Counts", "Together", "once_together"]
 
 def __getattr__(name: str) -> object:
     """Import maintenance functions on first use, so that programs start faster."""
-    if name not in __all__:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    home = import_module("._archive" if name in ("Copy", "copy_store") else "._care", __name__)
-    return globals().setdefault(name, getattr(home, name))
+    for home in ("._backup", "._examine", "._maintenance") if name in __all__ else ():
+        if found := getattr(import_module(home, __name__), name, None):
+            return globals().setdefault(name, found)
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

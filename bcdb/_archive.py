@@ -1,14 +1,11 @@
-"""Moves the contents of stores of any kind: as an archive (``docs/store.md``), or as a copy."""
+"""Archives: the contents of a store of any kind, as a stream of entries (``docs/store.md``)."""
 
 from __future__ import annotations
 
 import hashlib
-import heapq
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import partial
-from itertools import groupby, islice, repeat
-from typing import TYPE_CHECKING, BinaryIO, NamedTuple
+from collections.abc import Callable, Iterable, Iterator
+from typing import BinaryIO
 
 import msgpack  # type: ignore[import-untyped]  # the library carries no types
 import msgspec
@@ -18,10 +15,7 @@ from . import _keys as keys
 from ._check import misplaced
 from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode, encode
 from ._tables import COUNTERS, DOCUMENTS, HISTORY, PENDING, RESERVATIONS, SIGNATURES, View
-from ._transaction import Transaction, fixed_fields
-
-if TYPE_CHECKING:
-    from ._store import Store
+from ._transaction import Transaction
 
 ARCHIVE = 1  # the version of the archive's format
 _NAME = "workloadmanager.bcdb"
@@ -29,7 +23,6 @@ _LAYOUT = 3
 """The layout in the header. Entries are the same in later ones, and released versions refuse a higher number."""
 
 _CHUNK = 64 * 1024
-_TOGETHER = 200  # how many differences are written to a copy in one change
 
 
 class Entry(msgspec.Struct, array_like=True, frozen=True):
@@ -72,8 +65,6 @@ class DocumentEntry(Entry, frozen=True, tag="document"):
 
 Placed = tuple[tuple[int, bytes], Entry]
 """An entry after its sort key: the number of its kind, and its key in the table."""
-
-Difference = tuple[Entry | None, Entry | None]  # an entry as the source of a copy has it, and as the target has it
 
 
 def entries_of(view: View) -> Iterator[Placed]:
@@ -211,81 +202,3 @@ def _refuse_misplaced(transaction: Transaction, what: str, reservation_id: int, 
     """Refuse an entry without its reservation. Reservations come first in an archive."""
     for sentence in misplaced(transaction, what, reservation_id, node_id):
         raise InputError(sentence)
-
-
-class Copy(NamedTuple):
-    """The result of copying a store: entries of the source, and entries written to or removed from the target."""
-
-    entries: int
-    changed: int
-
-
-def copy_store(source: Store, target: Store, progress: Progress | None = None, *, replace: bool = False) -> Copy:
-    """Copy a store to another one, as it was when the copy began.
-
-    It writes only differences. So copy once while the source is in use, and once more, quickly, after the last change.
-    If the target is not an earlier state of the source, it is replaced in one transaction. A target with reservations
-    of another grid is a `Conflict`, unless ``replace`` is set. Others cannot use the target meanwhile.
-    """
-    if not replace:
-        _refuse_others(source, target)
-    try:
-        with source.entries() as (total, wanted), target.entries() as (_, found):
-            changed, differences = 0, _differences(counted(wanted, progress, total), found)
-            while together := list(islice(differences, _TOGETHER)):
-                target.write(partial(_write, together))
-                changed += len(together)
-            return Copy(total, changed)
-    except Conflict:
-        with source.entries() as (total, wanted), target.rewriting(replace=True) as transaction:
-            for _, entry in counted(wanted, progress, total):
-                store_entry(transaction, entry)
-            return Copy(total, total)
-
-
-def _refuse_others(source: Store, target: Store) -> None:
-    """Raise `Conflict` if the target has data that the source does not have: the two may have been swapped."""
-    with source.entries() as (ours_total, _), target.entries() as (theirs_total, _):
-        if theirs_total and not ours_total:  # documents count only then, as they can be removed
-            message = "the source is empty, and the target is not: swap the two, or empty the target with --replace"
-            raise Conflict(message)
-    with source.read() as ours, target.read() as theirs:
-        for record in theirs.find():
-            known = ours.get(record.id)
-            if known is None or fixed_fields(known) != fixed_fields(record):
-                message = f"the target holds a reservation {record.id} that the source does not have"
-                raise Conflict(f"{message}; copy into a new store, or replace everything in this one with --replace")
-
-
-def _write(differences: Sequence[Difference], transaction: Transaction) -> None:
-    """Write differences. Raises `Conflict` if the target has other data, or a unique value moved between batches."""
-    for _, found in differences:  # first of all, as it can free unique values
-        if isinstance(found, PendingEntry):
-            transaction.dequeue(found.node_id, found.reservation_id, found.workload_id)
-        elif isinstance(found, DocumentEntry):
-            transaction.delete_document(found.collection, found.key)
-    for difference in differences:
-        match difference:
-            case None, PendingEntry() | DocumentEntry():
-                pass
-            case ReservationEntry() as wanted, ReservationEntry():
-                transaction.replace(wanted.record)
-            case CounterEntry() as wanted, _ if transaction.raise_number(wanted.name, wanted.value) == wanted.value:
-                pass
-            case Entry() as wanted, None | DocumentEntry() if not isinstance(wanted, CounterEntry):
-                store_entry(transaction, wanted)
-            case _:
-                raise Conflict("the target has data that the source never had")
-
-
-def _differences(wanted: Iterable[Placed], found: Iterable[Placed]) -> Iterator[Difference]:
-    """Yield what differs between two stores, whose entries come in the same order."""
-    both = heapq.merge(zip(wanted, repeat("wanted")), zip(found, repeat("found")), key=_place)
-    for _, entries in groupby(both, key=_place):
-        sides = {side: entry for (_, entry), side in entries}
-        if sides.get("wanted") != sides.get("found"):
-            yield sides.get("wanted"), sides.get("found")
-
-
-def _place(row: tuple[Placed, str]) -> tuple[int, bytes]:
-    return row[0][0]

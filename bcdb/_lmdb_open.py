@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 
 import lmdb
 
-from ..errors import Conflict, InputError, Unavailable, printable
+from ..errors import Conflict, InputError, NotFound, Unavailable, printable
 from . import _files as files
 from . import _keys as keys
 from ._check import rebuild_tables
@@ -55,7 +55,7 @@ def open_directory(directory: Path, map_size: int = MAP_SIZE, *, allow_read_only
             _make_files(directory, map_size)
         files.warn_of_rights(directory)
         while (tables := _share(directory, map_size, writes=writes)) is None:
-            with alone(directory, map_size=map_size, patience=_PATIENCE) as (earlier, layout):
+            with open_exclusively(directory, map_size=map_size, patience=_PATIENCE) as (earlier, layout):
                 if layout != LAYOUT:  # else another process was faster
                     _log.warning("upgrading the store %s to layout %s, which may take minutes", directory, LAYOUT)
                     upgrade_tables(earlier)
@@ -71,6 +71,19 @@ def open_memory(map_size: int = MAP_SIZE) -> LmdbTables:
         with tables.environment.begin(write=True) as transaction:
             tables.open_tables(transaction)
         return tables
+
+
+def closed_store(path: str | Path) -> Path:
+    """Return the directory of a store on disk. Raises an error if it is missing, or open in this process."""
+    if str(path) == files.MEMORY:
+        raise InputError("a store in memory has no file; name the directory of one on disk")
+    files.require_folder(path)
+    directory = Path(path)
+    if not (directory / files.DATA_FILE).is_file():
+        raise NotFound(f"there is no store at {directory}", next_step="user add NAME")
+    wait_for_closing()
+    refuse_open(directory)
+    return directory
 
 
 def opened(directory: Path, map_size: int = 0, *, reading: bool = False, shared: bool = True) -> LmdbTables:
@@ -95,8 +108,10 @@ def opened(directory: Path, map_size: int = 0, *, reading: bool = False, shared:
 
 
 @contextmanager
-def alone(directory: Path, *, map_size: int = MAP_SIZE, patience: float = 0) -> Iterator[tuple[LmdbTables, int]]:
-    """Open a store exclusively for a block, which gets its tables and layout. Processes that open it meanwhile wait."""
+def open_exclusively(
+    directory: Path, *, map_size: int = MAP_SIZE, patience: float = 0
+) -> Iterator[tuple[LmdbTables, int]]:
+    """Open a store for a block, which gets its tables and layout. Processes that open it meanwhile wait."""
     with (
         translated(str(directory)),
         files.locked(directory, alone=True, patience=patience),
@@ -108,7 +123,7 @@ def alone(directory: Path, *, map_size: int = MAP_SIZE, patience: float = 0) -> 
 def upgrade_tables(
     tables: LmdbTables, progress: Progress | None = None, before_commit: Callable[[LmdbView], object] | None = None
 ) -> None:
-    """Upgrade a store, which the caller has `alone`, in one transaction. ``before_commit`` can refuse the result."""
+    """Upgrade a store that is open exclusively, in one transaction. ``before_commit`` can refuse the result."""
     layout = read_layout(tables)
     with tables.writing() as view:
         tables.open_tables(view.transaction)

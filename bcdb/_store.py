@@ -1,4 +1,4 @@
-"""Stores: what they have in common, those on disk and in memory, and `open_store` for all kinds."""
+"""What stores of all kinds do."""
 
 from __future__ import annotations
 
@@ -11,29 +11,25 @@ from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
-from importlib import import_module
 from itertools import islice
 from pathlib import Path
 from threading import Thread, current_thread
-from types import ModuleType
 from typing import TYPE_CHECKING, BinaryIO, ClassVar
 
 from ..errors import Conflict, InputError, Internal, Unavailable
 from ..released import with_released
 from ._check import check_tables, rebuild_tables
-from ._files import MEMORY, is_database, require_folder
 from ._keys import OWN, read_document
-from ._lmdb import LmdbTables, LmdbView
-from ._lmdb_open import LAYOUT, MAP_SIZE, open_directory, open_memory
+from ._lmdb import LmdbTables
 from ._reader import Reader, TablesReader
 from ._records import Expected, Key, Progress, Statistics, StoreSize, T, Vitals
 from ._tables import CLOSED, COUNTERS, DOCUMENTS, PENDING, TABLES, DraftView, View, WritableView
 from ._transaction import TablesTransaction, Transaction
-from ._writer import WAITING, Change, Committer, Hear, Writer
+from ._writer import Change, Committer, Hear, Writer
 
 if TYPE_CHECKING:
     from ._archive import Placed
-    from ._care import Backup
+    from ._backup import Backup
 
 
 @with_released
@@ -150,7 +146,7 @@ class Store(AbstractContextManager["Store"], ABC):
 
         ``compact`` leaves out unused space; ``verify`` checks the copy before the folder gets its name.
         """
-        from ._care import backed_up
+        from ._backup import backed_up
 
         self._refuse_unusable()
         self._refuse_deadlock()
@@ -260,62 +256,3 @@ class Store(AbstractContextManager["Store"], ABC):
     def _refuse_deadlock(self) -> None:
         if self._writer.is_current() or self._alone_in is current_thread():
             raise Internal("a change or its callback cannot wait for another change; submit that one, and do not wait")
-
-
-class TablesStore(Store):
-    """A store on disk, or in memory."""
-
-    layout = LAYOUT
-
-    def __init__(self, tables: LmdbTables, waiting: int) -> None:
-        self._tables = tables
-        self._on_disk = None if tables.place == MEMORY else tables
-        self._start_writer(tables, waiting)
-
-    def changes_elsewhere(self) -> int:
-        self._refuse_unusable()
-        return self._tables.changes_elsewhere()
-
-    def _view(self) -> LmdbView:
-        self._refuse_unusable()
-        return LmdbView(self._tables)
-
-    def _writable_view(self) -> AbstractContextManager[LmdbView]:
-        return self._tables.writing()
-
-    def _size(self, view: View) -> StoreSize:  # noqa: ARG002 - the file has its size
-        return self._tables.size()
-
-
-def open_store(
-    path: str | Path, *, map_size: int = MAP_SIZE, waiting: int = WAITING, allow_read_only: bool = False
-) -> Store:
-    """Open a store, or make a new one.
-
-    Arguments:
-        path: a directory, which is created if missing; ``postgresql://…`` for a database, whose tables are created if
-            missing; ``:memory:`` for a temporary store.
-        map_size: the maximum size of a store on disk in bytes; it uses only address space.
-        waiting: the maximum number of waiting changes; more are refused with `Overloaded`.
-        allow_read_only: if this user cannot write to a store on disk, open it anyway, and refuse changes. No other
-            process can have it open meanwhile.
-    """
-    named = str(path)
-    if named == MEMORY:
-        return TablesStore(open_memory(map_size), waiting)
-    if is_database(path):
-        store: Store = import_postgres().open_postgres(named, waiting)
-        return store
-    require_folder(path)
-    if not named or "\0" in named:
-        raise InputError(f"a store needs a path: a directory, or {MEMORY}")
-    return TablesStore(open_directory(Path(path), map_size, allow_read_only=allow_read_only), waiting)
-
-
-def import_postgres() -> ModuleType:
-    """Import the store on PostgreSQL on first use, as its libraries are optional."""
-    try:
-        return import_module(".postgres", __package__)
-    except ImportError as error:
-        needed = f"a store on PostgreSQL needs {error.name}, which is not installed"
-        raise InputError(f"{needed}: pip install 'workloadmanager[postgres]'") from error

@@ -1,0 +1,148 @@
+"""Backups: copies of the file of a store, which are checked, and described in a file beside them."""
+
+import hashlib
+import os
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import msgspec
+from lmdb.verify import VerifyError, verify
+
+from ..errors import Conflict, InputError, Unavailable
+from ..private_files import new_private_file
+from . import _keys as keys
+from ._check import check_tables
+from ._files import DATA_FILE, made_beside
+from ._lmdb import LmdbTables, LmdbView, translated
+from ._lmdb_open import LAYOUT, opened, read_layout
+from ._reader import TablesReader
+from ._records import Progress
+from ._tables import DOCUMENTS, RESERVATIONS, TABLES
+
+_DESCRIPTION = "backup.json"  # the file that describes a backup
+_FORMAT = "workloadmanager.backup"
+_VERSION = 1
+_CHUNK = 1024 * 1024
+
+
+class Backup(msgspec.Struct, frozen=True, kw_only=True):
+    """The facts about a backup."""
+
+    layout: int  # the layout of the store
+    made: int  # when it was made, in seconds since 1970
+    size: int  # the bytes of its file
+    sha256: str  # the SHA-256 of its file, in hex
+    reservations: int  # how many reservations it has
+    last_id: int  # the highest reservation id; 0 if there is none
+    documents: int  # how many documents of collections it has
+    verified: bool  # whether the copy was checked
+    format: str = _FORMAT  # identifies the file
+    version: int = _VERSION  # the version of this description
+
+
+@dataclass(frozen=True, slots=True)
+class Contents:
+    """The contents of a store: the numbers of reservations and documents, and the highest reservation id or 0."""
+
+    reservations: int
+    documents: int
+    last_id: int
+
+
+@contextmanager
+def backed_up(
+    tables: LmdbTables, target: Path, *, compact: bool = False, verify: bool = True, progress: Progress | None = None
+) -> Iterator[Backup]:
+    """Copy the file of a store into a new folder, as `Store.backup` does. The folder gets its name after the block."""
+    with made_beside(target) as folder:
+        data = folder / DATA_FILE
+        with new_private_file(data) as output:
+            tables.copy(output.fileno(), compact=compact)
+        layout, contents = read_copy(folder, progress, checks=verify)
+        backup = Backup(
+            layout=layout,
+            made=int(time.time()),
+            size=data.stat().st_size,
+            sha256=_copy_file(data, lambda _: None, progress),
+            verified=verify,
+            **asdict(contents),
+        )
+        with new_private_file(folder / _DESCRIPTION) as output:
+            output.write(msgspec.json.format(msgspec.json.encode(backup)) + b"\n")
+        yield backup
+
+
+def _copy_file(source: Path, write: Callable[[bytes], object], progress: Progress | None = None) -> str:
+    """Read a file, pass each chunk to ``write``, and return the SHA-256 in hex."""
+    digest, done = hashlib.sha256(), 0
+    with source.open("rb") as stream:
+        size = os.fstat(stream.fileno()).st_size
+        while chunk := stream.read(_CHUNK):
+            digest.update(chunk)
+            write(chunk)
+            done += len(chunk)
+            if progress is not None:
+                progress(done, max(size, done))
+    return digest.hexdigest()
+
+
+def verify_pages(directory: Path) -> None:
+    """Verify every page of a store's file without opening it: LMDB can crash the process on a damaged page."""
+    with translated(str(directory)):
+        try:
+            found = verify(str(directory / DATA_FILE), subdir=False)  # type: ignore[no-untyped-call]  # no types for it
+        except VerifyError as error:
+            found = [str(error)]
+    if found:
+        reason = f"{found[0]}{_more(found)}"
+        raise Unavailable(f"the store {directory} is damaged on disk: {reason}; load the last archive or backup")
+
+
+def read_copy(directory: Path, progress: Progress | None = None, *, checks: bool) -> tuple[int, Contents]:
+    """Return the layout and the contents of a store that is not open. Indexes of the current layout can be checked."""
+    if checks:
+        verify_pages(directory)
+    with opened(directory, reading=True, shared=False) as tables:
+        layout = int(read_layout(tables))
+        tables.open_tables(names=TABLES if layout == LAYOUT else (RESERVATIONS, DOCUMENTS))
+        with LmdbView(tables) as view:
+            if checks and layout == LAYOUT:
+                refuse_problems(check_tables(view, TablesReader(view), progress))
+            last_id = keys.number(view.last(RESERVATIONS) or b"")
+            return layout, Contents(view.count(RESERVATIONS), view.count(DOCUMENTS), last_id)
+
+
+def refuse_problems(problems: list[str]) -> None:
+    """Raise `Conflict` if a check found problems."""
+    if problems:
+        found = f"the store is inconsistent: {problems[0]}{_more(problems)}"
+        raise Conflict(f"{found}; `bcdb check` lists all problems, and `bcdb rebuild` makes the indexes again")
+
+
+def _more(problems: list[str]) -> str:
+    return f", and {len(problems) - 1} more" if len(problems) > 1 else ""
+
+
+def copy_backup(source: Path, folder: Path, progress: Progress | None) -> None:
+    """Copy the file of a backup, and verify its SHA-256 and its pages."""
+    try:
+        backup = msgspec.json.decode((source / _DESCRIPTION).read_bytes(), type=Backup)
+    except (OSError, msgspec.MsgspecError, UnicodeDecodeError) as error:
+        message = f"{source} is not a backup: it has no {_DESCRIPTION} that can be read"
+        raise InputError(f"{message}; make a backup of a store with `bcdb backup`") from error
+    if backup.format != _FORMAT or backup.version != _VERSION:
+        raise InputError(f"{source} is a backup of another version; restore it with the version that made it")
+    if backup.layout > LAYOUT:
+        message = f"the backup {source} has layout {backup.layout}, and this version reads layouts up to {LAYOUT}"
+        raise InputError(f"{message}; install the version that made it")
+    try:
+        with new_private_file(folder / DATA_FILE) as output:
+            digest = _copy_file(source / DATA_FILE, output.write, progress)
+    except OSError as error:
+        raise Unavailable(f"the backup {source} cannot be copied: {error.strerror}") from error
+    if digest != backup.sha256:
+        raise InputError(f"the backup {source} was changed after it was made; restore another one")
+    verify_pages(folder)

@@ -1,0 +1,174 @@
+"""Examines stores without changing them, while other processes can use them."""
+
+import os
+import time
+from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+from typing import Any, NamedTuple
+
+from ._backup import verify_pages
+from ._check import check_sample, check_tables
+from ._clock import stored_clock
+from ._files import DATA_FILE, locked, processes_of
+from ._lmdb import LmdbView, translated
+from ._lmdb_open import closed_store, known_layout, opened, read_layout
+from ._open import import_postgres
+from ._reader import TablesReader
+from ._records import Progress, Promise
+from ._tables import DOCUMENTS, RESERVATIONS, View
+
+_SMALL = 50_000  # up to this number, all documents are checked; of more, a sample is
+_SMALL_FILE = 256 * 1024**2  # the largest file whose pages are verified by default, in bytes
+_SAMPLE = 2_000
+
+
+class Recognised(NamedTuple):
+    """The layout of a store, and whether every page of its file was verified."""
+
+    layout: str
+    pages: bool
+
+
+class OldReader(NamedTuple):
+    """A process that still reads an older state of the store, and the number of commits since."""
+
+    process: int
+    behind: int
+
+
+class OldWork(NamedTuple):
+    """The first row of a node's queue, with the last history entry of its reservation, or b""."""
+
+    node_id: str
+    reservation_id: int
+    workload_id: int
+    entry: bytes
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Examined:
+    """The result of examining a store of any kind."""
+
+    problems: tuple[str, ...] = ()  # a sentence for each thing that does not agree
+    looked_at: int = 0  # how many documents were checked
+    documents: int = 0  # how many there are, reservations included
+    last_epoch: int = 0  # when the last one was registered, in seconds since 1970; 0 if there is none
+    overdue: int = 0  # how many deadlines have passed
+    oldest_deadline: int = 0  # the earliest of them, in seconds since 1970; 0 if there is none
+    clock_gap: int = 0  # how many seconds the clock is ahead of the time that deadlines follow
+    work: tuple[OldWork, ...] = ()  # the first row of each node's queue
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Examination(Examined):
+    """The result of examining a store on disk."""
+
+    size: int  # the bytes of its file
+    in_use: int  # the bytes of the pages that are in use
+    map_size: int  # the bytes that the file may grow to
+    killed: int  # how many readers of killed processes were removed
+    readers: tuple[OldReader, ...]  # the processes that read an older state
+    last_backup: int = 0  # in seconds since 1970; 0 for never
+    backup_failed: int = 0  # when a later one failed; 0 if none did
+    first_epoch: int = 0  # when the first reservation was registered; 0 if there is none
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DatabaseExamination(Examined):
+    """The result of examining a store in a database. For another layout, only the layout and the promises are set."""
+
+    layout: int  # the version of its tables; 0 if there are none
+    newest: int  # the version that this package reads and writes
+    promises: tuple[Promise, ...]  # what the settings of the database promise
+    connections: int = 0  # how many connections of servers are open; 0 if the database does not tell
+
+
+def recognise_store(path: str | Path, *, full: bool | None = False) -> Recognised:
+    """Return the layout of a store, without changing it.
+
+    If no process has it open, the pages of its file are verified first, as LMDB can crash on a damaged page. Large
+    files are verified only if ``full`` is true, and none if it is None.
+    """
+    with _shared(path) as directory:
+        wanted = full or (full is False and (directory / DATA_FILE).stat().st_size <= _SMALL_FILE)
+        pages = wanted and not processes_of(directory)
+        if pages:
+            verify_pages(directory)
+        with opened(directory, reading=True) as tables:
+            return Recognised(read_layout(tables), pages)
+
+
+def examine_store(
+    path: str | Path, *, full: bool = False, now: int | None = None, progress: Progress | None = None
+) -> Examination:
+    """Examine a store of the current layout. Other processes can keep using it.
+
+    Of a large one, it checks a sample, unless ``full`` is set. ``now`` is in seconds since 1970; by default, it is the
+    time of the system's clock.
+    """
+    with _shared(path) as directory, opened(directory, reading=True) as tables:
+        known_layout(tables)
+        tables.open_tables()
+        environment, size = tables.environment, tables.size()
+        killed, last = environment.reader_check(), environment.info()["last_txnid"]
+        lines = [line.split() for line in environment.readers().splitlines()[1:]]
+        seen = [OldReader(int(words[0]), last - int(words[-1])) for words in lines if words[-1].isdecimal()]
+        with LmdbView(tables) as view:
+            reader = TablesReader(view)
+            return Examination(
+                size=(directory / DATA_FILE).stat().st_size,
+                in_use=size.in_use,
+                map_size=size.most,
+                killed=killed,
+                readers=tuple(each for each in seen if each.process != os.getpid() and each.behind > 0),
+                last_backup=reader.last_backup(),
+                backup_failed=reader.backup_failed(),
+                first_epoch=reader.first_epoch(),
+                **_examined(view, reader, full=full, now=now, progress=progress),
+            )
+
+
+def examine_database(
+    url: str, *, full: bool = False, now: int | None = None, progress: Progress | None = None
+) -> DatabaseExamination:
+    """Examine a store in a database, as `examine_store` does. Servers can keep using it."""
+    database = import_postgres()
+    with database.examining(url) as (facts, view):
+        if view is not None:
+            facts.update(_examined(view, database.PostgresReader(view), full=full, now=now, progress=progress))
+        return DatabaseExamination(**facts)
+
+
+def _examined(
+    view: View, reader: TablesReader, *, full: bool, now: int | None, progress: Progress | None
+) -> dict[str, Any]:
+    documents = view.count(RESERVATIONS) + view.count(DOCUMENTS)
+    if full or documents <= _SMALL:
+        looked_at, problems = documents, check_tables(view, reader, progress)
+    else:
+        looked_at, problems = check_sample(view, reader, _SAMPLE, Random())  # noqa: S311 - not for secrets
+    now = int(time.time()) if now is None else now
+    gap = stored_clock(reader).gap_at(now) if reader.next_deadline() else 0
+    overdue = sum(1 for _ in reader.due(now - gap))
+    return {
+        "problems": tuple(problems),
+        "looked_at": looked_at,
+        "documents": documents,
+        "last_epoch": reader.number("epoch"),
+        "overdue": overdue,
+        "oldest_deadline": reader.next_deadline() if overdue else 0,
+        "clock_gap": gap,
+        "work": tuple(OldWork(*row, b"".join(deque(reader.history(row[1]), maxlen=1))) for row in reader.queues()),
+    }
+
+
+@contextmanager
+def _shared(path: str | Path) -> Iterator[Path]:
+    """Share the directory of a store with other processes, for a block."""
+    directory = closed_store(path)
+    with translated(str(directory)), locked(directory, patience=0):
+        yield directory

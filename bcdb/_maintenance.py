@@ -1,0 +1,182 @@
+"""Maintenance of whole stores: restoring, compacting, upgrading and copying."""
+
+import heapq
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
+from functools import partial
+from itertools import groupby, islice
+from operator import itemgetter
+from pathlib import Path
+from typing import NamedTuple
+
+from ..errors import Conflict, InputError, NotFound, Unavailable
+from ..private_files import new_private_file
+from ._archive import CounterEntry, DocumentEntry, Entry, PendingEntry, Placed, ReservationEntry, store_entry
+from ._backup import Contents, backed_up, copy_backup, read_copy, refuse_problems
+from ._check import check_tables
+from ._files import DATA_FILE, is_database, made_beside, made_inside, require_folder
+from ._lmdb import LmdbView
+from ._lmdb_open import LAYOUT, closed_store, open_exclusively, upgrade_tables
+from ._open import import_postgres, open_store
+from ._reader import TablesReader
+from ._records import Progress, Upgraded, counted
+from ._store import Store
+from ._transaction import Transaction, fixed_fields
+
+Difference = tuple[Entry | None, Entry | None]  # an entry as the source of a copy has it, and as the target has it
+_TOGETHER = 200  # how many differences are written to a copy in one change
+
+
+@dataclass(frozen=True, slots=True)
+class Compacted:
+    """The result of compacting a store: the bytes of its file before, and after."""
+
+    before: int
+    after: int
+
+
+def restore_store(source: str | Path, target: str | Path, progress: Progress | None = None) -> Contents:
+    """Make a new store from a backup or an archive, and check it.
+
+    It never overwrites a store. Restore into a new folder, stop the server, and swap the folders.
+    """
+    require_folder(source)
+    source = Path(source)
+    if not source.exists():
+        raise NotFound(f"there is no backup {source}")
+    with made_beside(Path(target)) as folder:
+        if source.is_dir():
+            copy_backup(source, folder, progress)
+        with open_store(folder) as store:
+            if not source.is_dir():
+                try:
+                    stream = source.open("rb")
+                except OSError as error:
+                    raise Unavailable(f"the archive {source} cannot be read: {error.strerror}") from error
+                with stream:
+                    store.load(stream, progress)
+            refuse_problems(store.check(progress))
+        return read_copy(folder, checks=False)[1]
+
+
+def compact_store(path: str | Path, progress: Progress | None = None) -> Compacted:
+    """Shrink the file of a store to the size of its contents.
+
+    No process may have it open; a process that opens it meanwhile waits. The disk needs space for both files. The new
+    file is checked before it replaces the old one in one step.
+    """
+    directory = closed_store(path)
+    with open_exclusively(directory) as (tables, layout), made_inside(directory) as folder:
+        if layout != LAYOUT:
+            raise Conflict(f"the store {directory} has layout {layout}; upgrade it to layout {LAYOUT} first")
+        before, made = (directory / DATA_FILE).stat().st_size, folder / DATA_FILE
+        with new_private_file(made) as output:
+            tables.copy(output.fileno(), compact=True)
+        after = made.stat().st_size
+        if after >= before:
+            made.unlink()
+            return Compacted(before, before)
+        read_copy(folder, progress, checks=True)
+        return Compacted(before, after)
+
+
+def upgrade_store(path: str | Path, *, keep: str | Path | None = None, progress: Progress | None = None) -> Upgraded:
+    """Upgrade a store to the current layout in one transaction, and check it before the commit.
+
+    No process may have it open. ``keep`` is a new folder for a backup of the old version. Opening a store on disk also
+    upgrades it, without the check. A database is upgraded only by this function, which also creates missing tables.
+    """
+    if is_database(path):
+        if keep is not None:
+            raise InputError("back up a database with PostgreSQL's own tools: pg_dump, or a backup of its machine")
+        database = import_postgres()
+        return Upgraded(database.prepare(database.Connections(str(path)), upgrade=True), database.LAYOUT)
+    directory = closed_store(path)
+    with open_exclusively(directory) as (tables, before), ExitStack() as backup:
+        if before == LAYOUT:
+            return Upgraded(before, LAYOUT)
+        if keep is not None:
+            backup.enter_context(backed_up(tables, Path(keep), progress=progress))
+
+        def before_commit(view: LmdbView) -> None:
+            refuse_problems(check_tables(view, TablesReader(view), progress))
+            backup.close()  # the backup gets its name
+
+        upgrade_tables(tables, progress, before_commit)
+        return Upgraded(before, LAYOUT)
+
+
+class Copy(NamedTuple):
+    """The result of copying a store: entries of the source, and entries written to or removed from the target."""
+
+    entries: int
+    changed: int
+
+
+def copy_store(source: Store, target: Store, progress: Progress | None = None, *, replace: bool = False) -> Copy:
+    """Copy a store to another one, as it was when the copy began.
+
+    It writes only differences. So copy once while the source is in use, and once more, quickly, after the last change.
+    If the target is not an earlier state of the source, it is replaced in one transaction. A target with reservations
+    of another grid is a `Conflict`, unless ``replace`` is set. Others cannot use the target meanwhile.
+    """
+    if not replace:
+        _refuse_others(source, target)
+    try:
+        with source.entries() as (total, wanted), target.entries() as (_, found):
+            changed, differences = 0, _differences(counted(wanted, progress, total), found)
+            while together := list(islice(differences, _TOGETHER)):
+                target.write(partial(_write, together))
+                changed += len(together)
+            return Copy(total, changed)
+    except Conflict:
+        with source.entries() as (total, wanted), target.rewriting(replace=True) as transaction:
+            for _, entry in counted(wanted, progress, total):
+                store_entry(transaction, entry)
+            return Copy(total, total)
+
+
+def _refuse_others(source: Store, target: Store) -> None:
+    """Raise `Conflict` if the target has data that the source does not have: the two may have been swapped."""
+    with source.entries() as (ours_total, _), target.entries() as (theirs_total, _):
+        if theirs_total and not ours_total:  # documents count only then, as they can be removed
+            message = "the source is empty, and the target is not: swap the two, or empty the target with --replace"
+            raise Conflict(message)
+    with source.read() as ours, target.read() as theirs:
+        for record in theirs.find():
+            known = ours.get(record.id)
+            if known is None or fixed_fields(known) != fixed_fields(record):
+                message = f"the target holds a reservation {record.id} that the source does not have"
+                raise Conflict(f"{message}; copy into a new store, or replace everything in this one with --replace")
+
+
+def _write(differences: Sequence[Difference], transaction: Transaction) -> None:
+    """Write differences. Raises `Conflict` if the target has other data, or a unique value moved between batches."""
+    for _, found in differences:  # first of all, as it can free unique values
+        if isinstance(found, PendingEntry):
+            transaction.dequeue(found.node_id, found.reservation_id, found.workload_id)
+        elif isinstance(found, DocumentEntry):
+            transaction.delete_document(found.collection, found.key)
+    for difference in differences:
+        match difference:
+            case None, PendingEntry() | DocumentEntry():
+                pass
+            case ReservationEntry() as wanted, ReservationEntry():
+                transaction.replace(wanted.record)
+            case CounterEntry() as wanted, _ if transaction.raise_number(wanted.name, wanted.value) == wanted.value:
+                pass
+            case Entry() as wanted, None | DocumentEntry() if not isinstance(wanted, CounterEntry):
+                store_entry(transaction, wanted)
+            case _:
+                raise Conflict("the target has data that the source never had")
+
+
+def _differences(wanted: Iterable[Placed], found: Iterable[Placed]) -> Iterator[Difference]:
+    """Yield what differs between two stores, whose entries come in the same order."""
+    ours = ((place, "wanted", entry) for place, entry in wanted)
+    theirs = ((place, "found", entry) for place, entry in found)
+    for _, rows in groupby(heapq.merge(ours, theirs), key=itemgetter(0)):
+        sides = {side: entry for _, side, entry in rows}
+        if sides.get("wanted") != sides.get("found"):
+            yield sides.get("wanted"), sides.get("found")
