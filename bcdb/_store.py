@@ -239,12 +239,12 @@ class Store(AbstractContextManager["Store"], ABC):
         """Write in this thread, in a ``with`` block. If it waited for a change, that would be a deadlock."""
         self._refuse_unusable()
         self._refuse_deadlock()
-        self._alone_in = current_thread()
-        try:
-            with self._writable_view() as view:
+        with self._writable_view() as view:
+            self._alone_in = current_thread()
+            try:
                 yield view
-        finally:
-            self._alone_in = None
+            finally:
+                self._alone_in = None
 
     def _refuse_unusable(self) -> None:
         """Raise `Unavailable` in a forked process, or if the store is closed."""

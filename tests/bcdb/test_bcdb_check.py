@@ -5,6 +5,7 @@ The damage is written straight into the tables, behind the store's doorway.
 
 import io
 import logging
+from concurrent.futures import ThreadPoolExecutor, wait
 from random import Random
 
 import msgspec
@@ -200,3 +201,17 @@ def test_progress_is_told_to_the_end_and_waits_for_no_change(sound):
     with pytest.raises(Internal, match="submit that one, and do not wait"):
         sound.rebuild(lambda _done, _total: sound.write(lambda _: None))
     assert sound.write(lambda _: "on") == "on"
+
+
+def test_a_rebuild_waits_for_no_change_while_another_rebuild_waits_for_it(sound):
+    with ThreadPoolExecutor(1) as other:
+        second = []
+
+        def listen(_done, _total):
+            second.append(other.submit(sound.rebuild))
+            assert not wait(second, timeout=0.05).done
+            sound.write(lambda _: None)
+
+        with pytest.raises(Internal, match="submit that one, and do not wait"):
+            sound.rebuild(listen)
+    assert second[0].result() == 6
