@@ -97,22 +97,22 @@ class Connection(psycopg.Connection[Row]):
         self.timeline = ""  # a number of the server that rises with each failover; empty if it has none
         self.add_notice_handler(self._count_warnings)
         # These cursors are reused, as a cursor caches how to convert each type.
-        self._asking, self._telling = self.cursor(binary=True), self.cursor(binary=True)
+        self._querying, self._sending = self.cursor(binary=True), self.cursor(binary=True)
         self._open_pipeline: psycopg.Pipeline | None = None
 
-    def ask(self, statement: str, parameters: Parameters = ()) -> list[Row]:
-        found = self._asking.execute(statement, parameters)
+    def query(self, statement: str, parameters: Parameters = ()) -> list[Row]:
+        found = self._querying.execute(statement, parameters)
         if self._open_pipeline is not None:
             self._open_pipeline.sync()  # not only a flush, so that the database releases its locks if it stays idle
         return found.fetchall()
 
-    def tell(self, statement: str, parameters: Parameters = ()) -> psycopg.Cursor[Row]:
-        """Run a statement. Inside `together`, its rows can be read after the next `ask`."""
-        return self._telling.execute(statement, parameters)
+    def send(self, statement: str, parameters: Parameters = ()) -> psycopg.Cursor[Row]:
+        """Run a statement. Inside `together`, its rows can be read after the next `query`."""
+        return self._sending.execute(statement, parameters)
 
     @contextmanager
     def together(self) -> Iterator[None]:
-        """Collect the statements of `tell` in a block, and send them with the next `ask` or at the end."""
+        """Collect the statements of `send` in a block, and send them with the next `query` or at the end."""
         with self.pipeline() as self._open_pipeline:
             try:
                 yield
@@ -177,7 +177,7 @@ class Connections:
             connection.close()
             raise psycopg.OperationalError("another server has taken over from this one")
 
-    def ask(self, question: Callable[[Connection], T], *, waits: bool = True) -> T:
+    def run(self, question: Callable[[Connection], T], *, waits: bool = True) -> T:
         """Run a query, as `take` does, and return its answer."""
         connection, answer = self.take(question, waits=waits)
         self.give_back(connection)
@@ -224,7 +224,7 @@ class Connections:
             with suppress(psycopg.errors.UndefinedObject):  # other engines do not have all of these settings
                 connection.execute(statement)
         with suppress(psycopg.DatabaseError):  # nor this function
-            connection.timeline = connection.ask(_TIMELINE)[0][0]
+            connection.timeline = connection.query(_TIMELINE)[0][0]
         try:
             self.refuse_replaced(connection)
         except psycopg.OperationalError:

@@ -70,22 +70,22 @@ class PostgresView(View):
         """End the view. Later reads raise `Unavailable`."""
         self._connection = None
 
-    def look(self, statement: str, parameters: Parameters = ()) -> list[Row]:
+    def read(self, statement: str, parameters: Parameters = ()) -> list[Row]:
         """Run a statement that reads by key, and return its rows."""
         try:
-            return self.connection.ask(statement, parameters)
+            return self.connection.query(statement, parameters)
         except psycopg.Error as error:
             raise translated(error) from error
 
-    def ask(self, statement: str, parameters: Parameters = ()) -> list[Row]:
+    def search(self, statement: str, parameters: Parameters = ()) -> list[Row]:
         """Run a statement that searches, and return its rows."""
-        return self.look(statement, parameters)
+        return self.read(statement, parameters)
 
-    def paged(self, ask: Callable[[Row | None, int], list[Row]]) -> Iterator[Row]:
-        """Yield all rows, page by page. ``ask`` gets the last row so far (None at first) and the size of the page."""
+    def paged(self, read_page: Callable[[Row | None, int], list[Row]]) -> Iterator[Row]:
+        """Yield all rows, page by page. ``read_page`` gets the last row so far (None at first) and the page size."""
         last, size = None, _FIRST_PAGE
         while True:
-            rows = ask(last, size)
+            rows = read_page(last, size)
             for row in rows:
                 _ = self.connection  # an iterator ends with its view
                 yield row
@@ -95,7 +95,7 @@ class PostgresView(View):
 
     def get(self, table: str, key: bytes) -> bytes | None:
         name, column, value = TABLES[table]
-        rows = self.look(f"SELECT {value} FROM {name} WHERE {column} = %s", (to_column(table, key),))
+        rows = self.read(f"SELECT {value} FROM {name} WHERE {column} = %s", (to_column(table, key),))
         return rows[0][0] if rows else None
 
     def fetch(self, table: str, wanted: Iterable[bytes]) -> Iterator[tuple[bytes, bytes | None]]:
@@ -103,7 +103,7 @@ class PostgresView(View):
         each = iter(wanted)
         while page := [(key, to_column(table, key)) for key in islice(each, _PAGE)]:
             statement = f"SELECT {column}, {value} FROM {name} WHERE {column} = ANY(%b)"
-            found: dict[Any, bytes] = dict(self.look(statement, (array([of_key for _, of_key in page]),)))
+            found: dict[Any, bytes] = dict(self.read(statement, (array([of_key for _, of_key in page]),)))
             for key, of_key in page:
                 _ = self.connection
                 yield key, found.get(of_key)
@@ -123,7 +123,7 @@ class PostgresView(View):
     def count(self, table: str) -> int:
         connection = self.connection
         before, connection.limit = connection.limit, LONG
-        number = int(self.ask(_COUNT_INDEX if table == INDEX else f"SELECT count(*) FROM {TABLES[table][0]}")[0][0])
+        number = int(self.search(_COUNT_INDEX if table == INDEX else f"SELECT count(*) FROM {TABLES[table][0]}")[0][0])
         connection.limit = before
         return number
 
@@ -138,7 +138,7 @@ class PostgresView(View):
         conditions = " AND ".join(f"{column} {sign} %s" for sign, _ in bounds) or "true"
         order = f"ORDER BY {column} {'DESC' if backwards else 'ASC'} LIMIT %s"
         statement = f"SELECT {column}, {value} FROM {name} WHERE {conditions} {order}"
-        return self.ask(statement, (*(bound for _, bound in bounds), size))
+        return self.search(statement, (*(bound for _, bound in bounds), size))
 
 
 class PostgresReader(TablesReader):
@@ -160,24 +160,24 @@ class PostgresReader(TablesReader):
                 SELECT count(*) FROM node_reservation WHERE node_id = ANY(%b) AND reservation_id = %s AND state = %s)
             FROM reservation WHERE id = %s"""
         nodes = [_bytes(node_id) for node_id in stored.node_ids]
-        found = self._view.ask(statement, (nodes, stored.id, stored.state, stored.id))
+        found = self._view.search(statement, (nodes, stored.id, stored.state, stored.id))
         if found and found[0][:-1] != (stored.state, stored.epoch, stored.customer_tid, stored.deadline):
             return "has other values in its columns than in its record"
         return "" if found and found[0][-1] == len(nodes) else "is not listed under each of its nodes"
 
     def has_work(self, node_id: str, states: tuple[int, ...], from_id: int = 0) -> bool:
-        return bool(self._view.ask(*has_work(node_id, states, from_id))[0][0])
+        return bool(self._view.search(*has_work(node_id, states, from_id))[0][0])
 
     def next_deadline(self) -> int:
         statement = "SELECT deadline FROM reservation WHERE deadline > 0 ORDER BY deadline ASC, id ASC LIMIT 1"
-        return next((deadline for (deadline,) in self._view.ask(statement)), 0)
+        return next((deadline for (deadline,) in self._view.search(statement)), 0)
 
     def due(self, now: int) -> Iterator[int]:
         statement = """
             SELECT deadline, id FROM reservation WHERE deadline > 0 AND deadline <= %s AND (deadline, id) > (%s, %s)
             ORDER BY deadline ASC, id ASC LIMIT %s"""
         latest = min(now, MAXIMUM_NUMBER)
-        rows = self._view.paged(lambda last, size: self._view.ask(statement, (latest, *(last or (0, 0)), size)))
+        rows = self._view.paged(lambda last, size: self._view.search(statement, (latest, *(last or (0, 0)), size)))
         return (reservation_id for _, reservation_id in rows)
 
     def _matching(self, wanted: Filter, columns: str) -> Iterator[Row]:
@@ -194,13 +194,15 @@ class PostgresReader(TablesReader):
             low, high = lowest, stop - 1
             if last is not None:
                 low, high = (low, last[0] - 1) if wanted.newest else (last[0] + 1, high)
-            return self._view.ask(statement, {**given, "low": low, "high": high, "size": size}) if low <= high else []
+            return (
+                self._view.search(statement, {**given, "low": low, "high": high, "size": size}) if low <= high else []
+            )
 
         return self._view.paged(page)
 
     def _first_after(self, epoch: int) -> int:
         statement = "SELECT id FROM reservation WHERE epoch > %s ORDER BY epoch ASC, id ASC LIMIT 1"
-        rows = self._view.ask(statement, (epoch,))
+        rows = self._view.search(statement, (epoch,))
         return int(rows[0][0]) if rows else MAXIMUM_NUMBER + 1
 
 

@@ -36,7 +36,7 @@ def open_postgres(url: str, waiting: int) -> PostgresStore:
     connections = Connections(url)
     prepare(connections)
     store = PostgresStore(connections, waiting)
-    for promise in connections.ask(promises):
+    for promise in connections.run(promises):
         level = logging.INFO if promise.is_kept else logging.WARNING  # every command of the command line warns
         _log.log(level, "%s", "; ".join(filter(None, (promise.sentence, promise.following))))
     return store
@@ -58,12 +58,12 @@ class PostgresStore(Store):
         self._start_writer(self._committer, waiting)
 
     def has_work(self, node_id: str, states: tuple[int, ...], from_id: int = 0, *, now: int = 0) -> bool:
-        return bool(self._ask(*has_work(node_id, states, from_id, now))[0][0])
+        return bool(self._query(*has_work(node_id, states, from_id, now))[0][0])
 
     def get_documents(self, wanted: Mapping[str, Iterable[Key]]) -> dict[str, dict[Key, bytes]]:
         found: dict[str, dict[Key, bytes]] = {collection: {} for collection in wanted}
         places = {keys.document(name, key): (name, key) for name, each in wanted.items() for key in each if fits(key)}
-        rows = self._ask("SELECT key, value FROM document WHERE key = ANY(%b)", (list(places),)) if places else []
+        rows = self._query("SELECT key, value FROM document WHERE key = ANY(%b)", (list(places),)) if places else []
         for place, value in rows:
             collection, key = places[place]
             found[collection][key] = decode(Document, value, f"document {key!r} of {collection!r}").body
@@ -71,14 +71,14 @@ class PostgresStore(Store):
 
     def changes_elsewhere(self) -> int:
         statement = f"SELECT coalesce(sum(batch), 0) FROM {WRITER} WHERE id <> %b"
-        return int(self._ask(statement, (self._committer.id,))[0][0])
+        return int(self._query(statement, (self._committer.id,))[0][0])
 
     def clock(self) -> int:
-        return int(self._ask("SELECT extract(epoch FROM clock_timestamp())", ())[0][0])
+        return int(self._query("SELECT extract(epoch FROM clock_timestamp())", ())[0][0])
 
     def vitals(self, now: int = 0) -> Vitals:
         self._refuse_unusable()
-        self._connections.ask(_begin_view, waits=False)  # a health check must not wait until an outage is over
+        self._connections.run(_begin_view, waits=False)  # a health check must not wait until an outage is over
         return super().vitals(now)
 
     def close(self) -> None:
@@ -87,10 +87,10 @@ class PostgresStore(Store):
             view.end()
         self._connections.pool.close()
 
-    def _ask(self, statement: str, parameters: Sequence[Any]) -> list[Row]:
+    def _query(self, statement: str, parameters: Sequence[Any]) -> list[Row]:
         """Run a single query, which needs no view."""
         self._refuse_unusable()
-        return self._connections.ask(lambda connection: connection.ask(statement, parameters))
+        return self._connections.run(lambda connection: connection.query(statement, parameters))
 
     @contextmanager
     def _view(self) -> Iterator[PostgresView]:
@@ -115,7 +115,7 @@ class PostgresStore(Store):
             raise translated(error) from error
 
     def _size(self, view: View) -> StoreSize:
-        size = cast("PostgresView", view).ask("SELECT pg_database_size(current_database())")[0][0]
+        size = cast("PostgresView", view).search("SELECT pg_database_size(current_database())")[0][0]
         return StoreSize(size, size)
 
 
@@ -128,7 +128,7 @@ def examining(url: str) -> Iterator[tuple[dict[str, Any], PostgresView | None]]:
             if facts["layout"] != LAYOUT:
                 yield facts, None
                 return
-            servers = connection.ask(_SERVERS)[0][0]
+            servers = connection.query(_SERVERS)[0][0]
             _begin_view(connection)
             yield {**facts, "connections": servers}, PostgresView(connection)
     except psycopg.Error as error:

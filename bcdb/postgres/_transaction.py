@@ -63,9 +63,8 @@ def _statements(table: str) -> tuple[str, str]:
     key = ", ".join(names[:size])
     remove = f"DELETE FROM {table} WHERE ({key}) IN (SELECT {', '.join(['unnest(%b)'] * size)})"
     write = f"INSERT INTO {table} ({', '.join(names)}) SELECT {', '.join(['unnest(%b)'] * len(names))}"
-    changes = [f"{name} = excluded.{name}" for name in names[size:]]
-    action = f"UPDATE SET {', '.join(changes)}" if changes else "NOTHING"
-    return remove, f"{write} ON CONFLICT ({key}) DO {action}"
+    changes = ", ".join(f"{name} = excluded.{name}" for name in names[size:])
+    return remove, f"{write} ON CONFLICT ({key}) DO UPDATE SET {changes}"
 
 
 class ChangingView(PostgresView, WritableView):
@@ -83,24 +82,25 @@ class ChangingView(PostgresView, WritableView):
         """Clear the cache, and read the counters, which most changes need."""
         self.known.clear()
         # This waits for an answer. If the server hangs after that, the database releases its locks.
-        counters: dict[bytes, bytes] = dict(self.look("SELECT key, value FROM counter"))
+        counters: dict[bytes, bytes] = dict(self.read("SELECT key, value FROM counter"))
         self.known.update({(COUNTERS, key): value for key, value in counters.items()})
         self.known[LATEST] = b"".join(counters.get(name, bytes(8)) for name in (b"reservation", b"epoch"))
 
-    def look(self, statement: str, parameters: Parameters = ()) -> list[Row]:
+    def read(self, statement: str, parameters: Parameters = ()) -> list[Row]:
         # Errors are not translated, as the transaction may be retried.
-        return self.connection.ask(statement, parameters)
+        return self.connection.query(statement, parameters)
 
-    def ask(self, statement: str, parameters: Parameters = ()) -> list[Row]:
-        self.send()
-        return self.look(statement, parameters)
+    def search(self, statement: str, parameters: Parameters = ()) -> list[Row]:
+        self.flush()
+        return self.read(statement, parameters)
 
-    def send(self) -> None:
+    def flush(self) -> None:
+        """Send the rows that were collected."""
         if self._outer is not None:
-            self._outer.send()
+            self._outer.flush()
             if self._unsent and not self._has_savepoint:
                 self._has_savepoint = True
-                self.connection.tell("SAVEPOINT change")
+                self.connection.send("SAVEPOINT change")
         parts: list[str] = []
         columns: list[list[Any]] = []
         for table, rows in self._unsent.items():
@@ -112,14 +112,14 @@ class ChangingView(PostgresView, WritableView):
                     columns += map(array, zip(*given, strict=True))
         self._unsent.clear()
         if parts:
-            self.connection.tell(f"WITH {', '.join(parts)} SELECT", columns)
+            self.connection.send(f"WITH {', '.join(parts)} SELECT", columns)
 
     def write(self, table: str, *row: Any) -> None:  # noqa: ANN401 - columns of any type
         """Write a row of a database table. It replaces a row with the same key."""
         rows = self._unsent[table]
         rows[row[: _KEYS.get(table, 1)]] = row
         if self._outer is None and len(rows) >= _MOST:  # a whole store is written, which may not fit in memory
-            self.send()
+            self.flush()
             self.refresh()
 
     def get(self, table: str, key: bytes) -> bytes | None:
@@ -151,9 +151,9 @@ class ChangingView(PostgresView, WritableView):
         self.known[table, key] = None
 
     def clear(self, table: str) -> None:
-        self.send()
+        self.flush()
         for name in (TABLES[table][0], *["node_reservation"] * (table == INDEX)):
-            self.connection.tell(f"DELETE FROM {name}")
+            self.connection.send(f"DELETE FROM {name}")
         self.refresh()
 
     @contextmanager
@@ -165,8 +165,8 @@ class ChangingView(PostgresView, WritableView):
             raise
         except BaseException:
             if part._has_savepoint:
-                self.connection.tell("ROLLBACK TO SAVEPOINT change")
-            self.send()
+                self.connection.send("ROLLBACK TO SAVEPOINT change")
+            self.flush()
             self.refresh()
             raise
         finally:
@@ -204,7 +204,7 @@ class PostgresTransaction(PostgresReader, TablesTransaction):
     def _refuse_disorder(self, record: Record) -> None:
         last, epoch = self._latest()
         if record.id <= last or record.epoch < epoch:  # the counters may be above what is stored
-            rows = self._view.ask("SELECT id, epoch FROM reservation ORDER BY id DESC LIMIT 1")
+            rows = self._view.search("SELECT id, epoch FROM reservation ORDER BY id DESC LIMIT 1")
             self._view.known[LATEST] = keys.PAIR.pack(*rows[0] if rows else (0, 0))
             super()._refuse_disorder(record)
 
@@ -226,13 +226,13 @@ def changing(connection: Connection, *, lock_timeout: int = 5000) -> Iterator[Ch
     view, is_committing = ChangingView(connection), False
     try:
         with connection.together():
-            connection.tell("BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE")
-            connection.tell(_BEGIN, (str(lock_timeout),))
-            connection.tell(LOCK_LAYOUT)  # only the server that has locked this row can write
+            connection.send("BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE")
+            connection.send(_BEGIN, (str(lock_timeout),))
+            connection.send(LOCK_LAYOUT)  # only the server that has locked this row can write
             yield view
             connection.warnings, is_committing = 0, True
-            view.send()
-            ended = connection.tell("COMMIT")
+            view.flush()
+            ended = connection.send("COMMIT")
     except BaseException as error:
         if is_committing and connection.closed:
             raise UnconfirmedError(str(error)) from error
@@ -295,7 +295,7 @@ class PostgresCommitter(Committer):
     def _run(self, batch: Batch) -> None:
         self._number += 1
         with changing(self._connected()) as view:
-            view.connection.tell(_PUT_NUMBER, (self.id, self._number))
+            view.connection.send(_PUT_NUMBER, (self.id, self._number))
             view.refresh()
             for jobs in batch:
                 # Other servers wait meanwhile, so there is one query for each table.
@@ -320,9 +320,9 @@ class PostgresCommitter(Committer):
             try:
                 connection = self._connected()
                 with changing(connection) as view:
-                    rows = view.look(f"SELECT batch FROM {WRITER} WHERE id = %s", (self.id,))
+                    rows = view.read(f"SELECT batch FROM {WRITER} WHERE id = %s", (self.id,))
                     stored = int(rows[0][0]) if rows else 0
-                    connection.tell(_PUT_NUMBER, (self.id, stored))  # who confirms this has all before it, too
+                    connection.send(_PUT_NUMBER, (self.id, stored))  # who confirms this has all before it, too
             except psycopg.Error as another:
                 self._patience.wait(another, is_unsure=True)
             else:

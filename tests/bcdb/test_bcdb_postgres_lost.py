@@ -124,7 +124,7 @@ def test_an_error_that_a_change_overlooks_stores_nothing(database):
     def overlook(transaction):
         count(transaction)
         with suppress(psycopg.Error):
-            transaction._view.ask("SELECT 1 / 0")
+            transaction._view.search("SELECT 1 / 0")
 
     with open_store(database) as store:
         with pytest.raises(Unavailable):
