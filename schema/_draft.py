@@ -178,10 +178,7 @@ class TomlText:
     def _places(self) -> dict[str, tuple[int, str]]:
         """The line of each table and key, and the comment beside it."""
         found, table = dict[str, tuple[int, str]](), ""
-        latest, numbers = (
-            dict[str, str](),
-            Counter[str](),
-        )  # of lists of tables: the latest entry, and how many there are
+        latest, numbers = dict[str, str](), Counter[str]()  # of each list of tables: its latest entry, and its length
         text = _TEXTS.sub(lambda each: "\n" * each[0].count("\n") or each[0], self._text)  # lines of texts are no keys
         for number, line in enumerate(text.split("\n"), 1):
             if named := _NAMED.match(line):

@@ -62,6 +62,7 @@ class Kind:
     default: Callable[[str], Value] = str  # converts the text of a default in a schema
     shows: Callable[[Any], Value] = lambda value: value  # converts a value for people
     draws: Callable[[], Value] | None = None  # creates a default for each new object, such as a random id
+    url = ""  # the schema of its objects, for ``O`` and ``LO``
 
     def __post_init__(self) -> None:
         if self.annotation is None:  # a text that msgspec cannot check itself
@@ -108,20 +109,20 @@ class Kind:
         return self.shows(value)
 
 
-def hooked_type(name: str, basis: type, take: Callable[[Any], Value]) -> type:
-    """Return an annotation for values that msgspec cannot check itself; ``take`` converts them.
+def hooked_type(name: str, basis: type, convert: Callable[[Any], Value]) -> type:
+    """Return an annotation for values that msgspec cannot check itself; `run_hook` calls ``convert`` for them.
 
     Every value of the basis, such as `str`, is an instance of it.
     """
     family = type(name, (type,), {"__instancecheck__": basis.__instancecheck__})
-    return cast(type, family(name, (), {"take": staticmethod(take)}))
+    return cast(type, family(name, (), {"convert": staticmethod(convert)}))
 
 
 def run_hook(expected: Any, value: object) -> Value:  # noqa: ANN401 - a type of `hooked_type`
-    """Convert a value of an `hooked_type` for msgspec. Values refused here are left to `Schema.read_object`."""
+    """Convert a value of a `hooked_type` for msgspec. Values refused here are left to `Schema.read_object`."""
     if isinstance(value, str) and len(value) > _LONGEST:
         raise Refusal("is too long to be cached")
-    kept = expected.take(value)
+    kept = expected.convert(value)
     if kept is UNSET:
         raise Refusal("means the default of the property, which is not known here")
     return kept
@@ -130,7 +131,7 @@ def run_hook(expected: Any, value: object) -> Value:  # noqa: ANN401 - a type of
 def _whole(lowest: int, highest: int, allowed: str = "", step: int = 1) -> Callable[[object], int | None]:
     """Return a converter for whole numbers of a range, or their digits; it rounds down to multiples of ``step``."""
 
-    def take(value: object) -> int | None:
+    def convert(value: object) -> int | None:
         number = int(value) if isinstance(value, str) and _DIGITS.fullmatch(value) else value
         if isinstance(number, bool) or not isinstance(number, int):
             return None
@@ -138,7 +139,7 @@ def _whole(lowest: int, highest: int, allowed: str = "", step: int = 1) -> Calla
             raise Refusal(f"must be {allowed or f'from {lowest} to {highest}'}", f", not {shown(value)}")
         return int(number) - int(number) % step
 
-    return take
+    return convert
 
 
 def _integer(name: str, unset: int) -> Kind:
@@ -188,17 +189,17 @@ def _bytes(value: object) -> bytes | None:
 def _form(form: re.Pattern[str], normal: Callable[[str], str] = str) -> Callable[[object], str | None]:
     """Return a converter for texts that match a pattern after they are normalized."""
 
-    def take(value: object) -> str | None:
+    def convert(value: object) -> str | None:
         text = normal(checked_text(value))
         return text if form.fullmatch(text) else None
 
-    return take
+    return convert
 
 
 def _internet(read: Callable[[str], object]) -> Callable[[object], str | None]:
     """Return a converter for texts that a function of `ipaddress` accepts, without a zone (``%eth0``)."""
 
-    def take(value: object) -> str | None:
+    def convert(value: object) -> str | None:
         text = checked_text(value).replace("localhost", "127.0.0.1")
         try:
             read(text)
@@ -206,7 +207,7 @@ def _internet(read: Callable[[str], object]) -> Callable[[object], str | None]:
             return None
         return None if "%" in text else text
 
-    return take
+    return convert
 
 
 def _guid(value: object) -> str | None:
@@ -274,10 +275,7 @@ class Enumeration(enum.IntEnum):
             return self._name_.casefold() == other.strip().casefold()
         return int.__eq__(self, other) if isinstance(other, int) else NotImplemented
 
-    def __ne__(self, other: object) -> bool:
-        equal = self.__eq__(other)
-        return equal if equal is NotImplemented else not equal
-
+    __ne__ = object.__ne__  # the opposite of `__eq__`, which that of `int` is not
     __hash__ = int.__hash__
 
     def __str__(self) -> str:

@@ -1,4 +1,4 @@
-"""Parses the properties of a schema, and reads values with parts: objects, lists and free data."""
+"""Parses the properties of a schema, and reads values with parts: lists and free data."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import math
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from msgspec import UNSET
 
@@ -18,36 +18,9 @@ from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, brief, check
 from ._draft import Draft, Entry
 from ._kinds import SCALARS, EnumerationKind, Kind, hooked_type
 
-if TYPE_CHECKING:
-    from ._schema import Schema
-
-
 _ITEM = re.compile(r"""\s*+(?:"([^"]*)"\s*+|'([^']*)'\s*+|([^,"']*))(?:,|$)""")  # a comma in quotes does not separate
 _MAPPINGS = (dict, Mapping)  # dict first, as the check for other mappings is slow
 _LOWEST, _HIGHEST = -(2**63), 2**64 - 1
-
-
-class ObjectKind(Kind):
-    """``O``: an object of another schema."""
-
-    def __init__(self, url: str, lookup: Callable[[str], Schema]) -> None:
-        super().__init__("O", object, None)
-        self.url = url
-        self._lookup = lookup
-
-    @property
-    def schema(self) -> Schema:
-        """The newest version of that schema."""
-        return self._lookup(self.url)
-
-    def read(self, value: object, conversion: Conversion, place: str) -> Value:
-        return self.schema.read_object(value, conversion, place)
-
-    def read_default(self, text: str) -> Value:
-        raise Refusal("cannot be combined with a reference", f": {shown(text)}")
-
-    def human(self, value: Value) -> Value:
-        return self.schema.show_object(value)
 
 
 class ListKind(Kind):
@@ -55,7 +28,7 @@ class ListKind(Kind):
 
     def __init__(self, element: Kind) -> None:
         super().__init__(f"L{element.name}", list[element.annotation], [])  # type: ignore[name-defined]  # made at run time
-        self.element = element
+        self.element, self.url = element, element.url
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
         if not isinstance(value, list | tuple):
@@ -156,8 +129,9 @@ def _read_key(key: object, _conversion: Conversion, _place: str) -> str:
 FREE_DATA = {"dict": FreeKind("dict", dict), "json": FreeKind("json", object)}
 """The types of free data, by their letters."""
 
+ObjectsOf = Callable[[str], Kind]
+"""Returns the type for objects of the schema with a url."""
 
-Lookup = Callable[[str], "Schema"]
 _KEY = re.compile(r"(?:(?P<ordinal>[0-9]{1,9})\s*:+\s*)?(?P<unique>&?)\s*(?P<name>[^*]*)(?P<index>\**)")
 _KINDS = {letters: kind for names, kind in (SCALARS | FREE_DATA).items() for letters in names.split()}
 _ENUMERATIONS = ("e", "enum", "enumeration")
@@ -202,7 +176,7 @@ class Property:
         return tuple(map(str, self.kind.members)) if isinstance(self.kind, EnumerationKind) else ()
 
 
-def read_lines(draft: Draft, lookup: Lookup, problems: list[Problem]) -> tuple[tuple[Property, ...], str]:
+def read_lines(draft: Draft, objects_of: ObjectsOf, problems: list[Problem]) -> tuple[tuple[Property, ...], str]:
     """Return the properties of a draft, and the normalized text for its md5."""
     found: dict[str, Property] = {}
     text = [f"@url = {draft.url_text}"]
@@ -225,7 +199,7 @@ def read_lines(draft: Draft, lookup: Lookup, problems: list[Problem]) -> tuple[t
             numbered = given is not None
             if name in found:
                 raise Refusal(f"'{name}' is defined twice, first on line {found[name].line}")
-            found[name] = _read_property(entry, name, index, lookup)
+            found[name] = _read_property(entry, name, index, objects_of)
         except Refusal as error:
             problems.append(Problem(str(error), f"{brief(draft.url)}.{field_name(name)}", draft.source, entry.line))
             continue
@@ -243,18 +217,17 @@ def _split_key(key: str) -> tuple[int | None, str, str]:
     return None if ordinal is None else int(ordinal), name.rstrip(), unique or index
 
 
-def _read_property(entry: Entry, name: str, index: str, lookup: Lookup) -> Property:
+def _read_property(entry: Entry, name: str, index: str, objects_of: ObjectsOf) -> Property:
     _check_name(name)
     expression = read_expression(entry.value)
-    kind = _make_kind(expression.type or _inferred(expression), expression, name, lookup)
-    element = kind.element if isinstance(kind, ListKind) else kind
-    if expression.reference and not isinstance(element, ObjectKind):
+    kind = _make_kind(expression.type or _inferred(expression), expression, name, objects_of)
+    if expression.reference and not kind.url:
         raise Refusal(f"a !reference needs (O) or (LO), not ({kind.name})")
     return Property(
         name=name,
         kind=kind,
-        default=_read_default(kind, element, expression),
-        reference=element.url if isinstance(element, ObjectKind) else "",
+        default=_read_default(kind, expression),
+        reference=kind.url,
         index=index,
         unique=index == "&" or name == "name",
         expression=expression.text,
@@ -274,7 +247,7 @@ def _check_name(name: str) -> None:
         )
 
 
-def _make_kind(letters: str, expression: Expression, name: str, lookup: Lookup, *, listed: bool = False) -> Kind:
+def _make_kind(letters: str, expression: Expression, name: str, objects_of: ObjectsOf, *, listed: bool = False) -> Kind:
     whole = expression.type
     if letters in _KINDS:
         return _KINDS[letters]
@@ -282,7 +255,7 @@ def _make_kind(letters: str, expression: Expression, name: str, lookup: Lookup, 
         url = expression.reference or expression.default.strip().lower()
         if not url:
             raise Refusal(f"({whole.upper()}) needs the schema of its objects, as in ({whole.upper()}) !some.url.1")
-        return ObjectKind(url, lookup)
+        return objects_of(url)
     if letters in _REFUSED:
         raise Refusal(f"the type ({whole}) is not supported as a field: {_REFUSED[letters]}")
     if letters in _ENUMERATIONS:
@@ -292,7 +265,7 @@ def _make_kind(letters: str, expression: Expression, name: str, lookup: Lookup, 
         return EnumerationKind(name.title().replace("_", ""), names)
     if letters.startswith("l") and not listed:
         element = "s" if letters in _LISTS else letters[1:].strip()
-        return ListKind(_make_kind(element, expression, name, lookup, listed=True))
+        return ListKind(_make_kind(element, expression, name, objects_of, listed=True))
     raise Refusal(f"there is no type ({whole}){near_miss(whole, (*_KINDS, *_ENUMERATIONS, *_OBJECTS, *_LISTS))}")
 
 
@@ -316,20 +289,18 @@ def _inferred(expression: Expression) -> str:
     raise Refusal(f"'{default}' needs a type, as in: {default} (S)")
 
 
-def _read_default(kind: Kind, element: Kind, expression: Expression) -> Value:
+def _read_default(kind: Kind, expression: Expression) -> Value:
     """Return the default of a property; for ``(E)``, and for objects without ``!``, the text has another meaning."""
     text = expression.default.strip()
     if expression.parted and not isinstance(kind, EnumerationKind | ListKind):
         raise Refusal(f"the default {text} has quotes inside quotes")
-    if isinstance(kind, EnumerationKind) or (isinstance(element, ObjectKind) and not expression.reference):
+    if isinstance(kind, EnumerationKind) or (kind.url and not expression.reference):
         text = ""
     try:
         default = kind.read_default(text) if text else UNSET
     except Refusal as refusal:
         raise Refusal(f"the default {refusal}") from refusal
-    if default is not UNSET:
-        return default
-    return None if isinstance(kind, ObjectKind) else kind.empty()
+    return kind.empty() if default is UNSET else default
 
 
 class Expression(NamedTuple):

@@ -8,6 +8,7 @@ import re
 import textwrap
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -15,9 +16,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from ..errors import InputError, Problem, SchemaError
 from ._conversion import Refusal, brief, checked_text, near_miss
 from ._draft import Draft, read_folder, read_schemas, read_text_form
-from ._property import ObjectKind, Property, read_lines
-from ._schema import Schema
-from ._structs import StructMaker
+from ._property import read_lines
+from ._schema import ObjectKind, Schema, StructMaker
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
@@ -180,16 +180,15 @@ class Registry:
 
     def resolve(self) -> None:
         """Check that every reference names a schema, and that no object contains itself."""
-        wanted: list[tuple[str, str, str, Reference | Property]] = []
-        wanted += [(each.url, "", each.source, each) for each in self._references]
+        wanted = [(url, "", source, line) for url, source, line in self._references]
         for schema in self:
             named = (each for each in schema.properties if each.reference)
-            wanted += [(each.reference, f"{schema.url}.{each.name}", schema.source, each) for each in named]
+            wanted += [(each.reference, f"{schema.url}.{each.name}", schema.source, each.line) for each in named]
         problems: list[Problem] = []
-        for url, path, source, written in wanted:
+        for url, path, source, line in wanted:
             if url not in self._by_url:
                 known = self._by_url if len(problems) < _MOST_GUESSES else ()
-                problems.append(Problem(_unknown(url, known), path, source, written.line))
+                problems.append(Problem(_unknown(url, known), path, source, line))
         if problems := problems or self._endless():
             raise SchemaError.of(problems)
 
@@ -233,7 +232,7 @@ class Registry:
         if len(draft.url) < _SHORTEST_URL or " " in draft.url or not draft.url.isprintable():
             message = f"'{brief(draft.url)}' is not a url: use {_SHORTEST_URL} or more printable characters, no spaces"
             problems.append(Problem(message, source=draft.source, line=draft.line))
-        properties, text = read_lines(draft, self.get, problems)
+        properties, text = read_lines(draft, partial(ObjectKind, self.get), problems)
         directives = [each for each in draft.entries if each.key.startswith("@")]
         return Schema(
             url=draft.url,

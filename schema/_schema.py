@@ -1,8 +1,9 @@
-"""A schema: its properties, and conversions between objects, values and bytes."""
+"""A schema: its properties, the type of its objects, and conversions between objects, values and bytes."""
 
 from __future__ import annotations
 
 import json
+import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -14,9 +15,9 @@ import msgspec
 from ..errors import InputError
 from ..released import with_released
 from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, field_name, meant, shown
-from ._kinds import ID, Kind
-from ._property import ObjectKind, Property
-from ._structs import StructMaker, StructType, is_secret
+from ._kinds import ID, Kind, run_hook
+from ._property import Property
+from ._structs import StructType, is_secret, make_struct
 
 _ENCODER = msgspec.msgpack.Encoder()
 _JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False)
@@ -132,12 +133,12 @@ class Schema:
         conversion.depth -= 1
         return self.type(**values)
 
-    def _fields_of(self, value: object) -> Mapping[Any, object]:
+    def _fields_of(self, value: Value) -> Mapping[Any, object]:
         schema = getattr(type(value), "__schema__", None)
         if isinstance(schema, Schema):
             if schema.url != self.url:
                 raise Refusal(f"must be an object of {self.url}, not of {schema.url}")
-            return {name: getattr(value, name) for name in type(value).__struct_fields__}  # type: ignore[attr-defined]  # a struct
+            return msgspec.structs.asdict(value)
         if not isinstance(value, Mapping):
             raise Refusal("must be an object", f", not {shown(value)}")
         return value
@@ -225,6 +226,88 @@ class Schema:
             reason = "another schema refers to it, or it belongs to a call"
             raise AttributeError(f"{self.url} has no id, as {reason}; declare a property for the number")
         msgspec.Struct.__setattr__(obj, name, value)
+
+
+class ObjectKind(Kind):
+    """``O``: an object of another schema."""
+
+    def __init__(self, lookup: Callable[[str], Schema], url: str) -> None:
+        super().__init__("O", object, None, shows=lambda value: self.schema.show_object(value))
+        self.url = url
+        self._lookup = lookup
+
+    @property
+    def schema(self) -> Schema:
+        """The newest version of that schema."""
+        return self._lookup(self.url)
+
+    def read(self, value: object, conversion: Conversion, place: str) -> Value:
+        return self.schema.read_object(value, conversion, place)
+
+    def read_default(self, text: str) -> Value:
+        raise Refusal("cannot be combined with a reference", f": {shown(text)}")
+
+
+@dataclass(eq=False)
+class Made:
+    """The type of a schema, and its decoders."""
+
+    type: StructType
+    is_plain: bool = False  # whether msgspec can convert to it: no random defaults, and no loops
+
+    @cached_property
+    def decode(self) -> Callable[[bytes], Any]:
+        """Decodes an object from its stored form."""
+        return msgspec.msgpack.Decoder(self.type).decode
+
+    @cached_property
+    def convert(self) -> Callable[[bytes], Any]:
+        """Converts MessagePack from a client to an object."""
+        return msgspec.msgpack.Decoder(self.type, dec_hook=run_hook).decode
+
+
+class StructMaker:
+    """Creates the type of a schema's objects on first use. The type refuses unknown fields."""
+
+    def __init__(self, lookup: Callable[[str], Schema]) -> None:
+        self._lookup = lookup
+        self._lock = threading.RLock()
+        self._made: dict[str, Made] = {}
+
+    def forget(self) -> None:
+        """Drop all types, as they may refer to a schema that was replaced."""
+        with self._lock:
+            self._made.clear()
+
+    def of(self, schema: Schema) -> Made:
+        """Return the type of a schema."""
+        made = self._made.get(schema.md5)
+        if made is None:
+            with self._lock:
+                new: dict[str, Made] = {}
+                made = self._make(schema, new)
+                self._made |= new
+        return made
+
+    def _make(self, schema: Schema, new: dict[str, Made]) -> Made:
+        """Create a type and those that it refers to. Annotations have their names, as references can be circular."""
+        known = self._made.get(schema.md5) or new.get(schema.md5)
+        if known:
+            return known
+        targets = {each.name: self._lookup(each.reference) for each in schema.properties if each.reference}
+        names = {name: f"__type_{target.md5}__" for name, target in targets.items()}
+        members = {
+            "__schema__": schema,
+            "__doc__": schema.help or None,
+            "__setattr__": lambda made, name, value: schema.assign(made, name, value),
+        }
+        made = new[schema.md5] = Made(make_struct(schema.url, schema.properties, names, members, has_id=schema.has_id))
+        parts = {names[name]: self._make(target, new) for name, target in targets.items()}
+        for name, part in parts.items():
+            setattr(made.type, name, part.type)
+        is_drawn = any(each.kind.draws for each in schema.properties)
+        made.is_plain = not is_drawn and all(part.is_plain for part in parts.values())
+        return made
 
 
 def _json_text(obj: Value) -> str:
