@@ -18,7 +18,6 @@ from typer import Option
 from typer.main import get_command
 
 from ..errors import InputError, Internal, Unavailable, WorkloadManagerError, in_words, printable
-from . import _explain, _login, _serve, _top  # noqa: F401 - they declare commands
 from ._command import PROGRAM, REFUSED, USAGE, VERBS, Group, Misuse, shared_by
 from ._text import json_text, mistakes, repeated
 
@@ -37,7 +36,26 @@ NOUNS = {
     "clock": "The clock, which deadlines follow.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",
 }
-"""The nouns with their help. All but the clock have a module of their name, which declares their verbs."""
+"""The nouns with their help."""
+
+ALONE = (
+    "explain",
+    "login",
+    "whoami",
+    "logout",
+    "serve",
+    "attention",
+    "demo",
+    "doctor",
+    "shell",
+    "completion",
+    "metrics",
+)
+"""The commands without a noun."""
+
+MODULES = {"whoami": "login", "logout": "login"}
+MODULES |= dict.fromkeys(("attention", "clock", "completion", "demo", "doctor", "metrics", "shell"), "top")
+"""The module that declares a command or the verbs of a noun, if it has another name."""
 
 ALIKE = (
     ("list", "ls", "all"),
@@ -60,7 +78,7 @@ workloadmanager reservation list --connect tcp://127.0.0.1:8901"""
 
 
 def application() -> Group:
-    """Return the whole command line. The modules of nouns are loaded when they are needed."""
+    """Return the whole command line. The modules of commands are loaded when they are needed."""
     tree = typer.Typer(
         cls=Group,
         callback=_begin,
@@ -71,15 +89,17 @@ def application() -> Group:
     )
     program: Any = get_command(tree)
     program.params += shared_by("")
-    program.commands |= VERBS[""] | {noun: partial(_group, noun) for noun in NOUNS}
+    program.commands |= {word: partial(_load, word) for word in (*ALONE, *NOUNS)}
     return cast("Group", program)
 
 
-def _group(noun: str) -> Group:
-    if noun not in VERBS:
-        import_module(f"._{noun}", __package__)
-    commands: Any = VERBS[noun]
-    return Group(name=noun, help=NOUNS[noun], commands=commands, params=shared_by(noun), invoke_without_command=True)
+def _load(word: str) -> Any:  # noqa: ANN401 - typer's type has no public name
+    """Return typer's command for the first word of a command line."""
+    import_module(f"._{MODULES.get(word, word)}", __package__)
+    if word in ALONE:
+        return VERBS[""][word]()
+    commands: Any = VERBS[word]
+    return Group(name=word, help=NOUNS[word], commands=commands, params=shared_by(word), invoke_without_command=True)
 
 
 def run(arguments: Sequence[str]) -> int:

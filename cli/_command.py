@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import sys
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Annotated, Any, TypeVar
 
 import typer
@@ -31,14 +32,6 @@ class Misuse(WorkloadManagerError):
         self.message = message  # whole: it can have a long command line to copy
 
 
-def _keep(context: typer.Context, option: typer.CallbackParam, value: Any) -> None:  # noqa: ANN401 - any option
-    """Store the value of a shared option. The last one wins; settings are collected."""
-    if option.multiple:
-        value = (*context.obj.get(option.name, ()), *(value or ()))
-    if value not in (None, False, ()):
-        context.obj[option.name] = value
-
-
 STORE = "The folder of the store, or the address of a database; by default WORKLOADMANAGER_STORE, or your own store."
 SET = "A setting of the workload manager, as unknown_nodes=declared; can be repeated."
 KEYS = "The folder of your key files; by default WORKLOADMANAGER_KEYS, or the one in your user data."
@@ -49,8 +42,7 @@ LOGIN = "Log in with this key of yours; by default WORKLOADMANAGER_LOGIN."
 
 
 def _shared(help_text: str, metavar: str | None, *flags: str) -> Any:  # noqa: ANN401 - typer's type is private
-    about: dict[str, Any] = {"metavar": metavar, "help": help_text, "rich_help_panel": "Shared options"}
-    return Option(*flags, callback=_keep, expose_value=False, **about)
+    return Option(*flags, metavar=metavar, help=help_text, rich_help_panel="Shared options")
 
 
 def _typer_command(function: Callable[..., None], **about: Any) -> Any:  # noqa: ANN401 - as above
@@ -73,8 +65,17 @@ def _take(
     """Declare the shared options for typer, as a command does with its own."""
 
 
+def _keep(name: str, session: Session, typed: Mapping[str, Any], rest: list[str]) -> tuple[None, list[str]]:
+    """Store a shared option in the session, as it was typed. The last one wins; settings are collected."""
+    if name in typed:
+        session.obj[name] = [*session.obj.get(name, ()), *typed[name]] if name == "settings" else typed[name]
+    return None, rest
+
+
 SHARED: dict[str, Any] = {str(option.name): option for option in _typer_command(_take).params}
 """The shared options. Each is accepted before the noun, before the verb and after it."""
+for _name, _option in SHARED.items():  # typer would load pydantic to check texts, which is a third of a short command
+    _option.handle_parse_result = partial(_keep, _name)
 
 TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": ("store", "as_json")}
 """The shared options of nouns that do not take all of them."""

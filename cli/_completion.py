@@ -17,7 +17,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, get_args
 
 from ._command import PROGRAM, Group
-from ._login import read_logins
+from ._files import read_logins
 from ._session import Session
 
 if TYPE_CHECKING:

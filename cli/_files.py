@@ -1,4 +1,4 @@
-"""Files that commands read and write: a path, or ``-`` for stdin and stdout."""
+"""Files that commands read and write: a path or ``-`` for stdin and stdout, private files, and the logins."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from shlex import quote
-from typing import BinaryIO
+from typing import BinaryIO, TypedDict
 
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
 from ..private_files import is_open_to_others, new_private_file
@@ -85,6 +85,39 @@ def read_private(path: Path) -> bytes:
         raise NotFound(f"there is no file {path}") from error
     except OSError as error:
         raise Unavailable(f"{path} cannot be read: {error.strerror}") from error
+
+
+class Grid(TypedDict):
+    """A server and a login there, by the names of the shared options."""
+
+    connect: str
+    role: str
+    login: str
+
+
+class Logins(TypedDict):
+    """The content of the file of logins."""
+
+    current: str  # the name of the grid that commands use; empty if they use the store
+    grids: dict[str, Grid]
+
+
+def read_logins(path: Path) -> Logins:
+    """Return the stored logins. A broken file is refused: without it, commands would use another grid."""
+    try:
+        text = read_private(path)
+    except NotFound:
+        return {"current": "", "grids": {}}
+    import msgspec  # slow to load
+
+    try:
+        logins = msgspec.json.decode(text, type=Logins)
+        if logins["current"] not in ("", *logins["grids"]):
+            raise ValueError(f"it has no login {logins['current']!r}")
+    except (msgspec.DecodeError, ValueError) as error:
+        message = f"{path} is damaged: {error}; correct it, or remove it and log in again"
+        raise InputError(message, next_step="logout --all") from error
+    return logins
 
 
 def _translated(error: OSError, file: str, verb: str) -> WorkloadManagerError:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
-from typing import Annotated, TypedDict
+from typing import Annotated
 
 import typer
 from typer import Argument, Option
@@ -13,7 +13,7 @@ from typer import Argument, Option
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..private_files import replace_private_file
 from ._command import REFUSED, command
-from ._files import read_private
+from ._files import Grid, Logins, read_logins
 from ._session import REMOTE, Session
 from ._text import Column
 
@@ -28,39 +28,6 @@ COLUMNS = (
     Column("role", lambda grid: grid["role"]),
     Column("key", lambda grid: grid["login"]),
 )
-
-
-class Grid(TypedDict):
-    """A server and a login there, by the names of the shared options."""
-
-    connect: str
-    role: str
-    login: str
-
-
-class Logins(TypedDict):
-    """The content of the file."""
-
-    current: str  # the name of the grid that commands use; empty if they use the store
-    grids: dict[str, Grid]
-
-
-def read_logins(path: Path) -> Logins:
-    """Return the stored logins. A broken file is refused: without it, commands would use another grid."""
-    try:
-        text = read_private(path)
-    except NotFound:
-        return {"current": "", "grids": {}}
-    import msgspec  # slow to load
-
-    try:
-        logins = msgspec.json.decode(text, type=Logins)
-        if logins["current"] not in ("", *logins["grids"]):
-            raise ValueError(f"it has no login {logins['current']!r}")
-    except (msgspec.DecodeError, ValueError) as error:
-        message = f"{path} is damaged: {error}; correct it, or remove it and log in again"
-        raise InputError(message, next_step="logout --all") from error
-    return logins
 
 
 def _write(path: Path, logins: Logins) -> None:

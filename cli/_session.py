@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, cast
 import typer
 
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
-from ._files import read_private
+from ._files import read_logins, read_private
 from ._text import Column, Look, Record, csv_text, help_page, is_terminal, json_text, on_screen, paint, repeated, table
 
 if TYPE_CHECKING:
@@ -40,6 +40,11 @@ class Session(typer.Context):
 
     def __repr__(self) -> str:
         return "<Session>"  # without the options: the address of a store can contain a password
+
+    def lookup_default(self, name: str, call: Any = True) -> Any:  # noqa: ANN401, FBT002 - as typer calls it
+        """Return False for typer's own flags. To check their default, None, it would load pydantic."""
+        is_own = name in ("help", "install_completion", "show_completion")
+        return False if is_own else super().lookup_default(name, call)
 
     def get_help(self) -> str:
         """Return the help page of the command."""
@@ -72,8 +77,6 @@ class Session(typer.Context):
         """The stored login that applies: its name, and the options for it. Whatever is given wins over it."""
         if any(self._given(name) is not None for name in ("store", "connect")):
             return {}
-        from ._login import read_logins
-
         logins = read_logins(self.logins)
         found = {"name": logins["current"], **logins["grids"].get(logins["current"], {})}
         other = any(self._given(name) for name in ("role", "login", "secret"))

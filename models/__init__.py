@@ -4,12 +4,11 @@
 """
 
 from collections.abc import Mapping
-from importlib.resources import files
-from importlib.resources.abc import Traversable
+from pathlib import Path
 
 __all__ = ["FOLDER", "UNITS"]
 
-FOLDER: Traversable = files(__name__)
+FOLDER = Path(__file__).parent
 """The folder of the model files, wherever the package is installed."""
 
 UNITS: Mapping[tuple[str, str], str] = {

@@ -200,6 +200,15 @@ def test_a_command_loads_what_it_needs(folder):
 
 
 @pytest.mark.slow
+def test_a_command_loads_no_other_command_and_nothing_to_check_texts(grid):
+    code = "import atexit; atexit.register(lambda: sys.stderr.write(' '.join(sys.modules)))"
+    finished = run_apart("--store", "store", "user", "list", "--json", code=code, cwd=grid)
+    assert finished.returncode == 0
+    needless = {"pydantic", "rich", "zipfile", "workloadmanager.configuration", "workloadmanager.cli._login"}
+    assert set(finished.stderr.split()) & needless == set()
+
+
+@pytest.mark.slow
 def test_a_fault_of_the_program_is_one_line_with_the_way_to_its_traceback(folder):
     broken = "import platformdirs; platformdirs.user_data_path = None"
     environment = {name: value for name, value in os.environ.items() if name != "WORKLOADMANAGER_STORE"}
