@@ -196,7 +196,7 @@ def _ends_on(node_id: str, data: Data) -> set[tuple[str, str, int, str]]:
 
 
 def warnings_of(case: Case, others: Iterable[Case], *, ran_before: bool = False) -> list[str]:
-    """Return who uses a reservation, and which of its workloads end before it, or use something that does.
+    """Return who uses a reservation, which of its workloads may end before it, and who declined a later end.
 
     ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
     is whether nodes got it from version 0.1.0, with its end.
@@ -212,6 +212,8 @@ def warnings_of(case: Case, others: Iterable[Case], *, ran_before: bool = False)
         end = ends.get((what, node_id), 0)
         if end < case.end_of(case.owner_of(node_id)):
             found.append(f"{who} uses {what}, which " + (f"ends before it, at {moment(end)}" if end else "is deleted"))
+    for answer in case.terms.declined:
+        found.append(f"threebot {answer.tid} declined the later end" + (f" ({answer.reason})" if answer.reason else ""))
     if ran_before:
         first_end = moment(case.reservation.data_reservation.expiration_reservation)
         found.append(f"a node of 2019 or 2020 deletes it at {first_end}, even if it is extended")

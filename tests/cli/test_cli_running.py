@@ -67,6 +67,17 @@ def test_a_declined_order_says_why_and_who_has_to_return_money(cli):
 
 
 @pytest.mark.usefixtures("deployed")
+def test_the_customer_reads_why_a_later_end_was_declined_until_the_next_request(cli, status):
+    cli("reservation", "extend", "1", "--for", "10 days", "--key", "alice")
+    for name in ("bob", "carol"):
+        cli("reservation", "extend", "1", "--key", name)
+    cli("reservation", "decline", "1", "--key", "farmer", "--reason", "closing down")
+    assert "Threebot 4 declined the later end (closing down).\n" in cli("reservation", "get", "1").out
+    cli("reservation", "extend", "1", "--for", "5 days", "--key", "alice")
+    assert status()["warnings"] == []
+
+
+@pytest.mark.usefixtures("deployed")
 def test_a_failed_workload_is_tried_again(cli):
     cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "disk full")
     refused = cli("workload", "retry", "1-1")
