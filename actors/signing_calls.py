@@ -287,7 +287,7 @@ class _CustomerCall(StateCall):
         if caller.role not in (Role.host, Role.operator) and (caller.role is not Role.user or caller.tid != customer):
             raise PermissionDenied(
                 f"only the customer of reservation {number} and the operator can do this, and this session is {caller}",
-                next_step=f"log in with --role user:{customer} --login KEY",
+                next_step=f"login ADDRESS --user {customer} --key KEY",
             )
         return self._change(number, event, self._by(caller.tid or caller), self._state)
 

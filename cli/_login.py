@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from pathlib import Path
 from typing import Annotated
 
 import typer
 from typer import Argument, Option
 
-from ..errors import InputError, NotFound, WorkloadManagerError, printable
+from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
 from ..private_files import replace_private_file
 from ._command import REFUSED, command
 from ._files import Grid, Logins, read_logins
@@ -109,7 +110,14 @@ def _try(session: Session, address: str, role: str, key: str) -> Grid:
         key = str((Path(key).expanduser() if "/" in key else session.keyring().path(key)).absolute())
     typed = {"connect": address, "role": role or place.role, "login": key}
     session.obj |= {name: value for name, value in typed.items() if value}
-    _ = session.client.role
+    try:
+        _ = session.client.role
+    except PermissionDenied as error:  # a server does not tell whether the user or the key is unknown
+        kind, _, user = role.partition(":")
+        if kind == "user" and key and not user.isdecimal():
+            joining = shlex.join(("user", "add", user, "--key", key, "--connect", str(place)))
+            error.add_note(f"If you are new there: workloadmanager {printable(joining)}")
+        raise
     return _options(session, str(place))
 
 

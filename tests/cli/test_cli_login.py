@@ -73,6 +73,19 @@ def test_a_login_that_the_server_refuses_is_not_stored(cli, keys, running, monke
     assert cli("login", "--json").document == {"logins": []}
 
 
+def test_a_newcomer_who_logs_in_is_told_how_to_join(cli, keys, running, monkeypatch):
+    assert keys.is_dir()
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    refused = cli("login", running, "--user", "emil", "--key", "bob")
+    assert f"If you are new there: workloadmanager user add emil --key bob --connect {running}\n" in refused.err
+
+
+@pytest.mark.parametrize("line", ["workload retry 1-1", "reservation returned 1 --from farmer"])
+def test_what_only_the_customer_may_do_leads_others_to_a_login(alice, line):
+    refused = alice(*line.split(), "--role", "user:bob", "--login", "bob")
+    assert refused.err.endswith("Next: workloadmanager login ADDRESS --user 1 --key KEY\n")
+
+
 def test_options_and_variables_win_over_the_login(alice, running, folder, monkeypatch):
     assert alice("user", "list", "--store", ":memory:", "--json").document == {"users": []}
     assert alice("whoami", "--role", "user:bob", "--login", "bob", "--json").document["server"] == "user:2"
