@@ -80,7 +80,7 @@ for _name, _option in SHARED.items():  # typer would load pydantic to check text
 TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": ("store", "as_json")}
 """The shared options of nouns that do not take all of them."""
 
-LISTS = frozenset({"list", "find"})
+LISTS = frozenset({"list", "find", "attention"})
 """The verbs of commands that take ``--csv``."""
 
 

@@ -28,6 +28,7 @@ def test_tables_show_names_instead_of_numbers(deployed, served, rows, cli):
     assert rows("workload", "list")[0]["node"] == "nordlys"
     assert rows("node", "list")[0]["farm"] == "green"
     assert cli("reservation", "list", "--limit", "1", "--csv").err == "There may be more: --cursor 2\n"
+    assert "who,has to,reservations" in cli("attention", "--csv").out
     assert "  alice  " in cli("reservation", "list").out
     assert cli("reservation", "list", "--json").document["reservations"][0]["customer_tid"] == 1
     assert len(rows("reservation", "list", "--farm", "green")) == 1
