@@ -26,6 +26,11 @@ def _have_work(self: Any, polls: Any, states: tuple[int, ...], *, now: int = 0) 
     return [self.has_work(node_id, states, from_id, now=now) for node_id, from_id in polls]
 
 
+def _look_up(self: Any, tids: Any, node_ids: Any) -> tuple[object, ...]:  # noqa: ANN401
+    known = self.parties(tids, node_ids)
+    return known.keys, known.farmers, known.hardware
+
+
 def _deadline_of(row: Any) -> str:  # noqa: ANN401
     return str(row.condition).split("`")[1] if row.trigger == "deadline" else ""
 
@@ -75,7 +80,7 @@ _MEMBERS: Mapping[str, Mapping[str, tuple[str, object]]] = {
     "Context": {
         "revisions": ("Context.documents", property(lambda _: None)),
         "recounts": ("nothing: sums are never made again", property(lambda _: None)),
-        "look_up": ("Context.parties", lambda self, tids, node_ids: self.parties(tids, node_ids)[:3]),
+        "look_up": ("Context.parties", _look_up),
         "tell_deadline": ("Store.listen", lambda self, deadline: self.deadline_hook(deadline)),
     },
     "Checked": {

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping
+from functools import lru_cache
 from hashlib import blake2b
 from typing import NamedTuple
 
@@ -102,6 +103,7 @@ def take_if_signed(context: Context, transaction: Transaction, before: Case, aft
     take_held(transaction, after.reservation.id, holders)
 
 
+@lru_cache(4096)
 def _digest(*what: object) -> str:
     """Return a digest for a key, as names and node ids are too long for one."""
     return blake2b(_encode(what), digest_size=8).hexdigest()

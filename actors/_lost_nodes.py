@@ -7,11 +7,10 @@ from contextlib import suppress
 from ..bcdb import Filter, Transaction
 from ..errors import Conflict, Overloaded, Unavailable
 from ..rules import OPEN, NodeFound, NodeLost
-from ._changes import Cause, change_one, missing_owners
+from ._changes import Cause, change_one, in_parts, missing_owners
 from ._context import Context
 
 _LOST = "node_lost"  # the collection with an empty document for each node that was given up, and has not polled since
-_TOGETHER = 64  # how many reservations are changed in one transaction
 
 
 def give_up_node(context: Context, node_id: str, who: str) -> None:
@@ -40,8 +39,8 @@ def _tell_reservations(context: Context, event: NodeLost | NodeFound, call: str,
     cause = Cause(call, who, context.clock(), context.deadline_time())
     with context.store.read() as reader:
         found = list(reader.find_ids(Filter(node_id=event.node_id, states=OPEN)))
-    for start in range(0, len(found), _TOGETHER):
-        _tell_some(context, found[start : start + _TOGETHER], event, cause)
+    for part in in_parts(found):
+        _tell_some(context, part, event, cause)
 
 
 def _tell_some(context: Context, reservation_ids: list[int], event: NodeLost | NodeFound, cause: Cause) -> None:
@@ -53,6 +52,6 @@ def _tell_some(context: Context, reservation_ids: list[int], event: NodeLost | N
     def change(transaction: Transaction) -> None:
         for reservation_id, known in owners.items():
             with suppress(Conflict):  # it has just ended
-                change_one(context, transaction, reservation_id, event, cause, known)
+                change_one(context, reservation_id, event, cause, known, transaction)
 
     context.store.write(change)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from typing import cast
+from typing import Any, cast
 
 from .. import rules
 from ..bcdb import Record
@@ -62,15 +62,13 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
 
     def _progress(self, purpose: rules.Purpose, *, decided: bool = False) -> Callable[[rules.Case], object]:
         """Return a function that makes the answer of a signing call. ``decided`` leaves out who can still sign."""
+        new: Any = self._output.type
+        states = type(new().next_action)
 
         def answer(case: rules.Case) -> object:
             counted = rules.quorum(case, purpose)
-            return self._output.new(
-                next_action=int(case.state),
-                signed=list(counted.signed),
-                needed=counted.needed,
-                missing=[] if decided else list(counted.missing),
-            )
+            missing = [] if decided else [*counted.missing]
+            return new(next_action=states(case.state), signed=[*counted.signed], needed=counted.needed, missing=missing)
 
         return answer
 

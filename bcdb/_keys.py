@@ -147,6 +147,7 @@ def read_document_key(encoded: bytes) -> Key:
     return number(encoded) if encoded[0] == 1 else encoded[1:].decode()
 
 
+@lru_cache(_REMEMBERED)
 def document(collection: str, key: Key) -> bytes:
     return prefixed(collection, "the collection's name") + document_key(key)
 

@@ -32,7 +32,8 @@ class View(ABC):
 
     def fetch(self, table: str, keys: Iterable[bytes]) -> Iterator[tuple[bytes, bytes | None]]:
         """Yield keys with their values. A missing key has None, or is left out."""
-        return ((key, self.get(table, key)) for key in keys)
+        for key in keys:
+            yield key, self.get(table, key)
 
     def first(self, table: str, start: bytes = b"", stop: bytes = b"") -> bytes | None:
         """Return the first key of a range, or None."""

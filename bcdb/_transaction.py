@@ -104,12 +104,11 @@ class Transaction(Reader):
         """
         check_body(body)
         document = Document(body, dict(unique or {}), dict(indexed or {}))
-        for twice in document.unique.keys() & document.indexed.keys():
-            raise InputError(f"the index {twice!r} cannot be both unique and shared")
-        encoded, rows = keys.document(collection, key), keys.document_rows(collection, key, document)
-        self._refuse_taken(collection, key, document)
-        earlier = self._document(collection, key)
-        self._index({} if earlier is None else keys.document_rows(collection, key, earlier), rows)
+        encoded, earlier = keys.document(collection, key), self._document(collection, key)
+        if unique or indexed or earlier:
+            self._refuse_taken(collection, key, document)
+            rows = keys.document_rows(collection, key, document)
+            self._index({} if earlier is None else keys.document_rows(collection, key, earlier), rows)
         self._view.put(DOCUMENTS, encoded, encode(document))
         self.raise_version(collection)
 
@@ -174,6 +173,8 @@ class Transaction(Reader):
 
     def _refuse_taken(self, collection: str, key: Key, document: Document) -> None:
         """Refuse a value that another document has, if it is unique in one of them."""
+        for twice in document.unique.keys() & document.indexed.keys():
+            raise InputError(f"the index {twice!r} cannot be both unique and shared")
         for index, carried in (document.unique | document.indexed).items():
             prefix = keys.value(collection, index, carried)
             for row, mark in self._view.scan(INDEX, prefix, prefix + keys.HIGHEST):

@@ -1,6 +1,6 @@
 """The directory: farms, and the nodes in them."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from decimal import Decimal
 from itertools import chain
 from shlex import quote
@@ -10,8 +10,8 @@ from msgspec.structs import astuple
 from ..actors import Phonebook as AnyPhonebook
 from ..bcdb import Change, Key, Store, Transaction
 from ..errors import Conflict, InputError, NotFound
-from ..models.documents import Amount, FarmEntry, NodeEntry, Proof
-from ..rules import Availability, Tariff, node_key, with_fields
+from ..models.documents import FarmEntry, NodeEntry, Proof
+from ..rules import Hardware, KnownEntries, Tariff, node_key, with_fields
 from ..schema import NOT_SET, Registry, brief
 from ._checks import (
     SHORTEST_BEGINNING,
@@ -31,6 +31,8 @@ from ._entries import AVAILABILITY, FARMS_LEFT, Entries, change_availability, fa
 _AMOUNTS = ("total_resources", "used_resources", "reserved_resources")
 _OWN = ("node_id_v1", "os_version", "address", "location", "uptime", *_AMOUNTS, "ifaces", "wg_ports")
 """The fields that a node sets itself."""
+
+_Documents = Mapping[str, Mapping[Key, bytes]]  # by collection and key
 
 
 class Directory:
@@ -259,52 +261,41 @@ class Directory:
         """Return the threebot ids of the farmers of those nodes that are in the directory, by node id."""
         return self.look_up(node_ids)[0]
 
-    def hardware_of(self, node_ids: Iterable[str], /) -> Mapping[str, Amount]:
+    def hardware_of(self, node_ids: Iterable[str], /) -> Mapping[str, Hardware]:
         """Return the capacity of nodes: cores, and GiB of memory and disks. Nodes that did not report it are absent."""
         return self.look_up(node_ids)[1]
 
-    def offers_among(
-        self, found: Mapping[str, Mapping[Key, bytes]]
-    ) -> tuple[Mapping[str, Availability], Mapping[str, Tariff], Mapping[str, list[int]]]:
-        """Return which orders the nodes in some documents take, what their farms ask for, and the UDP ports in use.
-
-        Free nodes, and farms without prices, have no tariff.
-        """
-        farms, nodes = facts_of(found["farm"]), facts_of(found["node"])
-        priced = [farm_id for farm_id, farm in farms.items() if farm.resource_prices]
-        tariffs = {farm_id: _tariff_of(self.farms.decode(found["farm"][farm_id])) for farm_id in priced}
-        asked = {
-            str(each): tariffs[node.farm_id]
-            for each, node in nodes.items()
-            if node.farm_id in tariffs and not node.free_to_use
-        }
-        ports = {str(node_id): node.wg_ports for node_id, node in nodes.items()}
-        return AVAILABILITY.among(found[AVAILABILITY.collection].items()), asked, ports
-
     def look_up(
         self, node_ids: Iterable[str], tids: Iterable[int] = ()
-    ) -> tuple[Mapping[str, int], Mapping[str, Amount], Mapping[str, Mapping[Key, bytes]]]:
-        """Return the results of `farmers_of` and `hardware_of`, and documents for `offers_among`.
+    ) -> tuple[Mapping[str, int], Mapping[str, Hardware], _Documents]:
+        """Return the results of `farmers_of` and `hardware_of`, and the documents of `known_entries`."""
+        known, found = self.known_entries(list(node_ids), tids)
+        return known.farmers, known.hardware, found
 
-        The documents have the users with some threebot ids, too, for `Phonebook.keys_among`. This takes one query if
-        the nodes were looked up before and have not moved since.
+    def known_entries(self, node_ids: Collection[str], tids: Iterable[int] = ()) -> tuple[KnownEntries, _Documents]:
+        """Return what a registration has to know about nodes, and documents for `Phonebook.keys_among`.
+
+        This takes one query if the nodes were looked up before and have not moved since.
         """
-        node_ids = list(node_ids)
         likely = {self._farm_ids[node_id] for node_id in node_ids if node_id in self._farm_ids}
-        found = self._store.get_documents(
-            {"user": tids, "node": node_ids, "farm": likely, AVAILABILITY.collection: node_ids}
-        )
-        nodes, farms = facts_of(found["node"]), facts_of(found["farm"])
-        if others := {node.farm_id for node in nodes.values()} - farms.keys():
+        offers = AVAILABILITY.collection
+        found = self._store.get_documents({"user": tids, "node": node_ids, "farm": likely, offers: node_ids})
+        nodes = {str(node_id): node for node_id, node in facts_of(found["node"]).items()}
+        if others := {node.farm_id for node in nodes.values()} - found["farm"].keys():
             found["farm"] |= self._store.get_documents({"farm": others})["farm"]
-            farms = facts_of(found["farm"])
-            self._farm_ids.update((str(node_id), node.farm_id) for node_id, node in nodes.items())
-        farmers = {str(each): farms[node.farm_id].threebot_id for each, node in nodes.items() if node.farm_id in farms}
-        amounts = {str(node_id): node.total_resources for node_id, node in nodes.items()}
-        hardware = {
-            each: amount for each, amount in amounts.items() if any(0 < one < NOT_SET for one in astuple(amount))
-        }
-        return farmers, hardware, found
+            self._farm_ids.update((node_id, node.farm_id) for node_id, node in nodes.items())
+        farms, farmers, hardware, tariffs, ports = facts_of(found["farm"]), {}, {}, {}, {}
+        asked = {key: _tariff_of(self.farms.decode(found["farm"][key])) for key in farms if farms[key].resource_prices}
+        for node_id, node in nodes.items():
+            ports[node_id] = node.wg_ports
+            if any(0 < amount < NOT_SET for amount in astuple(node.total_resources)):
+                hardware[node_id] = node.total_resources
+            if node.farm_id in farms:
+                farmers[node_id] = farms[node.farm_id].threebot_id
+            if node.farm_id in asked and not node.free_to_use:
+                tariffs[node_id] = asked[node.farm_id]
+        takes = AVAILABILITY.among(found[offers].items())
+        return KnownEntries(farmers=farmers, hardware=hardware, availability=takes, tariffs=tariffs, ports=ports), found
 
 
 def _tariff_of(farm: FarmEntry) -> Tariff:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import cache
 from typing import Any
 
 from ..errors import Conflict, InputError, PermissionDenied
@@ -73,11 +74,15 @@ def apply(case: Case, event: events.Event, now: int, settings: Settings = Settin
 
 def _row(state: NextAction | None, case: Case, event: events.Event | None, now: int) -> Row | None:
     """Return the first row of the table that applies to an event; without an event, the one that applies at once."""
-    trigger = event.name if event else "at once"
-    for row in TABLE:
-        if row.state is state and row.trigger == trigger and row.when(case, event, now):
+    for row in _rows(state, event.name if event else "at once"):
+        if row.when(case, event, now):
             return row
     return None
+
+
+@cache
+def _rows(state: NextAction | None, trigger: str) -> list[Row]:
+    return [row for row in TABLE if row.state is state and row.trigger == trigger]
 
 
 def _follow(case: Case, row: Row | None, event: events.Event, now: int) -> Step:

@@ -54,9 +54,8 @@ def image_form(address: str) -> str:
 
 def check_availability(found: Found, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
-    kind = found.kind.name
-    for place, node_id in enumerate(found.node_ids):
-        node, path = nodes.get(node_id, AVAILABLE), found.node_path(place)
+    for place, node_id in enumerate(found.node_ids) if nodes else ():
+        node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(place), found.kind.name
         if node.waits:
             advice = f"workloadmanager node approve {quote(node_id)}"
             yield Problem(f"node {node_id!r} gets no orders until its farmer approves it: {advice}", path)
