@@ -117,6 +117,16 @@ def test_the_links_of_a_page_lead_somewhere(page):
     assert [f"{target.name}#{anchor}" for target, anchor in named if anchor not in anchors(target)] == []
 
 
+def test_no_page_names_a_file_that_is_gone():
+    """A path that begins with a folder of the repository exists; packages.md describes another package."""
+    folders = "|".join(re.escape(each.name) for each in REPOSITORY.iterdir() if each.is_dir())
+    path = re.compile(rf"(?<![\w./-])(?:{folders})/[\w/-]+\.(?:py|toml|html|js|yml|md)\b")
+    texts = [page.read_text(encoding="utf-8") for page in PAGES if page.name != "packages.md"]
+    named = {found for text in texts for found in path.findall(text)}
+    assert "rules/_prices.py" in named
+    assert sorted(each for each in named if not (REPOSITORY / each).exists()) == []
+
+
 def installation():
     """What is installed."""
     parser = configparser.ConfigParser()
