@@ -20,7 +20,7 @@ help:  ## this list
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */  make \1\t/' | expand -t 20
 
 demo: $(BIN)/python  ## install, and show the life of one reservation; root runs real containers, if podman is there
-	@$(call install,node)
+	@$(call install,)
 	@$(BIN)/workloadmanager demo
 
 demo-gedis: $(BIN)/python  ## the same over gedis; the server is killed while nodes work, and restarted
