@@ -20,22 +20,15 @@ from ._runtime import Runtime
 
 _NEARLY_FULL, _ALMOST_FULL = 0.8, 0.95
 """The shares of a limit from which a check warns, and from which the store's size is ``wrong``."""
-_FULL = 16 * 1024**2
-"""With fewer free bytes than this, a disk counts as full."""
-_OVERDUE = 180
-"""Seconds after which the sweep must have applied a deadline, even on a busy machine."""
+_FULL = 16 * 1024**2  # with fewer free bytes, a disk counts as full
+_OVERDUE = 180  # seconds after which the sweep must have applied a deadline, even on a busy machine
 _BEHIND, _FAR_BEHIND = 5, 3600
 """Seconds that the clock can be behind the last registration before the check warns, and before it is ``wrong``."""
-_RENEWAL = 14 * 86400
-"""Seconds before the end of a certificate from which the check warns. Most are renewed a month before."""
-_OLD_BACKUP = 26 * 3600
-"""The age in seconds from which a backup is too old: a day, and two hours to make the next one."""
-_LAST_TIME = 253_402_300_799
-"""The end of the year 9999. A damaged store can have later times, which cannot be formatted."""
-_HUNG = 2.0
-"""Seconds after which a writer that is busy with the same changes counts as hung."""
-_RECENTLY = 60.0
-"""For how many seconds the health reports a change that the disk refused."""
+_RENEWAL = 14 * 86400  # before the end of a certificate, from when the check warns; most are renewed a month before
+_OLD_BACKUP = 26 * 3600  # the age from which a backup is too old: a day, and two hours to make the next one
+_LAST_TIME = 253_402_300_799  # the end of the year 9999; a damaged store can have later times, which have no text
+_HUNG = 2.0  # seconds after which a writer that is busy with the same changes counts as hung
+_RECENTLY = 60.0  # for how many seconds the health reports a change that the disk refused
 
 
 class State(StrEnum):
@@ -102,7 +95,7 @@ def _check_threads(runtime: Runtime) -> Iterator[Check]:
         following = "the disk is slower than the callers: make fewer calls"
         yield Check("actors", State.warning, f"the inbox is nearly full: {full}", following)
     else:
-        yield Check("actors", State.ok, f"all {len(runtime.supervisor.everybody)} actors run")
+        yield Check("actors", State.ok, f"all {len(runtime.supervisor.started)} actors run")
 
 
 def _check_storage(runtime: Runtime) -> Iterator[Check]:
@@ -159,9 +152,8 @@ def _check_space(folder: Path) -> Check:
     try:
         free = shutil.disk_usage(folder).free
     except OSError:
-        return Check(
-            "space", State.wrong, "the folder of the store is gone", "stop it, and find out where the folder is"
-        )
+        following = "stop it, and find out where the folder is"
+        return Check("space", State.wrong, "the folder of the store is gone", following)
     if not os.access(folder, os.W_OK) or not os.access(folder / "data.mdb", os.R_OK | os.W_OK):
         return Check("space", State.wrong, "the files of the store are not writable", "make the files writable again")
     return disk_check(free)

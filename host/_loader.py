@@ -1,7 +1,5 @@
 """Loads packages: checks the manifest, registers the models, imports the actors and starts them."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 import inspect
@@ -9,13 +7,12 @@ import itertools
 import logging
 import re
 import sys
-import time
 import traceback
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from graphlib import CycleError, TopologicalSorter
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeGuard
+from typing import Any, NamedTuple, TypeGuard
 
 import pykka
 
@@ -24,9 +21,6 @@ from ..errors import Conflict, Problem, SchemaError, WorkloadManagerError, in_wo
 from ..schema import Registry, near_miss
 from ._manifest import MANIFEST, Manifest, PackageStatus, Records, Stage, discover, own_manifest
 from ._supervisor import ActorClass
-
-if TYPE_CHECKING:
-    from packaging.requirements import Requirement
 
 logger = logging.getLogger(__name__)
 
@@ -59,23 +53,16 @@ class Loaded(NamedTuple):
 class Loader:
     """Loads packages one after another, and records the status of each."""
 
-    def __init__(self, given_clock: Callable[[], float] | None, attributes: Collection[str]) -> None:
-        clock = given_clock or time.time
-        self.records = Records()
-        self.packages: list[Loaded] = []  # each after those that it needs; this package is the first
-        self.clock = lambda: int(clock())  # in seconds since 1970
-        self.has_system_clock = given_clock is None
-        self.registry = Registry(clock=self.clock)
-        self._attributes = attributes  # those of the handle, after which no call can be named
-        self._owners: dict[str, str] = {}  # the packages of the models, by url
-
-    def load_own(self, extra_actors: Mapping[str, ActorClass]) -> Loaded:
-        """Load this package, with some additional actors."""
+    def __init__(self, registry: Registry, extra_actors: Mapping[str, ActorClass], attributes: Collection[str]) -> None:
+        """Load this package, with some additional actors. No call can have the name of one of the ``attributes``."""
         own = own_manifest()
+        self.registry, self.records = registry, Records()
+        self.packages: list[Loaded] = []  # each after those that it needs; this package is the first
+        self._attributes = attributes  # of the handle
+        self._owners: dict[str, str] = {}  # the packages of the models, by url
         self.records.found(own)
         self._add_models(own)
-        self.packages.append(Loaded(own, {**_actors_of(own), **extra_actors}))
-        return self.packages[0]
+        self._add(Loaded(own, {**_actors_of(own), **extra_actors}))
 
     def load(self, paths: Iterable[str | Path], start: Callable[[Loaded], None]) -> None:
         """Load the installed packages and those in some folders, and start each with a function.
@@ -114,7 +101,7 @@ class Loader:
             with self.registry.all_or_nothing():
                 self._check_collections(manifest)
                 stage = Stage.REQUIREMENTS
-                if problems := [*self._missing_packages(manifest), *_missing_distributions(manifest.python)]:
+                if problems := [*self._missing_packages(manifest), *_missing_distributions(manifest)]:
                     raise SchemaError.of(problems)
                 stage = Stage.MODELS
                 self._add_models(manifest)
@@ -130,8 +117,11 @@ class Loader:
                 raise
             self.records.fail(manifest.name, manifest.root, stage, _error_of(error, manifest.root), manifest.version)
         else:
-            self.packages.append(loaded)
-            self.records.runs(manifest.name, loaded.actors)
+            self._add(loaded)
+
+    def _add(self, loaded: Loaded) -> None:
+        self.packages.append(loaded)
+        self.records.runs(loaded.manifest.name, loaded.actors)
 
     def _add_models(self, manifest: Manifest) -> None:
         """Register the models of a package. Refuse a url that has another schema already, which running actors use."""
@@ -177,30 +167,26 @@ class Loader:
             elif record.reason:
                 why = f"which does not run: {record.reason}"
             else:
-                why = "" if _satisfies(need, record.version) else f"and {record.version} runs"
+                why = "" if need.specifier.contains(record.version, prereleases=True) else f"and {record.version} runs"
             if why:
                 yield Problem(f"it needs the package {need}, {why}", f"requires.packages[{position}]")
 
 
-def _missing_distributions(needs: Iterable[Requirement]) -> Iterator[Problem]:
-    for position, need in enumerate(needs):
+def _missing_distributions(manifest: Manifest) -> Iterator[Problem]:
+    for position, need in enumerate(manifest.python):
         from importlib.metadata import PackageNotFoundError, version  # here for the same reason as in `_manifest`
 
         try:
             if need.marker is not None and not need.marker.evaluate():
                 continue
             found = version(need.name)
-            why = "" if _satisfies(need, found) else f"and {found} is installed"
+            why = "" if need.specifier.contains(found, prereleases=True) else f"and {found} is installed"
         except ValueError:  # `packaging` cannot evaluate the marker
             why = "whose condition is invalid"
         except PackageNotFoundError:
             why = f'which is not installed; run pip install "{need}"'
         if why:
             yield Problem(f"it needs {need}, {why}", f"requires.python[{position}]")
-
-
-def _satisfies(need: Requirement, found: str) -> bool:
-    return need.specifier.contains(found, prereleases=True)
 
 
 def _make_importable(manifest: Manifest) -> None:
@@ -242,9 +228,8 @@ def _named(manifest: Manifest) -> Iterator[tuple[str, ActorClass]]:
         found = importlib.import_module(f"{manifest.module}.{inside}")
         actor_class = getattr(found, class_name, None)
         if not _is_actor(actor_class):
-            message = (
-                f'"{target}" is not an actor; derive it from workloadmanager.actors.CallActor or pykka.ThreadingActor'
-            )
+            bases = "workloadmanager.actors.CallActor or pykka.ThreadingActor"
+            message = f'"{target}" is not an actor; derive it from {bases}'
             if actor_class is None:
                 message = f'"{inside}" has no "{class_name}"{near_miss(class_name, vars(found))}'
             raise SchemaError.of([Problem(message, f"actors.calls.{name}", str(manifest.root / MANIFEST))])

@@ -166,7 +166,7 @@ class Runtime:
 
     def inboxes(self) -> Iterator[tuple[str, int, int]]:
         """Yield each actor's name, how many messages wait for it, and the limit."""
-        for name, actor_ref in self.supervisor.everybody.items():
+        for name, actor_ref in self.supervisor.started.items():
             inbox = actor_ref.actor_inbox
             if isinstance(inbox, Inbox):
                 yield name.lstrip("_"), inbox.waiting(), inbox.limit

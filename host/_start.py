@@ -3,6 +3,7 @@
 import inspect
 import logging
 import threading
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -17,7 +18,7 @@ from ..bcdb import Timekeeper, open_store, without_password
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS, Directory, Phonebook
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..rules import Settings
-from ..schema import near_miss, shown
+from ..schema import Registry, near_miss, shown
 from ._handle import WorkloadManager
 from ._loader import Loaded, Loader
 from ._manifest import folder_at, folders_of, own_manifest
@@ -27,9 +28,9 @@ from ._supervisor import Supervisor
 logger = logging.getLogger(__name__)
 
 _ARGUMENTS = ("path", "phonebook", "directory", "clock", "packages", "gedis", "http")
-T = TypeVar("T")
-
 _SMALLEST_MAP = 1024**2
+
+T = TypeVar("T")
 
 
 def start_host(
@@ -44,11 +45,30 @@ def start_host(
 ) -> WorkloadManager:
     """Start the store, the actors, the other packages and a server, or nothing. See `workloadmanager.start`."""
     place, folders = _place(path), None if packages is None else folders_of(packages)
-    stopper = Stopper()
+    extra_actors = {**(DIRECTORY_CALLS if directory is None else {}), **(PHONEBOOK_CALLS if phonebook is None else {})}
+    now = partial(_whole_seconds, clock or time.time)
+    loader = Loader(Registry(clock=now), extra_actors, dir(WorkloadManager))
+    chosen, stopper = read_settings(settings, _ARGUMENTS), Stopper()
     try:
-        loader = Loader(clock, dir(WorkloadManager))
         stopper.callback(loader.unload)
-        runtime = _start_parts(place, phonebook, directory, settings, loader, stopper, at_once=folders is not None)
+        store = open_store(place, map_size=chosen.map_size, allow_read_only=folders is None)
+        stopper.callback(store.close)
+        if phonebook is None:
+            phonebook = Phonebook(store, loader.registry)
+        if directory is None:
+            directory = Directory(store, loader.registry, phonebook, now)
+        context = Context(store, loader.registry, phonebook, directory, now, chosen.rules)
+        supervisor = Supervisor(lambda: stopper.stop(wait=False))
+        stopper.callback(supervisor.stop)
+        if clock is None:
+            context.timekeeper = Timekeeper(store, now, found=lambda _: logger.warning("%s", clock_warning(context)))
+        calls = Calls(supervisor.actors, chosen.timeout, context.meters)
+        stopper.callback(calls.close)
+        runtime = Runtime(without_password(place), context, supervisor, calls, loader, stopper)
+        _start_actors(loader.packages[0], supervisor, context, at_once=folders is not None)
+        store.listen(partial(_log_states, context))
+        context.feed.follow(store)
+        supervisor.start("_sweep", Sweep, context, ticks=True)
         if folders is not None:
             loader.load(folders, partial(_start_package, runtime))
         if start_server is not None:
@@ -74,40 +94,8 @@ def _place(path: str | Path | None) -> str:
     return str(folder_at(place)) if place.startswith("~") else place
 
 
-def _start_parts(
-    place: str,
-    phonebook: AnyPhonebook | None,
-    directory: AnyDirectory | None,
-    settings: Mapping[str, object],
-    loader: Loader,
-    stopper: Stopper,
-    *,
-    at_once: bool,
-) -> Runtime:
-    """Open the store, and start the actors of this package: `at_once`, or each at its first call."""
-    extra_actors = {**(DIRECTORY_CALLS if directory is None else {}), **(PHONEBOOK_CALLS if phonebook is None else {})}
-    registry, clock, own = loader.registry, loader.clock, loader.load_own(extra_actors)
-    chosen = read_settings(settings, _ARGUMENTS)
-    store = open_store(place, map_size=chosen.map_size, allow_read_only=not at_once)
-    stopper.callback(store.close)
-    if phonebook is None:
-        phonebook = Phonebook(store, registry)
-    if directory is None:
-        directory = Directory(store, registry, phonebook, clock)
-    supervisor = Supervisor(lambda: stopper.stop(wait=False))
-    stopper.callback(supervisor.stop)
-    context = Context(store, registry, phonebook, directory, clock, chosen.rules)
-    if loader.has_system_clock:
-        context.timekeeper = Timekeeper(store, clock, found=lambda _: logger.warning("%s", clock_warning(context)))
-    calls = Calls(supervisor.actors, chosen.timeout, context.meters)
-    stopper.callback(calls.close)
-    runtime = Runtime(without_password(place), context, supervisor, calls, loader, stopper)
-    _start_actors(own, supervisor, context, at_once=at_once)
-    loader.records.runs(own.manifest.name, own.actors)
-    store.listen(partial(_log_states, context))
-    context.feed.follow(store)
-    supervisor.start("_sweep", Sweep, context, ticks=True)
-    return runtime
+def _whole_seconds(clock: Callable[[], float]) -> int:
+    return int(clock())
 
 
 def _log_states(context: Context, entries: Sequence[tuple[int, bytes]]) -> None:

@@ -19,8 +19,7 @@ ActorClass: TypeAlias = type[pykka.ThreadingActor]
 ActorRef: TypeAlias = pykka.ActorRef[Any]
 
 _LONGEST_PAUSE = 60.0
-_STABLE = 300.0
-"""An actor that ran for this many seconds is restarted after the shortest pause."""
+_STABLE = 300.0  # an actor that ran for this many seconds is restarted after the shortest pause
 
 
 class _Guarded(pykka.ThreadingActor):
@@ -55,13 +54,11 @@ class _Slot:
     actor_class: ActorClass
     arguments: tuple[object, ...]
     ticks: bool = False
-    actor_ref: ActorRef | None = None
-    """None until the first use of an actor that starts later."""
-    since: float = 0.0
-    pause: float = 0.0
+    actor_ref: ActorRef | None = None  # None until the first use of an actor that starts later
+    since: float = 0.0  # its last start, on the clock of `monotonic`
+    pause: float = 0.0  # seconds before its last restart
     restarts: int = 0
-    restart_at: float = 0.0
-    """The time of its next restart, on the clock of `monotonic`; 0 while it runs."""
+    restart_at: float = 0.0  # the time of its next restart; 0 while it runs
 
 
 class _Actors(Mapping[str, ActorRef]):
@@ -117,14 +114,14 @@ class Supervisor:
         return {name: slot.restarts for name, slot in list(self._slots.items()) if not name.startswith("_")}
 
     @property
-    def everybody(self) -> dict[str, ActorRef]:
+    def started(self) -> dict[str, ActorRef]:
         """All actors that were started, by name; also the host's own."""
         return {name: slot.actor_ref for name, slot in list(self._slots.items()) if slot.actor_ref is not None}
 
     @property
     def down(self) -> list[str]:
         """The names of the actors that do not run now."""
-        return [name for name, actor_ref in self.everybody.items() if not actor_ref.is_alive()]
+        return [name for name, actor_ref in self.started.items() if not actor_ref.is_alive()]
 
     @property
     def is_alive(self) -> bool:
@@ -197,7 +194,7 @@ class Supervisor:
 
     def _run(self) -> None:
         while not self._stopping.wait(self._interval):
-            actors = self.everybody
+            actors = self.started
             if actors and not any(actor_ref.is_alive() for actor_ref in actors.values()):
                 self._all_stopped()
                 return
