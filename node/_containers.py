@@ -56,9 +56,9 @@ class Containers:
                 about = self._images.about(image)
                 _make_folder(root, about.get("WorkingDir", ""), unit.first_user)
                 options = [*self._limits(unit), *self._settings(unit, about), *_volumes(mounts)]
-                options += ["--volume", f"{self._names}:/etc/resolv.conf:ro", *self.logged(unit, space)]
+                options += ["--volume", f"{self._names}:/etc/resolv.conf:ro", *self._log_options(unit, space)]
                 command = _command_of(unit.content["entrypoint"], about)
-                self.create(unit, [*options, "--rootfs", "--", root, *command], unit.content["secret_environment"])
+                self._create(unit, [*options, "--rootfs", "--", root, *command], unit.content["secret_environment"])
             self._podman("init", unit.name)
             state = self._state_of(unit.name)
         addresses = self._connect(unit, space, state["Pid"]) if space else {}
@@ -87,7 +87,7 @@ class Containers:
             if not ready.exists():  # a namespace can be there without its password
                 for part in ("data", "index"):
                     shutil.rmtree(disk / part, ignore_errors=True)
-            self.create(unit, [*options, *self.logged(unit, space), "--", image, *command], {})
+            self._create(unit, [*options, *self._log_options(unit, space), "--", image, *command], {})
             self._podman("start", unit.name)
         if not ready.exists():
             patience = Retry(ConstantBackoff(0.05), _ZDB_ATTEMPTS, (OSError, redis.ConnectionError))  # until it listens
@@ -102,16 +102,6 @@ class Containers:
                     db.execute_command("NSSET", unit.gwid, *setting)
             ready.touch()
         return {"Namespace": unit.gwid, "IP": space.address, "Port": port}
-
-    def create(self, unit: Unit, words: Sequence[object], secrets: Mapping[str, str]) -> None:
-        """Create a container. Secrets are no arguments, because every user of this machine can read those."""
-        self._remove_secrets(unit)
-        options: list[object] = []
-        for variable, sealed in secrets.items():
-            name = f"{unit.name}.{short(variable)}"  # podman takes no long names
-            self._podman("secret", "create", name, "-", text=self._unseal(sealed))
-            options += ["--secret", f"{name},type=env,target={variable}"]
-        self._podman("create", "--name", unit.name, *options, *words)
 
     def stop(self, unit: Unit) -> None:
         """Stop a container, and remove it without its data. Idempotent."""
@@ -163,7 +153,17 @@ class Containers:
         last = self._logs.last(unit.gwid)
         return f"{why}; its last output: {last}" if last else why
 
-    def logged(self, unit: Unit, space: Space | None) -> list[object]:
+    def _create(self, unit: Unit, words: Sequence[object], secrets: Mapping[str, str]) -> None:
+        """Create a container. Secrets are no arguments, because every user of this machine can read those."""
+        self._remove_secrets(unit)
+        options: list[object] = []
+        for variable, sealed in secrets.items():
+            name = f"{unit.name}.{short(variable)}"  # podman takes no long names
+            self._podman("secret", "create", name, "-", text=self._unseal(sealed))
+            options += ["--secret", f"{name},type=env,target={variable}"]
+        self._podman("create", "--name", unit.name, *options, *words)
+
+    def _log_options(self, unit: Unit, space: Space | None) -> list[object]:
         """Return the options that keep the last 10 MB of the output of a container."""
         path = self._logs.path(space.name if space else "", unit.gwid)
         return ["--log-driver", "k8s-file", "--log-opt", f"path={path}", "--log-opt", "max-size=10mb"]

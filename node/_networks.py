@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from ._firewall import GATE, OUTSIDE, remove_firewall, write_firewall
-from ._programs import inside, ip, run, short
+from ._programs import HERE, inside, ip, run, short
 from ._unit import Unit
 
 _WAYS_OUT, _FROM_IPV6 = IPv4Network("198.18.0.0/16"), IPv4Network("198.19.0.0/16")
@@ -182,14 +182,14 @@ class Networks:
         return str(self._public[int(short(name), 16) % (self._public.num_addresses - 2) + 1])
 
 
-def _join(name: str, address: str, place: str = "/proc/thread-self/ns/net") -> None:
+def _join(name: str, address: str, place: str = HERE) -> None:
     """Give an interface an address with its mask, and switch it on."""
     at_once = "nodad" if ":" in address else ""  # without looking for others that have it
     ip(f"address replace {ip_interface(address)} dev {name} {at_once}", place)
     ip(f"link set {name} up", place)
 
 
-def _number_of(name: str, place: str = "/proc/thread-self/ns/net") -> int:
+def _number_of(name: str, place: str = HERE) -> int:
     """Return the number of an interface, which no other one in its namespace has."""
     return int(ip(f"-oneline link show {name}", place).partition(":")[0])
 
@@ -203,7 +203,7 @@ def _place(space: str) -> str:
     return f"/run/netns/{space}"
 
 
-def _links_in(place: str = "/proc/thread-self/ns/net") -> list[str]:
+def _links_in(place: str = HERE) -> list[str]:
     """Return the names of the interfaces in a network namespace, without that for the loopback addresses."""
     return re.findall(r"(?m)^\d+: (?!lo:)([^:@]+)", ip("-oneline link", place))
 

@@ -20,6 +20,7 @@ Prepare: TypeAlias = Callable[[], object] | None
 logger = logging.getLogger(__name__)
 
 _LIBC, _NETWORK = ctypes.CDLL(None, use_errno=True), 0x40000000  # the second is the kind of namespaces
+HERE = "/proc/thread-self/ns/net"  # the network namespace of this thread
 _PATIENCE = 60.0  # seconds that a program may take
 QUICK = 10.0  # seconds for a question that needs no work
 _REST = 10.0  # seconds for which podman is left alone after it did not answer, so that not every call waits again
@@ -51,7 +52,7 @@ def short(*parts: object) -> str:
 @contextmanager
 def inside(place: str) -> Iterator[None]:
     """Move this thread, and the programs that it starts, into a network namespace, given its path."""
-    with Path("/proc/thread-self/ns/net").open("rb") as before, Path(place).open("rb") as there:
+    with Path(HERE).open("rb") as before, Path(place).open("rb") as there:
         _enter(there)
         try:
             yield
@@ -64,7 +65,7 @@ def _enter(namespace: BinaryIO) -> None:
         raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
 
 
-def ip(command: str, place: str = "/proc/thread-self/ns/net") -> str:
+def ip(command: str, place: str = HERE) -> str:
     """Run a command of ``ip``, also in another network namespace, given its path. To add what exists is no error."""
     try:
         with inside(place):

@@ -16,6 +16,7 @@ UNUSED = {
     "from workloadmanager.threebot import gedis, service; assert gedis.Gedis and service.serve": (
         "hiredis jinja2 redis starlette uvicorn uvloop"
     ),
+    "from workloadmanager.threebot.cli import main; assert main(['--version']) == 0": "asyncio workloadmanager.server",
     "from workloadmanager.cli import main; assert main(['--help']) == 0": (
         "asyncio lmdb nacl prompt_toolkit pykka tomlkit "
         "workloadmanager.actors workloadmanager.bcdb workloadmanager.rules workloadmanager.threebot"
