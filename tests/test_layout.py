@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tomllib
 import zipfile
+from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 import pytest
@@ -75,37 +76,50 @@ def folder_of(module):
     return "" if module.stem == "__init__" else module.stem
 
 
-def imported_modules(module, nodes):
-    """Yield ``(line, dotted path from the repository)`` of each import inside the package."""
-    package = module.parent.parts
+def imported_names(module, nodes):
+    """Yield ``(line, dotted path from the repository)`` of each module or name that is imported from the package."""
+    package = ("workloadmanager", *module.parent.parts)
     for node in nodes:
-        if isinstance(node, ast.ImportFrom) and node.level:
-            base = package[: len(package) - node.level + 1]
-            inside = (*base, *(node.module or "").split(".")) if node.module else base
-            names = [""] if node.module else [alias.name for alias in node.names]
-            for name in names:
-                yield node.lineno, ".".join(part for part in (*inside, name) if part)
-        elif isinstance(node, ast.ImportFrom) and (node.module or "").split(".")[0] == "workloadmanager":
-            yield node.lineno, ".".join((node.module or "").split(".")[1:])
-        elif isinstance(node, ast.Import):
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            base = package[: len(package) - node.level + 1] if getattr(node, "level", 0) else ()
             for alias in node.names:
-                if alias.name.split(".")[0] == "workloadmanager":
-                    yield node.lineno, ".".join(alias.name.split(".")[1:])
+                top, _, inside = ".".join(filter(None, (*base, getattr(node, "module", ""), alias.name))).partition(".")
+                if top == "workloadmanager":
+                    yield node.lineno, inside
 
 
 def wrong_imports(module, nodes):
     """Name each import of a module that goes against the direction of docs/decisions.md, or past a doorway."""
     importer = folder_of(module)
     found = []
-    for line, target in imported_modules(module, nodes):
+    for line, target in imported_names(module, nodes):
         top = target.split(".")[0]
         if top == importer or module == COPIED_TO_USERS:
             continue
         if top not in LAYERS or LAYERS[top] >= LAYERS[importer]:
             found.append(f"{module}:{line} imports {target or 'the root'}")
-        elif any(part.startswith("_") for part in target.split(".")):
+        elif re.search(r"\._[^_]", target):
             found.append(f"{module}:{line} goes past the doorway of {top} to {target}")
     return found
+
+
+def circles(texts):
+    """Name the circles of imports between modules, given the text of each. Imports count wherever they stand."""
+    modules = {".".join(module.with_suffix("").parts).removesuffix("__init__").rstrip("."): module for module in texts}
+    needs = {module.as_posix(): set() for module in texts}
+    for module, text in texts.items():
+        for _, name in imported_names(module, ast.walk(ast.parse(text))):
+            needs[module.as_posix()].add(modules[name if name in modules else name.rpartition(".")[0]].as_posix())
+    found = []
+    while True:
+        try:
+            TopologicalSorter(needs).prepare()
+        except CycleError as error:
+            circle = error.args[1][::-1]
+            found.append(" → ".join(circle))
+            needs[circle[0]].remove(circle[1])
+        else:
+            return found
 
 
 @pytest.fixture(scope="module")
@@ -176,6 +190,37 @@ def test_the_manifest_and_the_metadata_require_the_same():
 def test_a_planted_wrong_import_is_seen(module, line):
     """The guard itself is tested: against the direction, between siblings, past a doorway, up to the root."""
     assert len(wrong_imports(Path(module), ast.parse(line).body)) == 1
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "from ._top import Top",
+        "from . import _top",
+        "from . import Top",
+        "from .inner import Inner",
+        "import workloadmanager.rules._top",
+        "from workloadmanager.rules import _top",
+        "def late():\n    from ._top import Top",
+        "if TYPE_CHECKING:\n    from ._top import Top",
+    ],
+)
+def test_a_planted_circle_is_seen(text):
+    """Also through a doorway or a folder below, inside of a function, and if only type checkers follow it."""
+    folder = {
+        Path("rules/__init__.py"): "from ._top import Top",
+        Path("rules/inner/__init__.py"): "from .._top import Top",
+        Path("rules/_top.py"): "from ._bottom import Bottom",
+        Path("rules/_bottom.py"): "import os",
+    }
+    assert circles(folder) == []
+    (circle,) = circles({**folder, Path("rules/_bottom.py"): text})
+    assert "rules/_top.py → rules/_bottom.py" in circle
+
+
+def test_no_modules_import_each_other_in_a_circle():
+    """So each file can be read after those that it imports, inside of a folder, too."""
+    assert circles({module: (REPOSITORY / module).read_text("utf-8") for module in package_modules()}) == []
 
 
 def test_every_folder_has_a_doorway():
