@@ -17,6 +17,9 @@ from ._transaction import TablesTransaction
 Indexed = tuple[str, Record | Document | None, dict[bytes, bytes]]
 """The name of a document in messages, the document (None if it is damaged), and its index rows."""
 
+REBUILD = "rebuild the indexes"
+"""The end of each problem that `Store.rebuild` repairs."""
+
 _log = logging.getLogger(__name__)
 
 
@@ -90,7 +93,7 @@ def _problems_of(view: View, reader: TablesReader, indexed: Indexed) -> list[str
     if stored is None:
         return [f"{what} cannot be read: its stored bytes are damaged"]
     problem = reader.index_problem(stored, rows)
-    found = [f"{what} {problem}; rebuild the indexes"] if problem else []
+    found = [f"{what} {problem}; {REBUILD}"] if problem else []
     if isinstance(stored, Record) and what != f"reservation {stored.id}":
         found.append(f"{what} says that it is reservation {stored.id}")
     for prefix, row in ((keys.value_of(row), row) for row, mark in rows.items() if mark == keys.UNIQUE):
@@ -114,12 +117,12 @@ def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
         yield found
     size = view.count(INDEX)
     if size != needed:
-        yield [f"the index has {size:,} rows instead of {needed:,}; rebuild the indexes"]
+        yield [f"the index has {size:,} rows instead of {needed:,}; {REBUILD}"]
     if reader.totals() != dict(states):
-        yield ["the numbers of reservations in each state are wrong; rebuild the indexes"]
+        yield [f"the numbers of reservations in each state are wrong; {REBUILD}"]
     for name, lowest in (("reservation", last_id), ("epoch", last_epoch)):
         if (stands := reader.number(name)) < lowest:
-            yield [f"the counter {name} is {stands}, below the stored {lowest}; rebuild the indexes"]
+            yield [f"the counter {name} is {stands}, below the stored {lowest}; {REBUILD}"]
 
 
 def misplaced(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:

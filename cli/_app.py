@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import os
-import re
 import sys
 import traceback
 from collections.abc import Collection, Mapping, Sequence
@@ -18,7 +17,7 @@ from typer import Option
 from typer.main import get_command
 
 from ..errors import InputError, Internal, Unavailable, WorkloadManagerError, in_words, printable
-from ._command import PROGRAM, REFUSED, USAGE, VERBS, Group, Misuse, shared_by
+from ._command import COMPLETE, PROGRAM, REFUSED, USAGE, VERBS, Group, Misuse, shared_by
 from ._text import json_text, mistakes, repeated
 
 DEBUG = "WORKLOADMANAGER_DEBUG"
@@ -131,7 +130,7 @@ def run(arguments: Sequence[str]) -> int:
 
 def _run(arguments: list[str]) -> int:
     program = application()
-    if asked := os.environ.get(f"_{PROGRAM.upper()}_COMPLETE"):
+    if asked := os.environ.get(COMPLETE):
         from ._completion import WRITERS, answer
 
         if asked in WRITERS:
@@ -154,25 +153,38 @@ def _refusal(error: Any, arguments: Sequence[str]) -> WorkloadManagerError:  # n
     if isinstance(error, OSError):  # this is stdout
         _close_quietly()
         return Unavailable(f"the output cannot be written: {error.strerror}")
-    if isinstance(error, RuntimeError) and "home directory" in str(error):  # as a container's user may have none
+    if hasattr(error, "format_message"):  # which typer's errors have for a wrong command line
+        return Misuse(_misuse(error, arguments))
+    if isinstance(error, RuntimeError) and _is_about_home(error):
         return InputError("the home directory is unknown; set HOME, or name the folders with --store and --keys")
-    if not hasattr(error, "format_message"):  # which typer's errors have for a wrong command line
-        if os.environ.get(DEBUG):
-            traceback.print_exception(error)
-        return Internal(f"internal error: {in_words(error)}; report it with the traceback, which {DEBUG}=1 shows")
-    words = " ".join(error.format_message().split()).rstrip(".")
-    words = re.sub("is not a valid int(eger)?( range)?$", "is not a whole number", words)
-    words = re.sub("Input should be a valid integer.*$", "must be a whole number", words)  # of typer 0.29
-    if getattr(getattr(error, "param", None), "multiple", False) and re.search("'[^']*,[^']*' is not one of", words):
-        words += "; repeat the option for each"
-    if "postgres" in words:  # what was typed in a wrong place may be an address with a password
-        from ..bcdb import without_password
+    if os.environ.get(DEBUG):
+        traceback.print_exception(error)
+    return Internal(f"internal error: {in_words(error)}; report it with the traceback, which {DEBUG}=1 shows")
 
-        before, scheme, address = words.partition("postgres")
-        words = before + without_password(scheme + address)
-    if words.startswith("No such command") and (line := _meant(application(), arguments)):
-        return Misuse(f"{words.partition('. Did you')[0]}; type: {line}")
-    return Misuse(f"{words}; see {error.ctx.command_path if error.ctx else PROGRAM} --help")
+
+def _is_about_home(error: RuntimeError) -> bool:
+    """Tell whether there is no home directory: of this user, as in a container, or of the one in ``~name``."""
+    has_none = not os.path.isabs(os.path.expanduser("~"))  # noqa: PTH111, PTH117 - pathlib would raise
+    return has_none or traceback.extract_tb(error.__traceback__)[-1].name == "expanduser"
+
+
+def _misuse(error: Any, arguments: Sequence[str]) -> str:  # noqa: ANN401 - as above
+    """Return what is wrong with a command line, and the line that was probably meant, or where the help is."""
+    unknown = error.ctx and error.ctx.obj.get("unknown")
+    if unknown and (line := _meant(application(), arguments)):
+        return f"No such command {_without_password(repr(unknown))}; type: {line}"
+    words = _without_password(" ".join(error.format_message().split()).rstrip("."))
+    return f"{words}; see {error.ctx.command_path if error.ctx else PROGRAM} --help"
+
+
+def _without_password(words: str) -> str:
+    """Hide the password of a database, whose address may have been typed in a wrong place."""
+    before, scheme, address = words.partition("postgres")
+    if not scheme:
+        return words
+    from ..bcdb import without_password
+
+    return before + without_password(scheme + address)
 
 
 def _close_quietly() -> int:

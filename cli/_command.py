@@ -6,7 +6,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any, TypeVar, get_type_hints
 
 import typer
 from typer import Argument, Option
@@ -17,6 +17,7 @@ from ..errors import WorkloadManagerError
 from ._session import Session
 
 PROGRAM = "workloadmanager"
+COMPLETE = "_WORKLOADMANAGER_COMPLETE"  # the variable in which a shell asks for completions
 REFUSED, USAGE = 1, 2  # exit statuses
 
 Function = TypeVar("Function", bound=Callable[..., None])
@@ -134,6 +135,12 @@ class Group(TyperGroup):
         make: Any = self.commands.get(cmd_name)
         return make and make()
 
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:  # noqa: ANN401 - as above
+        """Find the command that follows. The session notes an unknown word, for the answer to typer's error."""
+        if args[0] not in self.commands:
+            ctx.obj["unknown"] = args[0]
+        return super().resolve_command(ctx, args)
+
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - a session; typer's type has no public name
         """Run the command that follows."""
         super().invoke(ctx)
@@ -146,6 +153,20 @@ class Command(TyperCommand):
     """A verb. Its function gets the session, which is typer's context."""
 
     context_class = Session
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # noqa: ANN401 - as above
+        """Read the arguments and options. Two usual mistakes get plain words, the same in all versions of typer."""
+        try:
+            return super().parse_args(ctx, list(args))
+        except typer.BadParameter as error:
+            name = getattr(error.param, "name", "")
+            typed = self.make_parser(ctx).parse_args(args)[0].get(name)
+            is_number = get_type_hints(self.callback).get(name) in (int, int | None)
+            if is_number and isinstance(typed, str) and not typed.lstrip("+-").isdecimal():
+                error.message = f"{typed!r} is not a whole number"
+            elif isinstance(typed, list) and "," in "".join(typed):
+                error.message = f"{error.message.rstrip('.')}; repeat the option for each"
+            raise
 
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
         """Run the function, unless the shared options contradict each other."""

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
+from .. import bcdb
 from ..actors import History
-from ..bcdb import LAYOUT, examine_database, examine_store, is_database, processes_of, recognise_store, without_password
 from ..errors import WorkloadManagerError, printable
 from ..host import Check, State, backup_check, clock_check, deadline_check, disk_check, room_check, share_check
 from ..schema import Registry
@@ -26,7 +26,6 @@ from ._session import Session
 from ._text import Look, count, duration, paint
 
 if TYPE_CHECKING:
-    from ..bcdb import Examination, Examined, Progress
     from ..client import Client
 
 OK, WARNING, WRONG = State
@@ -56,7 +55,7 @@ def look_at_manager(session: Session, *, full: bool = False) -> list[Check]:
         return list(look_at_server(session.client, session.server))
     place = session.place()
     with session.progress("Examining") as progress:
-        if is_database(place):
+        if bcdb.is_database(place):
             return list(look_at_database(str(place), full=full, progress=progress))
         return list(look_at_store(session.folder(), full=full, progress=progress))
 
@@ -128,7 +127,7 @@ def _health(client: Client) -> Iterator[Check]:
         yield Check("health", WRONG, f"the server is {what}", "log in to see why")
 
 
-def look_at_store(folder: Path, *, full: bool, progress: Progress) -> Iterator[Check]:
+def look_at_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Iterator[Check]:
     """Check the folder of a store, then its content."""
     try:
         if not (folder / "data.mdb").exists():
@@ -141,16 +140,16 @@ def look_at_store(folder: Path, *, full: bool, progress: Progress) -> Iterator[C
         sentence = f"{folder} cannot be read: {error.strerror}"
         yield Check("folder", WRONG, sentence, "run this as the user of the service")
         return
-    processes = processes_of(folder)
+    processes = bcdb.processes_of(folder)
     yield from _processes(processes)
     try:
-        known = recognise_store(folder, full=full)
-        if known.layout != str(LAYOUT):
-            older = known.layout.isdecimal() and int(known.layout) < LAYOUT
+        known = bcdb.recognise_store(folder, full=full)
+        if known.layout != str(bcdb.LAYOUT):
+            older = known.layout.isdecimal() and int(known.layout) < bcdb.LAYOUT
             advice = "workloadmanager bcdb upgrade, which keeps the old version until the new one is checked"
-            yield _other_layout(known.layout, LAYOUT, WARNING if older else None, f"{advice}; or the next start")
+            yield _other_layout(known.layout, bcdb.LAYOUT, WARNING if older else None, f"{advice}; or the next start")
             return
-        found = examine_store(folder, full=full, now=int(time.time()), progress=progress)
+        found = bcdb.examine_store(folder, full=full, now=int(time.time()), progress=progress)
     except WorkloadManagerError as error:
         sentence, _, following = error.message.partition("; ")
         yield Check("opening", WRONG, sentence, following or "check the system log")
@@ -165,10 +164,10 @@ def look_at_store(folder: Path, *, full: bool, progress: Progress) -> Iterator[C
     yield from _course(found, runs=bool(processes))
 
 
-def look_at_database(address: str, *, full: bool, progress: Progress) -> Iterator[Check]:
+def look_at_database(address: str, *, full: bool, progress: bcdb.Progress) -> Iterator[Check]:
     """Check a store in a database."""
     try:
-        found = examine_database(address, full=full, now=int(time.time()), progress=progress)
+        found = bcdb.examine_database(address, full=full, now=int(time.time()), progress=progress)
     except WorkloadManagerError as error:
         yield Check("opening", WRONG, error.message, "check that the database runs, and the address")
         return
@@ -181,7 +180,7 @@ def look_at_database(address: str, *, full: bool, progress: Progress) -> Iterato
         older = WRONG if found.layout < found.newest else None
         yield _other_layout(str(found.layout), found.newest, older, advice)
         return
-    yield Check("opening", OK, f"{without_password(address)} answers, and the store has layout {found.layout}")
+    yield Check("opening", OK, f"{bcdb.without_password(address)} answers, and the store has layout {found.layout}")
     for promise in found.promises:
         state = WRONG if not promise.is_kept else WARNING if promise.following else OK
         yield Check("durability", state, promise.sentence, promise.following)
@@ -291,7 +290,7 @@ def _other_layout(layout: str, newest: int, older: State | None, advice: str) ->
     return Check("layout", WRONG, sentence, "install the version of this package that made it")
 
 
-def _agreement(found: Examined, *, pages: str = "", restoring: str) -> Iterator[Check]:
+def _agreement(found: bcdb.Examined, *, pages: str = "", restoring: str) -> Iterator[Check]:
     """Report whether the indexes match the documents, and how to repair them."""
     if not found.problems and found.looked_at == found.documents:
         yield Check("agreement", OK, f"the store is consistent, {count(found.documents, 'document')}{pages}")
@@ -299,13 +298,13 @@ def _agreement(found: Examined, *, pages: str = "", restoring: str) -> Iterator[
         checked = f"{found.looked_at:,} of {count(found.documents, 'document')} checked, without a problem{pages}"
         yield Check("agreement", OK, checked, "--full checks all of them")
     for problem in found.problems[:MENTIONED]:
-        advice = "workloadmanager bcdb rebuild" if problem.endswith("rebuild the indexes") else restoring
+        advice = "workloadmanager bcdb rebuild" if problem.endswith(bcdb.REBUILD) else restoring
         yield Check("agreement", WRONG, problem.partition("; ")[0], advice)
     if (more := len(found.problems) - MENTIONED) > 0:
         yield Check("agreement", WRONG, count(more, "more problem"), "workloadmanager bcdb check")
 
 
-def _room(found: Examination) -> Iterator[Check]:
+def _room(found: bcdb.Examination) -> Iterator[Check]:
     """Report how much of the store and of its file is in use."""
     yield room_check(found.in_use, found.map_size)
     unused = max(found.size - found.in_use, 0)
@@ -316,7 +315,7 @@ def _room(found: Examination) -> Iterator[Check]:
         yield Check("unused", OK, sentence)
 
 
-def _readers(found: Examination) -> Iterator[Check]:
+def _readers(found: bcdb.Examination) -> Iterator[Check]:
     """Report readers that keep old pages in use."""
     if found.killed:
         sentence = f"{count(found.killed, 'reader')} of killed processes kept the store from reusing space"
@@ -330,7 +329,7 @@ def _readers(found: Examination) -> Iterator[Check]:
         yield Check("readers", OK, "no process reads an old state")
 
 
-def _course(found: Examined, *, runs: bool) -> Iterator[Check]:
+def _course(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
     """Check the clock, the deadlines, and the work that waits for nodes."""
     now = int(time.time())
     yield clock_check(found.last_epoch, now, wrong_from=0)  # so that any difference sets the exit status
@@ -344,7 +343,7 @@ def _course(found: Examined, *, runs: bool) -> Iterator[Check]:
     yield from _work(found, now)
 
 
-def _work(found: Examined, now: int) -> Iterator[Check]:
+def _work(found: bcdb.Examined, now: int) -> Iterator[Check]:
     """Report the nodes that do not fetch their work."""
     history, old = History(Registry()), []
     for work in found.work:

@@ -121,15 +121,15 @@ def _kernel_has_wireguard(system: Path) -> bool:
 
 
 def _programs(needed: Sequence[str], helpers: Path) -> Iterator[Check]:
-    missing = [name for name in needed if not which(name) and not which(name, path=str(helpers))]
-    if missing and "/sbin" not in os.environ.get("PATH", ""):  # as after su without a dash
+    absent = [name for name in needed if not which(name) and not which(name, path=str(helpers))]
+    if absent and "/sbin" not in os.environ.get("PATH", ""):  # as after su without a dash
         yield Check("programs", WRONG, "the PATH lacks the programs of root", "use sudo, or become root with su -")
-    elif missing:
-        advice = f"apt-get install {' '.join(PACKAGES[name] for name in missing)}"
-        yield Check("programs", WRONG, f"not installed: {', '.join(missing)}", advice)
+    elif absent:
+        advice = f"apt-get install {' '.join(PACKAGES[name] for name in absent)}"
+        yield Check("programs", WRONG, f"not installed: {', '.join(absent)}", advice)
     else:
         yield Check("programs", OK, f"installed: {', '.join(needed)}")
-    if "podman" not in missing:
+    if "podman" not in absent:
         yield _podman()
 
 
@@ -147,9 +147,9 @@ def _limits(groups: Path) -> Check:
     """Check that the kernel can limit what a container uses: with version 2 of cgroups, or with version 1."""
     listed = groups / "cgroup.controllers"
     there = listed.read_text("utf-8").split() if listed.exists() else [path.name for path in groups.glob("*")]
-    if missing := [name for name in ("memory", "cpu", "pids") if name not in there]:
+    if absent := [name for name in ("memory", "cpu", "pids") if name not in there]:
         advice = "start the kernel with cgroup_enable=memory, or run the node outside of a container"
-        return Check("limits", WRONG, f"the kernel cannot limit {', '.join(missing)} of containers", advice)
+        return Check("limits", WRONG, f"the kernel cannot limit {', '.join(absent)} of containers", advice)
     return Check("limits", OK, "the kernel can limit memory, cores and processes of containers")
 
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from ..drafts import DATA, PAYING, complete, image_address
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Problem, WorkloadManagerError, printable
 from ..models import UNITS
+from ..rules import LIVE
 from ..schema import SECRET_FIELDS
 from ._amounts import duration_in, moment_in, number_in, size_in
 from ._entries import node_of, user_of
@@ -30,10 +31,8 @@ if TYPE_CHECKING:
 
 _BESIDE = ("metadata", "status")  # fields beside the model: notes of the customer, and the printed status
 _MOMENTS = ("expiration_provisioning", "expiration_reservation")
-_OVER = ("delete", "deleted", "invalid")  # states of reservations that do not run again
 _NO_FREE_ADDRESS = "is missing: it is only chosen for you if the network is in the same file, on the same node"
 _LATEST = 2**32 - 1  # the last second that the models can hold
-_NO_FIELD = re.compile(r"is (?:not a|no) field of [^\s;]+")
 _INDEX = re.compile(r"\[[0-9]+\]")
 _PARTS = re.compile(r"\[[0-9]+\]|\.?[^.\[]+|.")
 _SEALED = SECRET_FIELDS - {"environment"}
@@ -61,6 +60,7 @@ class Order:
         self._is_flat = False
         self._apart: tuple[str, ...] = ()
         self._problems: list[Problem] = []
+        self._no_objects: set[str] = set()  # the places that need names with values, and have something else
         self.prices: list[dict[str, Any]] = []
         with self._placing():
             self.reservation, asked = self._read()
@@ -80,7 +80,7 @@ class Order:
                 if once or dry_run or all(problem.path != "dry_run" for problem in error.errors):
                     raise
                 return register(), 0  # a server of version 0.1.0 knows neither of these arguments
-            while str(foreseen.next_action) in _OVER:  # so it is an earlier one
+            while foreseen.next_action not in LIVE:  # so it is an earlier one, which does not run again
                 if not key:
                     message = f"reservation {foreseen.id} has this signature, and {is_in(foreseen.next_action)}"
                     raise Conflict(f"{message}; order again with --sign-with KEY")
@@ -149,10 +149,8 @@ class Order:
             raise InputError.of([Problem(message, next(iter(beside)))])
         return {**typed, named: {} if typed[named] is None else typed[named]}
 
-    def _object(self, schema: Schema, value: Any, path: str) -> Any:  # noqa: ANN401 - plain data
+    def _object(self, schema: Schema, value: Mapping[str, Any], path: str) -> dict[str, Any]:
         """Convert the names and values of an object's fields to those of the model, and leave out what is wrong."""
-        if not isinstance(value, Mapping):
-            return value
         known = {each.name: each for each in schema.properties}
         # The model offers a terminal in the browser to everybody; in a file that people write, they have to ask for it.
         fields: dict[str, Any] = {"interactive": False} if "interactive" in known and not self._text.is_json else {}
@@ -171,7 +169,8 @@ class Order:
                 schema.convert({name: read}, path=path, now=self._now)
                 fields[name] = read
             except (InputError, NotFound) as error:
-                self._problems += error.errors or [Problem(error.message, place, next_step=error.next_step)]
+                found = error.errors or [Problem(error.message, place, next_step=error.next_step)]
+                self._problems += found if name in known else [_unknown_field(each, path) for each in found]
         return fields
 
     def _value(self, schema: Schema, field: Property, value: Any, place: str) -> Any:  # noqa: ANN401 - plain data
@@ -182,26 +181,33 @@ class Order:
         if field.name in _SEALED:
             # Programs send short texts in JSON for secrets that nobody uses, but a password counts.
             _refuse_open_secret(value, 0 if self._text.is_json and field.name != "password" else _SMALLEST_BOX)
-        if field.kind.name.startswith("L") and value is not None and not isinstance(value, list):
-            value = [value]
-        if isinstance(value, list):
-            return [self._one(schema, field, each, f"{place}[{number}]") for number, each in enumerate(value)]
-        return self._one(schema, field, value, place)
+        if value is None or not field.kind.name.startswith("L"):
+            return self._one(schema, field, value, place)
+        items = value if isinstance(value, list) else [value]
+        return [self._one(schema, field, each, f"{place}[{number}]") for number, each in enumerate(items)]
 
     def _one(self, schema: Schema, field: Property, value: Any, place: str) -> Any:  # noqa: ANN401 - plain data
         """Convert one value from the forms that people write. The model checks all other forms."""
+        kind = field.kind.name.removeprefix("L")
+        if value is None:
+            return None
+        if (field.reference or kind == "dict") and not isinstance(value, Mapping):
+            self._no_objects.add(place)
+            return value
         if field.reference:
             return self._object(self._registry.get(field.reference), value, place)
-        kind = field.kind.name.removeprefix("L")
         if kind == "T":
             return self._moment(schema, field, value)
-        if kind == "dict" and isinstance(value, dict) and not self._text.is_json:  # a variable without a value is empty
+        if kind == "dict" and not self._text.is_json:  # a variable without a value is empty
             return {name: "" if text is None else text for name, text in value.items()}
-        if not isinstance(value, str):
-            is_whole = kind == "I" and isinstance(value, float) and value.is_integer()
-            return int(value) if is_whole else value
-        text = value.strip()
-        match PEOPLE.get(field.name, kind):
+        if isinstance(value, str):
+            return self._from_text(value, PEOPLE.get(field.name, kind), UNITS.get((schema.url, field.name)))
+        return int(value) if kind == "I" and isinstance(value, float) and value.is_integer() else value
+
+    def _from_text(self, typed: str, kind: str, unit: str | None) -> object:
+        """Convert a text to an image, a user, a node, a number, a size in a unit, or a truth value."""
+        text = typed.strip()
+        match kind:
             case "image" if text:
                 return image_address(text)
             case "user":
@@ -209,11 +215,13 @@ class Order:
             case "node" if text:
                 with suppress(NotFound, PermissionDenied):  # the call reports it, with all other mistakes
                     return self._node(text)
-            case "I" | "E":
-                return _number(text, UNITS.get((schema.url, field.name)))
+            case "I" | "E" if (number := number_in(text)) is not None:
+                return number
+            case "I" if unit:
+                return size_in(text, unit)
             case "B":
                 return _TRUTHS.get(text.lower(), text)
-        return value if kind == "S" else text
+        return typed if kind in ("S", "image", "node") else text
 
     def _moment(self, schema: Schema, field: Property, value: Any) -> Any:  # noqa: ANN401 - plain data
         """Convert a date to seconds since 1970, and a duration to the relative form of the models.
@@ -249,12 +257,12 @@ class Order:
     def _look_further(self, reservation: dict[str, Any]) -> None:
         """Collect the mistakes that the call would find, so that all are reported at once.
 
-        The call gets the reservation without the fields with known mistakes, and may report that they are missing. So
-        an error about a quorum, or about a field that is not in the file, only counts if the same object has no known
-        mistake. If a whole list of workloads or networks is missing, nothing is checked, because the call would report
+        The call gets the reservation without the fields with known mistakes, and may ask for them. So an error about
+        the number of signers, or about a field that is not in the file, only counts if the same object has no known
+        mistake. If a whole list of workloads or networks is left out, nothing is checked, because the call would report
         everything that refers to them.
         """
-        if any(each.path.endswith("]") and each.message.startswith("must be an object") for each in self._problems):
+        if any(place.endswith("]") for place in self._no_objects):
             return
         known = {problem.path for problem in self._problems}
         places = {_object_of(path) for path in known}
@@ -289,24 +297,21 @@ class Order:
         # A single value has no index in the file.
         written = (each for place in places for each in (place, place.replace("[0]", "")))
         line = next(filter(None, map(self._text.line, written)), 0)
-        message = self._in_words(problem.message, places[0])
+        message = problem.message.replace(f"{DATA}.", "") if self._is_flat else problem.message
+        if problem.path in self._no_objects:
+            message = f"must contain names with values, as in the example of: {_explanation(problem.path)}"
         return replace(problem, message=message, path=places[0], source=self._text.source if line else "", line=line)
 
-    def _in_words(self, message: str, path: str) -> str:
-        """Rephrase a message of the models or the call for the author of a file."""
-        message = message.replace(f"{DATA}.", "") if self._is_flat else message
-        place = _INDEX.sub("", path.removeprefix(DATA).lstrip("."))
-        if message.startswith("must be an object"):  # as fields of its own, or variables
-            return f"must contain names with values, as in the example of: workloadmanager explain {place}".rstrip()
-        part = place.rpartition(".")[0]
-        message = _NO_FIELD.sub("is not a field here", message)
-        return f"{message}; see workloadmanager explain {part}".rstrip() if message.endswith("here") else message
+
+def _unknown_field(problem: Problem, path: str) -> Problem:
+    """Reword the model's refusal of a field in the object at a path. The model's guess, if any, is kept as advice."""
+    advice = problem.message.partition("; ")[2] or f"see {_explanation(path)}"
+    return replace(problem, message=f"is not a field here; {advice}")
 
 
-def _number(text: str, unit: str | None) -> int | str:
-    """Return a number, or a size in its unit, or the text itself if it is neither."""
-    number = number_in(text)
-    return size_in(text, unit) if number is None and unit else text if number is None else number
+def _explanation(path: str) -> str:
+    """Return the command that explains a part of a file."""
+    return f"workloadmanager explain {_INDEX.sub('', path.removeprefix(DATA).lstrip('.'))}".rstrip()
 
 
 def _folded(name: str) -> str:

@@ -77,8 +77,8 @@ def _read_yaml(text: str, source: str) -> OrderText:
         mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
         line = mark.line + 1 if mark else text.count("\n", 0, getattr(error, "position", 0)) + 1
         reason = getattr(error, "problem", None) or getattr(error, "reason", None) or "it cannot be read"
-        reason = "it contains several documents" if "another document" in reason else reason
-        hint = "; put a text with a colon into quotes" if "mapping values" in reason else ""
+        is_colon = isinstance(error, yaml.scanner.ScannerError) and mark and text.startswith(":", mark.index)
+        hint = "; put a text with a colon into quotes" if is_colon else ""
         raise _wrong("YAML", f"{reason}{hint}", text, source, line) from error
     except RecursionError as error:
         raise InputError(f"{source} is nested too deeply") from error
@@ -91,7 +91,13 @@ class _YamlText:
     def __init__(self, text: str, source: str) -> None:
         self._source = source
         self.lines: dict[str, int] = {}
-        self.data = self._plain(yaml.compose(text, Loader=yaml.SafeLoader), "")
+        loader: Any = yaml.SafeLoader(text)
+        root = loader.get_node() if loader.check_node() else None
+        if loader.check_node():
+            raise yaml.MarkedYAMLError(
+                problem="it contains several documents", problem_mark=loader.get_event().start_mark
+            )
+        self.data = self._plain(root, "")
 
     def _plain(self, node: yaml.Node | None, path: str) -> Any:  # noqa: ANN401 - plain data
         """Return the data of a node, and note the line of each field in it."""

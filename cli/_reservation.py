@@ -211,17 +211,16 @@ def _preview(session: Session, reservation: Record, prices: list[dict[str, Any]]
     from .. import rules  # slow to load
 
     directory, phonebook = session.manager.directory, session.manager.phonebook
-    data, rows, farmers = reservation.data_reservation, list[tuple[str, str, str]](), set[int]()
+    data, rows, owners = reservation.data_reservation, list[tuple[str, str, str]](), dict[str, int]()
     for found in rules.workloads_of(data):
         kind, workload = found.kind.name, found.workload
         for place, node_id in enumerate(found.node_ids):
             part = workload.network_resources[place] if kind == "network" else workload
             rows.append((node_id, f"{kind} {workload.workload_id}", GETS[kind](part)))
-            farmer = 0
             with suppress(WorkloadManagerError):  # the directory may not tell it
-                farmer = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
-            farmers.add(farmer or workload.farmer_tid)
-    case = rules.Case(reservation, farmers=tuple(sorted(farmers)))
+                owners[node_id] = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
+    known = rules.KnownEntries(farmers={node_id: tid for node_id, tid in owners.items() if tid})
+    case = rules.Case(reservation, rules.farmers_of(data, known, rules.Settings(unknown_nodes="declared")))
 
     def signers(purpose: rules.Purpose) -> str:
         return ", ".join(f"{phonebook.get(tid).name} ({tid})" for tid in rules.signers_of(case, purpose))

@@ -96,7 +96,7 @@ def new(
     _complete(session, wish, one, ssh_key, questions)
     duration = duration or questions.answer("--for", "Duration", DURATION, _require_duration)
     _require_duration(duration)
-    questions.refuse_missing()
+    questions.refuse_unanswered()
     draft = _draft(session, user.id, wish, access)
     who = user.id if user.name.isdecimal() else user.name  # as old names can be numbers
     text = write_order_text({"customer_tid": who, "expiration_reservation": duration, **draft.data}, form)
@@ -272,14 +272,14 @@ class Questions:
 
     def __init__(self, *, defaults: bool) -> None:
         self._defaults = defaults
-        self._missing: list[str] = []
+        self._unanswered: list[str] = []
 
     def answer(self, option: str, question: str, default: str, check: Callable[[str], object]) -> str:
         """Return the value of an option. Ask until ``check`` accepts the answer. An empty default means none."""
         if self._defaults and default:
             return default
         if self._defaults or not (sys.stdin.isatty() and sys.stderr.isatty()):
-            self._missing.append(option)
+            self._unanswered.append(option)
             return default
         while True:
             answer: str = typer.prompt(question, default=default or None, err=True)
@@ -290,9 +290,9 @@ class Questions:
             else:
                 return answer
 
-    def refuse_missing(self) -> None:
+    def refuse_unanswered(self) -> None:
         """Refuse to continue if options are missing and there was no terminal."""
-        options = ", ".join(self._missing)
+        options = ", ".join(self._unanswered)
         if options and self._defaults:
             raise InputError(f"there is no default for {options}: give a value")
         if options:

@@ -18,7 +18,6 @@ from ._text import Look, Record, is_in, moment, paint
 
 State = StrEnum("State", ["create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """The states of a reservation, as in `workloadmanager.rules`."""
-FINAL = frozenset({"deleted", "invalid"})
 Goal = StrEnum("Goal", ["running", "create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """What a watch can wait for: that everything runs, or a state."""
 RUNNING = Goal("running")
@@ -151,7 +150,7 @@ def watch(
     every: Annotated[float, Option(metavar="SECONDS", min=0.05, help="How often to look.")] = 1,
 ) -> None:
     """Print a line for each change of a reservation, until it reaches a final state."""
-    wanted, seen, reply = frozenset(map(str, until or FINAL)), 0, cast("Record", None)
+    wanted, seen, reply = frozenset(map(str, until or (State.invalid, State.deleted))), 0, cast("Record", None)
     for reply in _follow(session, reservation, wanted, timeout=timeout, every=every):
         for entry in () if session.as_json else reply.history[seen:]:
             session.show(_happened(entry))
@@ -184,6 +183,8 @@ def _follow(
     session: Session, reservation_id: int, wanted: frozenset[str], *, timeout: float, every: float = 1
 ) -> Iterator[Record]:
     """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
+    from ..rules import LIVE, OPEN
+
     deadline = monotonic() + timeout if timeout else float("inf")
     look = f"reservation get {reservation_id}"
     status = {"status": True} if RUNNING in wanted else {}  # which version 0.1.0 does not know
@@ -191,14 +192,15 @@ def _follow(
         reply = session.manager.reservation_get(reservation_id=reservation_id, history=True, **status)
         yield reply
         reservation, state = reply.reservation, str(reply.reservation.next_action)
-        failed = [each for each in reservation.results if str(each.state) == "error"]
+        reports = reply.status.workloads if status else reservation.results  # a result stays while it is tried again
+        failed = [each for each in reports if str(each.status if status else each.state) == "error"]
         if failed and state == State.deploy and wanted & {RUNNING, State.deploy}:
             reasons = "; ".join(f"{each.workload_id} failed: {each.message or 'no reason given'}" for each in failed)
             raise Conflict(f"reservation {reservation_id} does not run: {reasons}", next_step=look)
         runs = status and state == State.deploy and all(each.status == "ok" for each in reply.status.workloads)
         if runs or state in wanted:
             return
-        if state in FINAL or (wanted == {RUNNING} and state == State.delete):
+        if reservation.next_action not in (LIVE if wanted == {RUNNING} else OPEN):
             ways = " or ".join(sorted(wanted))
             raise Conflict(f"reservation {reservation_id} ended as {state} and cannot reach {ways}", next_step=look)
         if monotonic() + every > deadline:

@@ -10,7 +10,7 @@ from typing import Annotated
 import typer
 from typer import Argument, Option
 
-from ._command import PROGRAM, command
+from ._command import COMPLETE, PROGRAM, command
 from ._session import Session
 from ._text import Column, Record, duration, moment
 
@@ -155,7 +155,8 @@ def completion(session: Session, shell: ShellName) -> None:
     `workloadmanager --install-completion` installs it for your current shell. To install it yourself, add a line to
     ~/.bashrc or ~/.zshrc as below; fish needs a file.
     """
-    os.environ[f"_{PROGRAM.upper()}_COMPLETE"] = f"source_{shell}"
+    os.environ[COMPLETE] = f"source_{shell}"
+    session.call_on_close(lambda: os.environ.pop(COMPLETE))
     session.find_root().command.main(prog_name=PROGRAM, obj={})
 
 

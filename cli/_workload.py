@@ -16,7 +16,7 @@ from typing import Annotated, Any
 
 from typer import Argument, Option
 
-from ..errors import InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError, in_words, printable
+from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, in_words, printable
 from ._access import is_connected, way_into
 from ._command import SHARED, Cursor, Epoch, Limit, command
 from ._entries import node_of, when
@@ -196,11 +196,7 @@ def result(
 
         report["signature"] = sign_result(session.key(key), **said)  # type: ignore[arg-type]
     node_id = node_of(session.manager, node) if node else ""
-    try:
-        reply = session.manager.set_workload_result(global_workload_id=gwid, result=report, node_id=node_id)
-    except PermissionDenied as error:
-        error.message += "; sign it with --key KEY" if "has no signature" in error.message else ""
-        raise
+    reply = session.manager.set_workload_result(global_workload_id=gwid, result=report, node_id=node_id)
     session.said(reply, f"Stored the result of {gwid}; the reservation {is_in(reply.next_action)}.")
 
 

@@ -289,7 +289,7 @@ def reporter_of(
                 return name
         keyless = [name for name in candidates if node_keys[name] is None]
         if not keyless or not unsigned:
-            raise PermissionDenied(_why_not(report, node_id, keyless=keyless == candidates), path="result.signature")
+            raise _refusal(report, node_id, keyless=keyless == candidates)
         candidates = keyless
     chosen = candidates if len(candidates) == 1 else [name for name in candidates if name in likely]
     if len(chosen) != 1:
@@ -297,14 +297,15 @@ def reporter_of(
     return chosen[0]
 
 
-def _why_not(report: Report, node_id: str, *, keyless: bool) -> str:
+def _refusal(report: Report, node_id: str, *, keyless: bool) -> PermissionDenied:
     """Return why a report is refused, without the node of the workload, as anyone can send a report."""
-    node = f"node {node_id!r}" if node_id else "the node that it runs on"
+    node, path = f"node {node_id!r}" if node_id else "the node that it runs on", "result.signature"
     if keyless:
-        return (
-            f"the key of {node} is not known, so its result cannot be verified; "
-            "the operator may set unsigned_results, which counts at open servers and for nodes that are logged in"
+        way_out = "the operator may set unsigned_results, which counts at open servers and for nodes that are logged in"
+        return PermissionDenied(
+            f"the key of {node} is not known, so its result cannot be verified; {way_out}", path=path
         )
     if report.signature is None:
-        return f"the result has no signature (hex of 128 digits, or base64 of 64 bytes) of {node}"
-    return f"the result does not verify with the key of {node}"
+        message = f"the result has no signature (hex of 128 digits, or base64 of 64 bytes) of {node}"
+        return PermissionDenied(message, path=path, advice=node, next_step=f"{node}; sign it with --key KEY")
+    return PermissionDenied(f"the result does not verify with the key of {node}", path=path)

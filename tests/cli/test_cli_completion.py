@@ -156,3 +156,8 @@ def test_a_name_is_completed_in_a_shell(grid, on_a_terminal, monkeypatch, shell)
     assert not (grid / "oops").exists()
     with workloadmanager.start(path=grid / "store") as manager:
         assert {manager.directory.find_farm(farm).threebot_id for farm in farms} == {77}
+
+
+def test_a_command_after_the_script_for_a_shell_is_run_as_usual(cli):
+    assert "complete" in cli("completion", "bash").out
+    assert cli("key", "list").out.startswith("There are no keys yet.")

@@ -91,6 +91,18 @@ def test_a_watch_for_deploy_fails_after_an_error_of_a_node(cli):
 
 
 @pytest.mark.usefixtures("deployed", "served")
+def test_a_watch_waits_for_a_workload_that_is_tried_again(cli, meanwhile, on_another_terminal):
+    cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "no disk")
+    following = cli("workload", "retry", "1-1", "--delete-data").out.partition("Next: workloadmanager ")[2]
+    meanwhile(
+        lambda: on_another_terminal("workload", "deleted", "1-1"),
+        lambda: on_another_terminal("workload", "result", "1-1", "--state", "ok", "--key", "node"),
+    )
+    finished = cli(*following.split())
+    assert (finished.status, finished.err) == (0, "")
+
+
+@pytest.mark.usefixtures("deployed", "served")
 def test_what_is_deleted_does_not_run_any_more(cli, meanwhile, on_another_terminal):
     meanwhile(lambda: on_another_terminal("reservation", "delete", "1", "--key", "alice"))
     finished = cli("reservation", "watch", "1", "--until", "running")
