@@ -1,4 +1,4 @@
-"""Opens the listening sockets, all or none."""
+"""What a server needs to listen: its sockets, all or none, and its certificate for TLS."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def _listen_unix(address: Address) -> Iterator[Listener]:
     path = Path(address.path)
     server = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        _remove_stale(address, path)
+        _remove_stale(path)
         server.bind(address.path)
         path.chmod(_ONLY_OWNER)  # before it listens, so nobody can connect earlier; a umask would affect all threads
         file = path.lstat()
@@ -117,30 +117,22 @@ def _listen_unix(address: Address) -> Iterator[Listener]:
     yield Listener(address, server, file)
 
 
-def _remove_stale(address: Address, path: Path) -> None:
-    """Remove the socket file of a server that no longer runs.
-
-    Raises:
-        Conflict: a server listens there, or the file is not a socket.
-    """
-    try:
-        mode = path.lstat().st_mode
-    except FileNotFoundError:
+def _remove_stale(path: Path) -> None:
+    """Remove the socket file of a server that no longer runs. Raise `Conflict` if the file is not a socket."""
+    if not os.path.lexists(path):
         return
-    if not stat.S_ISSOCK(mode):
+    if not stat.S_ISSOCK(path.lstat().st_mode):
         raise Conflict(f"{path} exists and is not a socket; remove it, or choose another path")
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as client:
         client.settimeout(_CONNECT_TIMEOUT)
-        result = client.connect_ex(address.path)
-    if result != errno.ECONNREFUSED:
-        raise _in_use(address)
-    path.unlink(missing_ok=True)
-    logger.info("replacing the stale socket %s", address.path)
+        if client.connect_ex(str(path)) == errno.ECONNREFUSED:
+            path.unlink(missing_ok=True)
+            logger.info("replacing the stale socket %s", path)
 
 
 def _listen_error(address: Address, error: OSError) -> WorkloadManagerError:
     if error.errno == errno.EADDRINUSE:
-        return _in_use(address)
+        return Conflict(f"{address} is already in use; stop the other program, or choose another address")
     if error.errno in (errno.EACCES, errno.EPERM):
         hint = "you cannot write to its folder" if address.scheme == "unix" else "ports below 1024 need a privilege"
         return Unavailable(f"no permission to listen on {address}: {hint}; choose another address")
@@ -151,82 +143,31 @@ def _listen_error(address: Address, error: OSError) -> WorkloadManagerError:
     return Unavailable(f"cannot listen on {address}: {error.strerror or 'the system refuses it'}")
 
 
-def _in_use(address: Address) -> Conflict:
-    return Conflict(f"{address} is already in use; stop the other program, or choose another address")
-
-
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
 _VALIDITY = re.compile(rb"0.(?:\x17\r\d{12}|\x18\x0f\d{14})Z(?:\x17\r|\x18\x0f)(\d{12,14})Z", re.DOTALL)
 
 
-def _server_context(options: Gedis) -> ssl.SSLContext | None:
-    """Return the TLS context for ``tls://`` and ``https://`` addresses, or None without a certificate.
-
-    The oldest version is TLS 1.2. An encrypted key is refused, as nobody can type its passphrase.
-
-    Raises:
-        InputError: the certificate or its key cannot be read, or they do not match.
-    """
-    if options.tls_certificate is None:
-        return None
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
-    certificate = Path(options.tls_certificate)
-    key = Path(options.tls_key) if options.tls_key is not None else certificate
-    for file, what, option in ((certificate, "certificate", "tls_certificate"), (key, "key", "tls_key")):
-        try:
-            file.open("rb").close()
-        except (OSError, ValueError) as error:
-            reason = error.strerror if isinstance(error, OSError) else "invalid file name"
-            message = f"the {what} {brief(str(file))} cannot be read: {reason}"
-            raise InputError(message, path=f"gedis.{option}") from error
-    try:
-        context.load_cert_chain(certificate, key, password=lambda: b"")
-    except (ssl.SSLError, OSError, ValueError) as error:
-        raise InputError(
-            f"cannot load the certificate {brief(str(certificate))} with the key {brief(str(key))}: both must be PEM "
-            "files that match, and the key must have no passphrase",
-            path="gedis.tls_certificate",
-        ) from error
-    if is_open_to_others(key.stat()):
-        _warn_once(f"other users can read the TLS key: chmod 600 {key}")
-    return context
-
-
-def _certificate_end(options: Gedis) -> int:
-    """Return when the certificate of a server expires, in seconds since 1970; 0 without one.
-
-    The module ``ssl`` cannot tell this of a server's own certificate, so the validity is found in its bytes: two times
-    in a sequence, each with 2 or 4 digits for the year.
-    """
-    if options.tls_certificate is None:
-        return 0
-    first = _PEM.search(Path(options.tls_certificate).read_text(encoding="ascii", errors="replace"))
-    found = first and _VALIDITY.search(ssl.PEM_cert_to_DER_cert(first[0]))
-    if not found:
-        return 0
-    until = f"20{found[1].decode()}"[-14:]  # of the form 20261222120000
-    return int(datetime.strptime(f"{until}+0000", "%Y%m%d%H%M%S%z").timestamp())
-
-
 class Certificate:
-    """The certificate of a server. If its files change, new connections get the new one."""
+    """The certificate of a server, if it has one. If its files change, new connections get the new one."""
+
+    context: ssl.SSLContext | None = None
+    until = 0  # when it expires, in seconds since 1970
+    problem = ""  # why the changed files cannot be used; the earlier certificate still is
 
     def __init__(self, options: Gedis) -> None:
-        self._options = options
-        self._loaded = self._seen = self._files()
-        self.context = _server_context(options)
-        self.until = _certificate_end(options)
-        self.problem = ""  # why the changed files cannot be used; the earlier certificate still is
+        self._files = [Path(each) for each in (options.tls_certificate, options.tls_key) if each is not None]
+        self._loaded = self._seen = self._versions()
+        if self._files:
+            self.context, self.until = _load_certificate(*self._files)
 
     def refresh(self) -> None:
         """Load the files if they have changed, but not since the last call: certificate and key are written in turn."""
-        before, self._seen = self._seen, self._files()
+        before, self._seen = self._seen, self._versions()
         if self._seen == self._loaded or self._seen != before:
             return
         self._loaded, self.problem = self._seen, ""
         try:
-            self.context, self.until = _server_context(self._options), _certificate_end(self._options)
+            self.context, self.until = _load_certificate(*self._files)
             logger.info("new connections get the renewed TLS certificate")
         except InputError as error:
             self.problem = error.message
@@ -238,12 +179,52 @@ class Certificate:
         if self.until and found.state is not State.ok:
             _warn_once(f"{found.sentence}; {found.next}")
 
-    def _files(self) -> object:
-        """Return what changes with the files."""
-        files = (self._options.tls_certificate, self._options.tls_key)
-        with contextlib.suppress(OSError):  # one is missing for a moment
-            return [(file.st_ino, file.st_mtime_ns) for file in map(os.stat, filter(None, files))]
+    def _versions(self) -> object:
+        """Return what changes with the files; None while one is missing."""
+        with contextlib.suppress(OSError, ValueError):
+            return [(status.st_ino, status.st_mtime_ns) for status in map(os.stat, self._files)]
         return None
+
+
+def _load_certificate(certificate: Path, key: Path | None = None) -> tuple[ssl.SSLContext, int]:
+    """Return the context for TLS 1.2 and newer, and the end of the certificate. The key can be in the same file.
+
+    Raises:
+        InputError: a file cannot be read, the two do not match, or the key has a passphrase, which nobody can type.
+    """
+    key = key or certificate
+    for file, what in ((certificate, "certificate"), (key, "key")):
+        try:
+            file.open("rb").close()
+        except (OSError, ValueError) as error:
+            reason = error.strerror if isinstance(error, OSError) else "invalid file name"
+            message = f"the {what} {brief(str(file))} cannot be read: {reason}"
+            raise InputError(message, path=f"gedis.tls_{what}") from error
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    try:
+        context.load_cert_chain(certificate, key, password=lambda: b"")
+        if is_open_to_others(key.stat()):
+            _warn_once(f"other users can read the TLS key: chmod 600 {key}")
+        return context, _end_of(certificate.read_text(encoding="ascii", errors="replace"))
+    except (OSError, ValueError) as error:
+        files = f"the certificate {brief(str(certificate))} with the key {brief(str(key))}"
+        message = f"cannot load {files}: both must be PEM files that match, and the key must have no passphrase"
+        raise InputError(message, path="gedis.tls_certificate") from error
+
+
+def _end_of(pem: str) -> int:
+    """Return when the first certificate in a text expires, in seconds since 1970; 0 if that is not found.
+
+    The module ``ssl`` cannot tell this of a server's own certificate, so the validity is found in its bytes: two times
+    in a sequence, each with 2 or 4 digits for the year.
+    """
+    first = _PEM.search(pem)
+    found = first and _VALIDITY.search(ssl.PEM_cert_to_DER_cert(first[0]))
+    if not found:
+        return 0
+    until = f"20{found[1].decode()}"[-14:]  # of the form 20261222120000
+    return int(datetime.strptime(f"{until}+0000", "%Y%m%d%H%M%S%z").timestamp())
 
 
 @cache  # `check` and the server find the same; the sentence about the end has the number of days

@@ -58,6 +58,7 @@ def test_calls_are_answered_encrypted(serve, connect, tmp_path, version):
         ("missing.pem", "key.pem", "gedis.tls_certificate", "cannot be read: No such file"),
         ("certificate.pem", "missing.pem", "gedis.tls_key", "cannot be read: No such file"),
         ("certificate.pem", ".", "gedis.tls_key", "cannot be read: Is a directory"),
+        ("a\0b", "key.pem", "gedis.tls_certificate", "cannot be read: invalid file name"),
         ("key.pem", "key.pem", "gedis.tls_certificate", "both must be PEM files that match"),
         ("certificate.pem", "other_key.pem", "gedis.tls_certificate", "both must be PEM files that match"),
         ("certificate.pem", "locked_key.pem", "gedis.tls_certificate", "the key must have no passphrase"),
