@@ -35,7 +35,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
     """
 
     def __init__(self, link: Link, *, timeout: float, attempts: int) -> None:
-        self._link = link
+        self._address = link.address  # its text has no secret
         self._timeout = timeout
         self._connections = Connections(link, timeout, attempts)
         self._close = weakref.finalize(self, self._connections.close)
@@ -47,7 +47,8 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
         await self.aclose()
 
     def __repr__(self) -> str:
-        return f"<Client of {self._link.place} as {self._link.who}{'' if self._close.alive else ', closed'}>"
+        who = self._address.role or ("the owner of its secret" if self._address.secret else "nobody")
+        return f"<Client of {self._address} as {who}{'' if self._close.alive else ', closed'}>"
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - it never returns; the calls are set on the class
         public = [each for each in dir(self) if not each.startswith("_")]
@@ -97,7 +98,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
         try:
             return Health.of(self.call("system.health"))
         except ValueError as error:
-            raise Unavailable(f"{self._link.place} sent an invalid health report") from error
+            raise Unavailable(f"{self._address} sent an invalid health report") from error
 
     def call(self, name: str, /, **arguments: Any) -> Any:  # noqa: ANN401 - arguments and reply are the call's own
         """Make a call by its name, such as ``reservation_get``.
@@ -127,13 +128,13 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
     def _begin(self, step: Callable[..., Coroutine[Any, Any, Any]], *arguments: object) -> Future[Any]:
         """Run a coroutine in the shared event loop. Its first argument is the deadline."""
         if not self._close.alive:
-            raise Unavailable(f"the client of {self._link.place} is closed; connect again")
+            raise Unavailable(f"the client of {self._address} is closed; connect again")
         loop = client_loop()
         return asyncio.run_coroutine_threadsafe(step(loop.time() + self._timeout, *arguments), loop)
 
     async def _answer(self, deadline: float, name: str, arguments: Mapping[str, Any]) -> Any:  # noqa: ANN401 - as above
         """Make a call, with one request for each page of the reply."""
-        place, call = self._link.place, NAMES.get(name, name)
+        place, call = str(self._address), NAMES.get(name, name)
         repeatable = is_repeatable(call, arguments)
         if "." in name:
             parts = (name.encode(), msgspec.json.encode(arguments), _AS_JSON)

@@ -11,10 +11,9 @@ import threading
 from collections.abc import AsyncIterator, Mapping
 from concurrent.futures import Future
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 import redis.asyncio
@@ -42,21 +41,12 @@ _KINDS: dict[str, type[WorkloadManagerError]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Link:
+class Link(NamedTuple):
     """How to connect to a server and log in."""
 
     address: Address  # includes secret and role; without a role, the secret decides it
     key: signing.Key | None = None  # logs in by signing a challenge
     certificate_authority: Path | None = None  # verifies the server's certificate; None for the system's authorities
-
-    @property
-    def place(self) -> str:
-        return str(self.address)
-
-    @property
-    def who(self) -> str:
-        return self.address.role or ("the owner of its secret" if self.address.secret else "nobody")
 
 
 class _Refusal(msgspec.Struct):
@@ -94,6 +84,7 @@ class Connections:
 
     def __init__(self, link: Link, timeout: float, attempts: int) -> None:
         self._link = link
+        self._place = str(link.address)
         self._timeout = timeout
         self._attempts = attempts
         self._pools: dict[asyncio.AbstractEventLoop, redis.asyncio.BlockingConnectionPool] = {}
@@ -117,7 +108,7 @@ class Connections:
                             await connection.send_command(*command)
                             return await connection.read_response()
                     except (redis.ResponseError, redis.AuthenticationError) as error:
-                        raise read_error(str(error), call=call, place=self._link.place) from error
+                        raise read_error(str(error), call=call, place=self._place) from error
                     except (redis.RedisError, OSError) as error:
                         cause, (reason, is_final) = error, _reason(error)
                     if is_final or (was_sent and not repeatable):
@@ -132,7 +123,7 @@ class Connections:
         else:
             outcome = f"did not answer: {reason}, and it is not known whether the call was carried out; "
             outcome += "look at what is stored before you try again"
-        raise Unavailable(f"{self._link.place} {outcome}", call=call, next_step=next_step) from cause
+        raise Unavailable(f"{self._place} {outcome}", call=call, next_step=next_step) from cause
 
     def close(self) -> Future[None] | None:
         """Start closing the connections, from any thread. Connections in use are closed after their reply."""
@@ -180,7 +171,7 @@ class Connections:
         role = self._link.address.role
         await connection.on_connect()
         await connection.send_command("auth.challenge", msgspec.json.encode({"role": role}))
-        challenge = str(read_json(await connection.read_response(), self._link.place).get("challenge", ""))
+        challenge = str(read_json(await connection.read_response(), self._place).get("challenge", ""))
         signature = signing.sign_login(key, role=role, challenge=challenge)
         await connection.send_command("auth.answer", msgspec.json.encode({"signature": signature}))
         await connection.read_response()
