@@ -59,11 +59,9 @@ def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
     def keep(name: str, value: object, path: str) -> None:
         if mistake := _mistake(OPTIONS.get(name), value):
             toml.refuse(mistake[1], f"{path}{mistake[0]}")
-        else:
-            found[name] = (
-                OneText([value]) if name == "listen" and isinstance(value, str) else resolved(folder, name, value)
-            )
-            places[name] = toml.problem("", path)
+            return
+        found[name] = OneText([value]) if name == "listen" and isinstance(value, str) else resolved(folder, name, value)
+        places[name] = toml.problem("", path)
 
     if "store" in toml.tables:
         store = toml.tables["store"]
@@ -175,7 +173,7 @@ def send_trial(http: Http, service: str) -> None:
         raise Unavailable(f"{name} did not take the message; check its URL, and whether it can be reached from here")
 
 
-def _same(configuration: Configuration, kind: type[Gedis | Http]) -> dict[str, Any]:
+def _options_for(configuration: Configuration, kind: type[Gedis | Http]) -> dict[str, Any]:
     """Return the options of a class that a configuration has, too."""
     return {each.name: getattr(configuration, each.name) for each in fields(kind) if each.name in OPTIONS}
 
@@ -196,7 +194,7 @@ def _path(value: object) -> Path:
 def _read_gedis(given: Configuration, secret: SecretsFile, limits: Limits) -> Gedis:
     listen = given.listen[0] if isinstance(given.listen, OneText) else given.listen
     known = {"secrets": secret.secrets, "operator_keys": secret.operator_keys, "limits": limits, "listen": listen}
-    gedis = Gedis(**{**_same(given, Gedis), **known})
+    gedis = Gedis(**{**_options_for(given, Gedis), **known})
     if not gedis.addresses:
         raise InputError("give at least one address, or remove this for the default", path="gedis.listen")
     return gedis
@@ -204,7 +202,7 @@ def _read_gedis(given: Configuration, secret: SecretsFile, limits: Limits) -> Ge
 
 def _read_http(given: Configuration, secret: SecretsFile) -> Http:
     notify = {name: _with_secrets(url, secret.notify) for name, url in given.notify.items()}
-    return Http(**{**_same(given, Http), "listen": given.http, "notify": notify})
+    return Http(**{**_options_for(given, Http), "listen": given.http, "notify": notify})
 
 
 def _check_address(address: Address) -> None:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
 from starlette.requests import Request
 from starlette.responses import Response
-from starlette.routing import Route as HttpRoute
 
 from ... import actors
 from ...actors import NAMED, Caller, Role, check_access
@@ -20,8 +20,8 @@ from ...rules import node_key
 from ...schema import brief, near_miss
 from .._front import PAGED, Front, Route
 from ._identity import caller_of
-from ._requests import Handler, human, read_body, read_query, refusal, reply_with, routes
-from ._table import BASE, TABLE, WITH_BODY, Endpoint, order_of
+from ._requests import Line, human, read_body, read_query, refusal, reply_with
+from ._table import BASE, TABLE, WITH_BODY, Endpoint
 
 logger = logging.getLogger(__name__)
 
@@ -33,15 +33,12 @@ _ORDER = re.compile(r"^data_reservation\b")
 _STEP = re.compile(r"\[([0-9]+)\]|([^.\[\]]+)")  # an index or a name in the path of a mistake
 
 
-def call_routes(front: Front) -> list[HttpRoute]:
-    """Return the routes for all calls that run on this server."""
-    commands = front.names.routes
-    lines = [
-        (endpoint.method, BASE + endpoint.path, EndpointHandler(front, endpoint, commands[endpoint.call]).answer)
-        for endpoint in TABLE
-        if endpoint.call in commands
-    ]
-    return routes([*lines, ("POST", f"{BASE}/calls/{{name}}", _by_name(front, commands))])
+def call_routes(front: Front) -> Iterator[Line]:
+    """Yield the routes for all calls that run on this server."""
+    for endpoint in TABLE:
+        if route := front.names.routes.get(endpoint.call):
+            yield endpoint.method, BASE + endpoint.path, EndpointHandler(front, endpoint, route).answer
+    yield "POST", f"{BASE}/calls/{{name}}", partial(_call_by_name, front)
 
 
 async def ask(front: Front, name: str, arguments: Mapping[str, object], caller: Caller, **more: Any) -> Any:  # noqa: ANN401 - the reply is the call's own
@@ -52,32 +49,26 @@ async def ask(front: Front, name: str, arguments: Mapping[str, object], caller: 
     return await front.calls.ask_async(name, message)
 
 
-def _by_name(front: Front, commands: dict[str, Route]) -> Handler:
-    """Return the handler that makes any call by name, with the same arguments as over the Redis protocol."""
-
-    async def answer(request: Request) -> Response:
-        name = request.path_params["name"]
-        caller = caller_of(request, front)
-        command = commands.get(name) or front.names.find(name.encode())
-        if command is None:
-            guess = near_miss(name.rpartition(".")[2], commands)
-            raise NotFound(f'there is no call "{brief(name)}"{guess}')
-        try:
-            check_access(command.call, caller)
-            arguments = await read_body(request) or {}
-            if not isinstance(arguments, dict):
-                raise InputError("send the arguments as one JSON object")
-            if command.name in PAGED:
-                arguments = front.one_page(arguments)
-            elif "limit" in command.call.optional:
-                arguments = {"limit": front.limits.maximum_page, **arguments}
-            reply = await ask(front, command.name, arguments, caller)
-            return await asyncio.to_thread(lambda: reply_with(request, human(reply)))  # it can be large
-        except WorkloadManagerError as error:
-            error.call = error.call or command.name
-            return refusal(error, caller=caller)
-
-    return answer
+async def _call_by_name(front: Front, request: Request) -> Response:
+    """Make any call by name, with the same arguments as over the Redis protocol."""
+    name, caller = request.path_params["name"], caller_of(request, front)
+    route = front.names.routes.get(name) or front.names.find(name.encode())
+    if route is None:
+        raise NotFound(f'there is no call "{brief(name)}"{near_miss(name.rpartition(".")[2], front.names.routes)}')
+    try:
+        check_access(route.call, caller)
+        arguments = await read_body(request) or {}
+        if not isinstance(arguments, dict):
+            raise InputError("send the arguments as one JSON object")
+        if route.name in PAGED:
+            arguments = front.one_page(arguments)
+        elif "limit" in route.call.optional:
+            arguments = {"limit": front.limits.maximum_page, **arguments}
+        reply = await ask(front, route.name, arguments, caller)
+        return await asyncio.to_thread(lambda: reply_with(request, human(reply)))  # it can be large
+    except WorkloadManagerError as error:
+        error.call = error.call or route.name
+        return refusal(error, caller)
 
 
 class EndpointHandler:
@@ -132,7 +123,7 @@ class EndpointHandler:
         """Return the response for an error, with the location of each mistake in the request."""
         error.call = error.call or self._route.name
         mistakes = error.errors or ([Problem(error.message, error.path)] if error.path else [])
-        return refusal(error, caller=caller, errors=[self._locate(each, request, body) for each in mistakes])
+        return refusal(error, caller, [self._locate(each, request, body) for each in mistakes])
 
     def _arguments_in(self, body: Any, others: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ANN401 - JSON data
         """Return the arguments in the body. ``others`` are those in path and query."""
@@ -143,9 +134,8 @@ class EndpointHandler:
         if not isinstance(body, dict):
             raise InputError("the body must be an object")
         if twice := body.keys() & others.keys():
-            raise InputError.of(
-                Problem("is already in the path or query; remove it from the body", each) for each in twice
-            )
+            message = "is already in the path or query; remove it from the body"
+            raise InputError.of(Problem(message, each) for each in twice)
         return body
 
     def _named(self, caller: Caller, arguments: Mapping[str, Any]) -> dict[str, Any]:
@@ -196,7 +186,7 @@ class EndpointHandler:
         """
         if not entries:
             return None
-        last = order_of(entries[-1])
+        last = _order_of(entries[-1])
         cursor = last if isinstance(last, str) else last - 1 if arguments.get("order") == "newest" else last + 1
         repeats = self._endpoint.entries == "workloads"  # unreported workloads are in every page
         if repeats:
@@ -205,7 +195,7 @@ class EndpointHandler:
             caller = Caller(Role.operator)  # does not count as another poll of the node
         further = await ask(self._front, self._route.name, {**arguments, "cursor": cursor, "limit": 1}, caller)
         found = getattr(further, self._endpoint.entries)
-        return cursor if any(not repeats or order_of(each) >= cursor for each in found) else None
+        return cursor if any(not repeats or _order_of(each) >= cursor for each in found) else None
 
     def _locate(self, mistake: Problem, request: Request, body: object) -> dict[str, str]:
         """Return a mistake with its location in the request: a parameter, or a part of the body."""
@@ -218,6 +208,13 @@ class EndpointHandler:
             path = path.removeprefix(argument).removeprefix(".")
         pointer = {} if body is None else {"pointer": _pointer(path, body)}
         return {"detail": mistake.message, "path": path, **pointer}
+
+
+def _order_of(entry: Any) -> Any:  # noqa: ANN401 - an object of a model; its number, or the id of a node
+    """Return the sort key of an entry, from which the next cursor is made."""
+    if hasattr(entry, "workload_id"):
+        return int(entry.workload_id.partition("-")[0])  # the reservation id
+    return str(entry.node_id) if hasattr(entry, "node_id") else int(entry.id)
 
 
 def _pointer(path: str, body: object) -> str:

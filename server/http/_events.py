@@ -14,7 +14,6 @@ from typing import Any, NamedTuple
 import msgspec
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
-from starlette.routing import Route
 
 from ...actors import ASSUMED, ELSEWHERE, Caller, Context, Happened, Role, id_of, sees_queues
 from ...bcdb import Reader, Record, origin_name
@@ -23,8 +22,8 @@ from ...rules import NextAction
 from ...schema import to_human
 from .._front import Front
 from ._identity import caller_of, host_of
-from ._requests import read_query, routes
-from ._table import BASE, EVENTS
+from ._requests import read_query
+from ._table import EVENTS
 
 logger = logging.getLogger(__name__)
 
@@ -37,11 +36,6 @@ _SILENT = 600  # seconds without a poll after which a node is silent
 _MOST_WAITING = 1000  # workloads; longer queues are not counted to the end
 _GIVE_WORK = (NextAction.deploy.name, NextAction.delete.name)
 _TAKE_WORK = ("set_workload_result", "workload_deleted", ASSUMED)
-
-
-def event_routes(front: Front) -> list[Route]:
-    """Return the route of the event stream."""
-    return routes([("GET", BASE + EVENTS.path, _Streams(front).answer)])
 
 
 class Event(NamedTuple):
@@ -196,7 +190,7 @@ class Subscription(NamedTuple):
         )
 
 
-class _Streams:
+class Streams:
     """The open streams."""
 
     def __init__(self, front: Front) -> None:
@@ -223,12 +217,10 @@ class _Streams:
             raise Overloaded(f"too many streams are open: {limits}; close one, or try again later")
         headers = {"cache-control": "no-store", "x-accel-buffering": "no"}
         if request.method == "HEAD":
-            return StreamingResponse((), headers=headers, media_type="text/event-stream")
+            return StreamingResponse((), 200, headers, "text/event-stream")
         if self._task is None:  # not needed before the first stream
             self._task = asyncio.create_task(self._log.run())
-        return StreamingResponse(
-            self._stream(request, subscription, host), headers=headers, media_type="text/event-stream"
-        )
+        return StreamingResponse(self._stream(request, subscription, host), 200, headers, "text/event-stream")
 
     async def _stream(self, request: Request, subscription: Subscription, host: str) -> AsyncIterator[bytes]:
         """Yield events until the server stops or the caller's session ends."""

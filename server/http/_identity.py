@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 
 from starlette.requests import Request
 from starlette.responses import Response
-from starlette.routing import Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ...actors import Caller, Role
@@ -19,7 +18,7 @@ from ...schema import brief
 from .._access import SESSION_SECONDS
 from .._front import Front
 from ..gedis import texts_of
-from ._requests import problem, read_body, reply_with, routes
+from ._requests import Line, problem, read_body, reply_with
 from ._table import BASE
 
 _PORT = re.compile(r":[0-9]*$")
@@ -52,7 +51,7 @@ class Guard:
             why = f"the page is from {brief(origin)}, this server is {brief(here)}"
             proxy = "it has to send Host and X-Forwarded-Proto, and be in proxies in [web]"  # another possible cause
             detail = f"cross-origin requests cannot change anything: {why}. If a proxy is between them, {proxy}"
-            return problem(403, detail, kind="permission")
+            return problem(403, detail)
         return None
 
 
@@ -130,7 +129,7 @@ def is_foreign(request: Request) -> bool:
     return site not in (None, "same-origin", "none") or (origin is not None and origin != _origin_of(request))
 
 
-def session_routes(front: Front) -> list[Route]:
+def session_routes(front: Front) -> list[Line]:
     """Return the routes to log in and out."""
 
     async def challenge(request: Request) -> Response:
@@ -160,7 +159,7 @@ def session_routes(front: Front) -> list[Route]:
         return leave(request, front, Response(status_code=204))
 
     handlers = (("GET", "", whoami), ("POST", "", log_in), ("DELETE", "", log_out), ("POST", "/challenge", challenge))
-    return routes((method, f"{BASE}/session{path}", handler) for method, path, handler in handlers)
+    return [(method, f"{BASE}/session{path}", handler) for method, path, handler in handlers]
 
 
 def _with_cookie(request: Request, front: Front, reply: Response, token: str) -> Response:

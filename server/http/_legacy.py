@@ -13,16 +13,16 @@ import msgspec
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import Response, StreamingResponse
+from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount
 
 from ...actors import Caller, Role
-from ...errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
+from ...errors import Conflict, InputError, PermissionDenied
 from ...rules import signature_bytes, verifies
 from .._front import Front
 from ._calls import ask
 from ._identity import address_of, has_own_name, is_foreign
-from ._requests import Handler, read_body, refusal, reply_with, routes
+from ._requests import EXPECTED, Handler, read_body, reply_with, routes, status_of
 
 _BASES = ("/explorer", "/api/v1")
 _GUEST = Caller(Role.guest)
@@ -56,9 +56,7 @@ def legacy_routes(front: Front) -> list[Mount]:
         return answer
 
     lines = [(method, path, handler(call, status)) for method, path, status, call in _CALLS]
-    app = Starlette(
-        routes=routes(lines), exception_handlers=dict.fromkeys((HTTPException, WorkloadManagerError), _on_error)
-    )
+    app = Starlette(routes=routes(lines), exception_handlers=dict.fromkeys(EXPECTED, _on_error))
     return [Mount(base, app) for base in _BASES]
 
 
@@ -127,15 +125,11 @@ async def _list(request: Request, entries: AsyncIterator[object]) -> Response:
     return StreamingResponse(body(), headers={"pages": "1"}, media_type="application/json")
 
 
-async def _on_error(_request: Request, error: Exception) -> Response:
+async def _on_error(_request: Request, error: Any) -> Response:  # noqa: ANN401 - one of `EXPECTED`
     """Return the response for an error. Clients read the reason only if the content type is exactly this."""
     if isinstance(error, HTTPException):
-        reason, status, headers = error.detail, error.status_code, error.headers
-    elif isinstance(error, WorkloadManagerError):
-        reason, status, headers = str(error), refusal(error, caller=_GUEST).status_code, None
-    else:
-        raise error
-    return Response(msgspec.json.encode({"error": reason}), status, headers, "application/json")
+        return JSONResponse({"error": error.detail}, error.status_code, error.headers)
+    return JSONResponse({"error": str(error)}, status_of(error, _GUEST))
 
 
 _Call: TypeAlias = Callable[[LegacyRequest], Awaitable[object] | AsyncIterator[object]]

@@ -12,13 +12,12 @@ from typing import Any
 import msgspec
 from starlette.requests import Request
 from starlette.responses import FileResponse, HTMLResponse, Response
-from starlette.routing import Route as HttpRoute
 
 from ...actors import LONGEST_KEY, NAMED, larger_reply, schemas_of
 from ...directory import LONGEST_NAME, LONGEST_TEXT, MOST_IN_A_LIST
 from ...schema import Property, Schema
 from .._front import Front, Route
-from ._requests import LARGEST_PAGE, USUAL_PAGE, routes
+from ._requests import LARGEST_PAGE, USUAL_PAGE, Line
 from ._table import BASE, EVENTS, TABLE, WITH_BODY, Endpoint
 
 _Json = dict[str, Any]
@@ -60,7 +59,7 @@ _POLICY = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' 
 _A_YEAR = "public, max-age=31536000, immutable"
 
 
-def docs_routes(front: Front) -> list[HttpRoute]:
+def docs_routes(front: Front) -> list[Line]:
     """Return the routes of ``/openapi.json`` and ``/docs``."""
     description = cache(lambda: msgspec.json.encode(describe(front)))
 
@@ -73,7 +72,7 @@ def docs_routes(front: Front) -> list[HttpRoute]:
     async def script(_: Request) -> Response:
         return FileResponse(Path(__file__).parent / _VIEWER, 200, {"cache-control": _A_YEAR}, "text/javascript")
 
-    return routes([("GET", "/openapi.json", openapi), ("GET", "/docs", page), ("GET", f"/docs/{_VIEWER}", script)])
+    return [("GET", "/openapi.json", openapi), ("GET", "/docs", page), ("GET", f"/docs/{_VIEWER}", script)]
 
 
 def describe(front: Front) -> _Json:
@@ -151,9 +150,7 @@ class _Writer:
             value = self._reference(self._registry.get(field.reference))
         else:
             value = dict(_TYPES.get(letters, _TEXT))
-        if field.kind.name.startswith(_LIST):
-            return {"type": "array", "items": value}
-        return value
+        return {"type": "array", "items": value} if field.kind.name.startswith(_LIST) else value
 
     def _reply(self, endpoint: Endpoint, reply: Schema) -> _Json:
         url = larger_reply(endpoint.call, {**endpoint.fixed, **endpoint.query})
@@ -209,10 +206,8 @@ class _Writer:
         if name == "limit":
             described["description"] = "the maximum number of entries"  # unlike calls, routes do not accept 0 for all
         kind = _TYPES.get(field.kind.name, _TEXT).get("type")
-        return {
-            **described,
-            "schema": self._parameter_types.get(name, {"type": kind[0] if isinstance(kind, list) else kind}),
-        }
+        usual = {"type": kind[0] if isinstance(kind, list) else kind}  # a parameter is never null
+        return {**described, "schema": self._parameter_types.get(name, usual)}
 
 
 def _help(described: Property | Schema) -> _Json:

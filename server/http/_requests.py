@@ -1,4 +1,4 @@
-"""Responses: JSON replies, and errors as problem details (RFC 9457) with the kinds of ``docs/errors.md``."""
+"""Reads requests, and writes JSON replies, and errors as problem details (RFC 9457, ``docs/errors.md``)."""
 
 from __future__ import annotations
 
@@ -24,95 +24,81 @@ from .._logs import log_fault
 from ._table import Endpoint
 
 Handler: TypeAlias = Callable[[Request], Awaitable[Response]]
+Line: TypeAlias = tuple[str, str, Handler]
+"""A method, a path, and what answers it."""
 
-_STATUS = {
-    "input": 400,
-    "not_found": 404,
-    "permission": 403,
-    "conflict": 409,
-    "overloaded": 503,
-    "unavailable": 503,
-    "internal": 500,
+EXPECTED = (HTTPException, WorkloadManagerError)
+"""The errors that have a response of their own."""
+
+_KINDS = {
+    "input": (400, "Invalid request"),
+    "not_found": (404, "Not found"),
+    "permission": (403, "Not allowed"),
+    "conflict": (409, "Conflict with what is stored"),
+    "overloaded": (503, "Too many requests"),
+    "unavailable": (503, "Not available now"),
+    "internal": (500, "Fault in the server"),
 }
-_KINDS = {status: kind for kind, status in _STATUS.items()} | {408: "input", 413: "input", 415: "input"}
+"""The usual status of each kind of error, and its title. RFC 9457 wants the same one for each type of problem."""
+_KIND_OF = {status: kind for kind, (status, _) in _KINDS.items()}
 _HEADERS = {401: {"www-authenticate": "Bearer"}, 429: {"retry-after": "60"}, 503: {"retry-after": "2"}}
-_TITLES = {
-    "input": "Invalid request",
-    "not_found": "Not found",
-    "permission": "Not allowed",
-    "conflict": "Conflict with what is stored",
-    "overloaded": "Too many requests",
-    "unavailable": "Not available now",
-    "internal": "Fault in the server",
-}
-"""The title of each kind. RFC 9457 wants the same one for each type of problem."""
 _MOST_IN_DETAIL = 5
 _LOGIN = {"AUTH": "Authorization: Bearer", "auth.challenge": "/api/v2/session/challenge"}
 """What HTTP has for the login commands of the Redis protocol."""
 
 
-def problem(status: int, detail: str, *, kind: str = "", headers: Mapping[str, str] = {}, **facts: object) -> Response:
+def problem(status: int, detail: str, kind: str = "", **facts: object) -> Response:
     """Return the response for an error. ``facts`` are additional fields; empty ones are left out."""
-    kind = kind or _KINDS.get(status, "input")
-    body = {
-        "type": f"urn:workloadmanager:problem:{kind}",
-        "status": status,
-        "title": _TITLES[kind],
-        "detail": detail,
-        "kind": kind,
-        **{name: value for name, value in facts.items() if value},
-    }
-    sent = {"cache-control": "no-store", **_HEADERS.get(status, {}), **(headers or {})}
-    return Response(msgspec.json.encode(body), status, sent, "application/problem+json")
+    kind = kind or _KIND_OF.get(status, "input")
+    _, title = _KINDS[kind]
+    body = {"type": f"urn:workloadmanager:problem:{kind}", "status": status, "title": title, "detail": detail}
+    body |= {"kind": kind} | {name: value for name, value in facts.items() if value}
+    headers = {"cache-control": "no-store", **_HEADERS.get(status, {})}
+    return Response(msgspec.json.encode(body), status, headers, "application/problem+json")
 
 
-def refusal(
-    error: WorkloadManagerError, *, caller: Caller | None = None, errors: Sequence[Mapping[str, str]] = ()
-) -> Response:
+def status_of(error: WorkloadManagerError, caller: Caller | None) -> int:
+    """Return the status for an error. ``caller`` is None if the client is not known."""
+    if error.kind == "permission" and (caller is None or caller.role is Role.stranger):
+        return 401
+    if error.kind == "conflict" and error.path == "idempotency_key":
+        return 422  # as the draft standard for this header wants it
+    return 429 if isinstance(error, TooManyLogins) else _KINDS[error.kind][0]
+
+
+def refusal(error: WorkloadManagerError, caller: Caller | None, errors: Sequence[Mapping[str, str]] = ()) -> Response:
     """Return the response for an error of a call. ``errors`` has the location of each mistake in the request."""
-    is_stranger = error.kind == "permission" and (caller is None or caller.role is Role.stranger)
-    status = 401 if is_stranger else 429 if isinstance(error, TooManyLogins) else _STATUS[error.kind]
     errors = errors or [{"detail": each.message, "path": each.path} for each in error.errors]
     advice = error.advice
-    if error.kind == "conflict" and error.path == "idempotency_key":
-        status = 422  # as the draft standard for this header wants it
     for command, http in _LOGIN.items():
         advice = advice.replace(command, http)
     detail = error.message.replace(error.advice, advice)
     if errors:
         named = [": ".join(filter(None, (each["path"], each["detail"]))) for each in errors[:_MOST_IN_DETAIL]]
         detail = "; ".join([*named, *(["and more"] if len(errors) > _MOST_IN_DETAIL else [])])
-    return problem(
-        status,
-        detail,
-        kind=error.kind,
-        call=error.call,
-        errors=errors,
-        next_step="" if error.advice else error.next_step,
-        request=getattr(error, "request", ""),
-    )
+    facts = {"next_step": "" if advice else error.next_step, "request": getattr(error, "request", "")}
+    return problem(status_of(error, caller), detail, error.kind, call=error.call, errors=errors, **facts)
 
 
-async def on_error(request: Request, error: Exception) -> Response:
+async def on_error(request: Request, error: Any) -> Response:  # noqa: ANN401 - one of `EXPECTED`
     """Return the response for an error outside of calls, such as an unknown path."""
     if isinstance(error, WorkloadManagerError):
         errors = [{"detail": each.message, "path": each.path} for each in error.errors]
-        return refusal(
-            error, errors=[e | {"parameter": e["path"]} if e["path"] in request.query_params else e for e in errors]
-        )
-    if not isinstance(error, HTTPException):
-        raise error
+        placed = [one | {"parameter": one["path"]} if one["path"] in request.query_params else one for one in errors]
+        return refusal(error, None, placed)
     detail, headers = error.detail, error.headers or {}
     if error.status_code == 404:
         root = request.scope.get("app_root_path", "")
         detail = f"there is nothing at {brief(root + request.url.path)}; {root}/docs lists all routes"
     elif error.status_code == 405:
         detail = f"{brief(request.method)} is not allowed here; use {headers.get('Allow')}"
-    return problem(error.status_code, detail, headers=headers)
+    response = problem(error.status_code, detail)
+    response.headers.update(headers)
+    return response
 
 
-def routes(lines: Iterable[tuple[str, str, Handler]]) -> list[Route]:
-    """Return the routes for tuples of method, path and handler. Unexpected errors are logged."""
+def routes(lines: Iterable[Line]) -> list[Route]:
+    """Return the routes for some lines. Unexpected errors are logged."""
     paths: dict[str, dict[str, Handler]] = {}
     for method, path, handler in lines:
         paths.setdefault(path, {})[method] = handler
@@ -123,7 +109,7 @@ def _route(path: str, handlers: Mapping[str, Handler]) -> Route:
     async def answer(request: Request) -> Response:
         try:
             return await handlers["GET" if request.method == "HEAD" else request.method](request)
-        except (HTTPException, WorkloadManagerError):
+        except EXPECTED:
             raise  # `on_error` handles these
         except Exception as error:
             raise log_fault(error, path) from error

@@ -40,13 +40,6 @@ class Endpoint:
         return [(place, name, argument) for place, names in places.items() for name, argument in names]
 
 
-def order_of(entry: Any) -> Any:  # noqa: ANN401 - an object of a model; its number, or the id of a node
-    """Return the sort key of an entry, from which the next cursor is made."""
-    if hasattr(entry, "workload_id"):
-        return int(entry.workload_id.partition("-")[0])  # the reservation id
-    return str(entry.node_id) if hasattr(entry, "node_id") else int(entry.id)
-
-
 def _same(*names: str) -> dict[str, str]:
     return {name: name for name in names}
 
@@ -59,9 +52,11 @@ def _list(path: str, call: str, entries: str, query: Mapping[str, str], **more: 
 _ROOM = ("cpu", "memory", "hdd", "ssd")
 _PLACE = _same("city", "country")
 _SINCE = {"registered_after": "epoch"}
+_FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": "customer_tid"}
+_STATUS = {"status": True}
 _RESERVATION = "/reservations/{reservation_id}"
 _SIGNATURES = f"{_RESERVATION}/signatures"
-_RESULT = "/results/{node_id}"
+_RESULT = "/workloads/{global_workload_id}/results/{node_id}"
 _NODE = "/nodes/{node_id}"
 _FARM = "/farms/{farm_id}"
 _USER = "/users/{tid}"
@@ -76,29 +71,11 @@ TABLE = (
         headers={"Idempotency-Key": "idempotency_key"},
         location="/reservations/{id}",
     ),
-    _list(
-        "/reservations",
-        "reservation_list",
-        "reservations",
-        {
-            "state": "state",
-            "node": "node_id",
-            "farm": "farm_id",
-            "customer": "customer_tid",
-            **_SINCE,
-            "order": "order",
-        },
-        fixed={"status": True},
-    ),
+    _list("/reservations", "reservation_list", "reservations", _FILTERS | _SINCE | _same("order"), fixed=_STATUS),
     Endpoint("GET", "/attention", "reservations_attention"),
     Endpoint("POST", "/clock/confirm", "clock_confirm"),
     Endpoint(
-        "GET",
-        _RESERVATION,
-        "reservation_get",
-        query=_same("history", "until"),
-        merged="reservation",
-        fixed={"status": True},
+        "GET", _RESERVATION, "reservation_get", query=_same("history", "until"), merged="reservation", fixed=_STATUS
     ),
     Endpoint("DELETE", _RESERVATION, "sign_delete", name="reservation_delete"),
     Endpoint("PUT", f"{_SIGNATURES}/customer/{{tid}}", "sign_customer"),
@@ -113,13 +90,8 @@ TABLE = (
     _list(f"{_NODE}/workloads", "workloads_list", "workloads", _SINCE, name="node_workloads"),
     Endpoint("GET", "/workloads/{gwid}", "workload_get"),
     Endpoint("POST", "/workloads/{gwid}/retry", "workload_retry"),
-    Endpoint("PUT", f"/workloads/{{global_workload_id}}{_RESULT}", "set_workload_result", body="result"),
-    Endpoint(
-        "DELETE",
-        f"/workloads/{{global_workload_id}}{_RESULT}",
-        "workload_deleted",
-        renamed={"global_workload_id": "workload_id"},
-    ),
+    Endpoint("PUT", _RESULT, "set_workload_result", body="result"),
+    Endpoint("DELETE", _RESULT, "workload_deleted", renamed={"global_workload_id": "workload_id"}),
     Endpoint("PUT", "/workloads/{gwid}/progress/{node_id}", "workload_progress"),
     _list("/nodes", "nodes_list", "nodes", {"farm": "farm_id", **_PLACE}),
     Endpoint("GET", "/room", "nodes_find", query={"farm": "farm_id", **_PLACE, **_same(*_ROOM), "limit": "limit"}),

@@ -18,23 +18,24 @@ from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
 from starlette.requests import Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
-from starlette.routing import BaseRoute, Route
+from starlette.routing import BaseRoute
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from ...actors import HOST, Caller, sees_queues
 from ...address import Address
-from ...errors import PermissionDenied, WorkloadManagerError
+from ...errors import PermissionDenied
 from ...host import CONTENT_TYPE
 from ...web import Site, dashboard_routes, missing_page
 from .._front import STOP_SECONDS, THREAD, Front
 from .._options import PAGES, Limits
 from ._calls import call_routes
-from ._events import event_routes
+from ._events import Streams
 from ._identity import Guard, caller_of, command_address, enter_by_form, leave, session_routes
 from ._legacy import legacy_routes
 from ._openapi import docs_routes
-from ._requests import on_error, routes
+from ._requests import EXPECTED, Line, on_error, routes
+from ._table import BASE, EVENTS
 
 logger = logging.getLogger(__name__)
 # What it logs of its start and end would go into the log of the host. Other servers of the process are not affected.
@@ -74,7 +75,9 @@ class Web:
 
     def connect(self, address: Address) -> H11Protocol:
         """Return the protocol for a new connection."""
-        return _Connection(self._configs[address.path], self._server.server_state, {})
+        connection = _Connection(self._configs[address.path], self._server.server_state, {})
+        connection.access_log = False  # the option of `Config` would change the loggers of the host
+        return connection
 
     def connections(self) -> list[H11Protocol]:
         """Return the open connections."""
@@ -107,10 +110,6 @@ class Web:
 
 class _Connection(H11Protocol):
     """A connection that rejects the Redis protocol at once. H11 would wait for the end of the headers."""
-
-    def __init__(self, *arguments: Any) -> None:  # noqa: ANN401 - as uvicorn
-        super().__init__(*arguments)
-        self.access_log = False
 
     def data_received(self, data: bytes) -> None:
         """Handle received data."""
@@ -145,10 +144,8 @@ class _Limited:
                 raise HTTPException(408, text) from None
             new = len(message.get("body", b""))
             size, self._held = size + new, self._held + new
-            if size > self._limits.maximum_request_bytes:
-                raise HTTPException(
-                    413, f"the request is too large: at most {self._limits.maximum_request_bytes} bytes"
-                )
+            if size > (most := self._limits.maximum_request_bytes):
+                raise HTTPException(413, f"the request is too large: at most {most} bytes")
             if size > _SMALL and self._held > self._limits.maximum_total_waiting_bytes:
                 raise HTTPException(503, "the server is handling too many large requests; try again later")
             is_whole = not message.get("more_body", False)
@@ -169,7 +166,6 @@ _FRESH = {"cache-control": "no-store"}
 
 def http_app(front: Front) -> Starlette:
     """Return the application with all routes."""
-    makers = (docs_routes, session_routes, event_routes, call_routes, legacy_routes)
     monitoring = _monitoring(front, lambda request: caller_of(request, front))
     site = Site(  # the dashboard uses the same actors and logins
         title=front.http.title,
@@ -188,16 +184,17 @@ def http_app(front: Front) -> Starlette:
         is_page = "text/html" in request.headers.get("accept", "") and not request.url.path.startswith("/api/")
         return await (show_missing(request) if is_page else on_error(request, error))
 
-    served = [*monitoring, *(each for make in makers for each in make(front)), *dashboard_routes(site)]
-    return _application(front, served, {404: on_missing})
+    events = ("GET", BASE + EVENTS.path, Streams(front).answer)
+    lines = [*monitoring, *docs_routes(front), *session_routes(front), events, *call_routes(front)]
+    return _application(front, [*routes(lines), *legacy_routes(front), *dashboard_routes(site)], {404: on_missing})
 
 
 def _pages_app(front: Front) -> Starlette:
     """Return an application with only health and metrics, for a separate address without logins."""
-    return _application(front, _monitoring(front, lambda _: HOST))
+    return _application(front, routes(_monitoring(front, lambda _: HOST)))
 
 
-def _monitoring(front: Front, identify: Callable[[Request], Caller]) -> list[Route]:
+def _monitoring(front: Front, identify: Callable[[Request], Caller]) -> list[Line]:
     """Return the routes for monitoring."""
 
     async def metrics(request: Request) -> Response:
@@ -210,7 +207,7 @@ def _monitoring(front: Front, identify: Callable[[Request], Caller]) -> list[Rou
         is_well = facts["alive" if request.url.path == "/health" else "ready"]
         return JSONResponse(facts, 200 if is_well else 503, headers=_FRESH)
 
-    return routes([("GET", "/metrics", metrics), ("GET", "/health", check), ("GET", "/ready", check)])
+    return [("GET", "/metrics", metrics), ("GET", "/health", check), ("GET", "/ready", check)]
 
 
 def _application(front: Front, served: Sequence[BaseRoute], handlers: Mapping[Any, Any] = {}) -> Starlette:
@@ -221,11 +218,11 @@ def _application(front: Front, served: Sequence[BaseRoute], handlers: Mapping[An
         allow_headers=["authorization", "if-none-match"],
         expose_headers=["etag"],
     )
-    return Starlette(
-        routes=served,
-        middleware=[Middleware(Below, front), Middleware(Guard, front), *([origins] if front.http.origins else [])],
-        exception_handlers={**dict.fromkeys((HTTPException, WorkloadManagerError), on_error), **handlers},
-    )
+    middleware = [Middleware(Guard, front), *([origins] if front.http.origins else [])]
+    if front.http.root_path:
+        middleware.insert(0, Middleware(Below, front.http.root_path))
+    handlers = {**dict.fromkeys(EXPECTED, on_error), **handlers}
+    return Starlette(routes=served, middleware=middleware, exception_handlers=handlers)
 
 
 _LINK = re.compile(rb'((?:href|src|action|hx-get|spec-url|data-next)=")(?=/(?!/))')
@@ -237,16 +234,13 @@ class Below:
     Routes are found without the path. It is added to redirects, and to the links of pages; `Request.base_url` has it.
     """
 
-    def __init__(self, app: ASGIApp, front: Front) -> None:
+    def __init__(self, app: ASGIApp, root: str) -> None:
         self._app = app
-        self._root = front.http.root_path
+        self._root = root
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request."""
         root = self._root
-        if not root:
-            await self._app(scope, receive, send)
-            return
         if f"{scope['path']}/".startswith(f"{root}/"):
             raw = scope["raw_path"].removeprefix(root.encode())
             scope = {**scope, "path": scope["path"].removeprefix(root) or "/", "raw_path": raw or b"/"}
