@@ -1,7 +1,5 @@
 """Tells people what waits for them, fails or ends soon (``docs/notifications.md``)."""
 
-from __future__ import annotations
-
 import logging
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
@@ -27,7 +25,7 @@ logger = logging.getLogger(__name__)
 _INTERVAL = 5  # seconds between looks at what waits
 _CLAIM = 300  # seconds in which no other server sends to the same person; longer than a message takes
 _RETRY, _MOST_DOUBLED = 60, 6  # seconds after the first failure, and how often they double
-_FEW = 5  # more things at once come in one message
+_FEW = 5  # more topics at once come in one message
 _PACE, _AHEAD = 360, 3600  # seconds that each message uses up, and how many can be used up in advance
 _MOST_LINES = 50
 _LAST = 2  # seconds for the messages that are being sent when the server stops
@@ -37,20 +35,20 @@ _ORDERED = "ordered"
 _KIND_OF = {"look": "fails", _ORDERED: "fails", "end": "ends"}
 """What the wishes of users call the tasks; all others wait for the user."""
 
-Thing: TypeAlias = tuple[int, str]
+Topic: TypeAlias = tuple[int, str]
 """A reservation and a task of somebody; or `_ORDERED` for its customer while it waits to run."""
 
 
 class Sent(msgspec.Struct, frozen=True, array_like=True):
     """What a person knows."""
 
-    things: frozenset[Thing] = frozenset()
+    topics: frozenset[Topic] = frozenset()
     until: int = 0  # no server sends before this time: one is sending now, or the service failed
     failures: int = 0  # since the last message
     paced: int = 0  # the time up to which messages are used up
 
 
-def _sent(reader: Reader, tids: Iterable[int]) -> dict[int, Sent]:
+def _read_sent(reader: Reader, tids: Iterable[int]) -> dict[int, Sent]:
     """Return what people know."""
     found = reader.get_documents(_SENT, tids)
     return {tid: msgspec.msgpack.decode(found[tid], type=Sent) if tid in found else Sent() for tid in tids}
@@ -99,7 +97,7 @@ class Notifier(pykka.ThreadingActor):
         context, now = self._context, self._context.deadline_time()
         with context.store.read() as reader:
             wishes = wishes_in(reader)
-            sent = _sent(reader, wishes)
+            sent = _read_sent(reader, wishes)
         if wishes:
             self._tasks.update(now)
         found = {
@@ -116,7 +114,7 @@ class Notifier(pykka.ThreadingActor):
                 found[customer].add((order.reservation_id, _ORDERED))
         waiting = defaultdict[str, dict[int, set[int]]](dict)
         for tid, told in sent.items():
-            if told.until <= now and (changed := found[tid] ^ told.things):
+            if told.until <= now and (changed := found[tid] ^ told.topics):
                 waiting[wishes[tid].service][tid] = {number for number, _ in changed}
         for service in waiting.keys() & context.services.keys():
             if service not in self.threads or not self.threads[service].is_alive():
@@ -133,38 +131,39 @@ class Notifier(pykka.ThreadingActor):
         except WorkloadManagerError as error:
             self._warn(error)
 
-    def _truth(
+    def _read_topics(
         self, reader: Reader, tid: int, wish: Wishes, reservation_ids: Iterable[int], now: int
-    ) -> tuple[dict[Thing, int], set[Thing]]:
+    ) -> tuple[dict[Topic, int], set[Topic]]:
         """Return what somebody should know, each with its deadline, and the orders that failed.
 
         The table of tasks can be half a minute old if another server changed the reservations, so this reads them.
         """
-        true, failed = dict[Thing, int](), set[Thing]()
+        current, failed = dict[Topic, int](), set[Topic]()
         for case in filter(None, map(self._context.documents.readable, reader.get_each(reservation_ids))):
             number, customer, tasks = case.reservation.id, case.reservation.customer_tid, tasks_of(case, now=now)
             for task in (*tasks, *payments_of(tasks, customer)):
                 if task.who == str(tid) and _wants(wish, task.does):
-                    true[number, task.does] = task.until
+                    current[number, task.does] = task.until
             if customer == tid and _wants(wish, _ORDERED):
                 if case.state in SIGNING:
-                    true[number, _ORDERED] = 0
+                    current[number, _ORDERED] = 0
                 elif case.state is NextAction.invalid:
                     failed.add((number, _ORDERED))
-        return true, failed
+        return current, failed
 
     def _tell(self, tid: int, wish: Wishes, reservation_ids: Collection[int]) -> bool:
         """Send the next message to somebody, and return whether there are more."""
         now = self._context.deadline_time()
         with self._context.store.read() as reader:
-            told = _sent(reader, [tid])[tid]
-            true, failed = self._truth(reader, tid, wish, sorted(reservation_ids), now)
-        changed = true.keys() ^ {each for each in told.things if each[0] in reservation_ids}
-        news = sorted(each for each in changed if each in (failed if each[1] == _ORDERED else true))
+            told = _read_sent(reader, [tid])[tid]
+            current, failed = self._read_topics(reader, tid, wish, sorted(reservation_ids), now)
+        changed = current.keys() ^ {each for each in told.topics if each[0] in reservation_ids}
+        # That an order begins or ceases to wait is only noted, unless it failed.
+        news = sorted(each for each in changed if each in (failed if each[1] == _ORDERED else current))
         paced = max(told.paced, now) + _PACE * bool(news)
         if not changed or told.until > now or paced > now + _AHEAD:
             return False
-        known = msgspec.structs.replace(told, things=told.things ^ (changed - set(news)))
+        known = msgspec.structs.replace(told, topics=told.topics ^ (changed - set(news)))
         if not news:
             self._replace(tid, told, known)
             return False
@@ -172,8 +171,8 @@ class Notifier(pykka.ThreadingActor):
         claimed = msgspec.structs.replace(known, until=now + _CLAIM)
         if not self._replace(tid, told, claimed):  # another server was quicker
             return False
-        is_sent = self._send(tid, wish, [(each, true.get(each, 0)) for each in message])
-        after = Sent(known.things ^ set(message), paced=paced)
+        is_sent = self._send(tid, wish, [(each, current.get(each, 0)) for each in message])
+        after = Sent(known.topics ^ set(message), paced=paced)
         if not is_sent:
             pause = _RETRY * 2 ** min(told.failures, _MOST_DOUBLED)
             after = msgspec.structs.replace(known, until=now + pause, failures=told.failures + 1)
@@ -190,23 +189,23 @@ class Notifier(pykka.ThreadingActor):
         """Store what somebody knows, unless another server did; return whether it is stored."""
 
         def change(transaction: Transaction) -> bool:
-            if _sent(transaction, [tid])[tid] != before:
+            if _read_sent(transaction, [tid])[tid] != before:
                 return False
             transaction.put_document(_SENT, tid, msgspec.msgpack.encode(after))
             return True
 
         return self._context.store.write(change)
 
-    def _send(self, tid: int, wish: Wishes, things: Sequence[tuple[Thing, int]]) -> bool:
-        """Send a message about some things, each with its deadline, and return whether the service took it."""
-        parts, base, more = [], self._http.url.rstrip("/"), len(things) - _MOST_LINES
-        for (number, does), until in things[:_MOST_LINES]:
+    def _send(self, tid: int, wish: Wishes, topics: Sequence[tuple[Topic, int]]) -> bool:
+        """Send a message about some topics, each with its deadline, and return whether the service took it."""
+        parts, base, more = [], self._http.url.rstrip("/"), len(topics) - _MOST_LINES
+        for (number, does), until in topics[:_MOST_LINES]:
             words = TODO[does][1] if does in TODO else "It was declined, or not signed and paid in time"
             words = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
             purpose, due = PURPOSE_OF.get(does), f"Deadline: {date(until)}\n" if until else ""
             path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"
             parts.append(f"{words}\n{due}{base}{path}")
-        title = parts[0].partition("\n")[0] if len(things) == 1 else f"{len(things)} things wait for you"
+        title = parts[0].partition("\n")[0] if len(topics) == 1 else f"{len(topics)} things wait for you"
         parts += [f"and {more} more\n{base}/"] * (more > 0)
         url, text = self._context.services[wish.service], "\n\n".join(parts)
         return send(url, wish.address, title, text, grid=self._http.title)
