@@ -1,7 +1,5 @@
 """Addresses of servers, as ``tcp://127.0.0.1:8901``."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import re

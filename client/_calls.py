@@ -1,7 +1,5 @@
 """What the client needs to know about calls: command names, schemas, retries and pages."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Sends commands to a server with redis-py, and reads replies and errors."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

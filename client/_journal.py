@@ -1,7 +1,5 @@
 """What a node agent knows of its workloads: the journal, from which it continues after a restart, and its attempts."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import weakref

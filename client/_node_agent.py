@@ -1,7 +1,5 @@
 """The node agent, which polls, deploys, deletes and reports."""
 
-from __future__ import annotations
-
 import logging
 import random
 import threading

@@ -1,7 +1,5 @@
 """Authenticates the clients of all protocols."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import secrets as random

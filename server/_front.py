@@ -1,7 +1,5 @@
 """What all connections of a server share: the names of the calls, the options, and their state."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

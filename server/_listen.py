@@ -1,7 +1,5 @@
 """What a server needs to listen: its sockets, all or none, and its certificate for TLS."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import logging

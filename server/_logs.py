@@ -1,7 +1,5 @@
 """The log of the service, as text or JSON."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

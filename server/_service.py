@@ -1,7 +1,5 @@
 """Runs the workload manager and its server as a service, until a signal stops it."""
 
-from __future__ import annotations
-
 import gc
 import logging
 import os

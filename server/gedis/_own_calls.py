@@ -255,12 +255,8 @@ def _schema(schema: Schema) -> dict[str, Any]:
 def _property(each: Property) -> dict[str, Any]:
     """Describe a property. Facts that it does not have are left out."""
     facts: dict[str, Any] = {"name": each.name, "type": f"({each.kind.name})", "python": _python(each.kind.name)}
-    if each.reference:
-        facts["schema"] = each.reference
-    if each.choices:
-        facts["choices"] = list(each.choices)
-    if each.help:
-        facts["help"] = each.help
+    more = {"schema": each.reference, "choices": list(each.choices), "help": each.help}
+    facts |= {name: value for name, value in more.items() if value}
     if not each.kind.draws and each.default is not None:
         unset = each.default == _NOT_SET.get(each.kind.name)
         facts["default"] = None if unset else msgspec.to_builtins(each.default)

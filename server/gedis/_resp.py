@@ -1,7 +1,5 @@
 """The Redis protocol as bytes: commands, the payloads of calls, replies and errors."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import UserDict

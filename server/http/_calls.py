@@ -1,7 +1,5 @@
 """The routes for calls: one for each line of the table, and one for any call by name."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

@@ -1,7 +1,5 @@
 """The route ``GET /api/v2/events``, which streams changes as server-sent events."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

@@ -1,7 +1,5 @@
 """Identifies callers by secret, session token or address, and has the routes to log in and out."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The API of the successor system, for its unmodified clients."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Generates the OpenAPI 3.1 description of all routes, and serves a page to try them, also offline."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterable, Mapping

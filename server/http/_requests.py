@@ -1,7 +1,5 @@
 """Reads requests, and writes JSON replies, and errors as problem details (RFC 9457, ``docs/errors.md``)."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re

@@ -1,7 +1,5 @@
 """The table of all calls under ``/api/v2``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

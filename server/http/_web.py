@@ -1,7 +1,5 @@
 """The ASGI applications of the HTTP server, and uvicorn in the server's event loop, with additional limits."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re
