@@ -76,8 +76,18 @@ def by_turns(
 def compared(what: str, found: Sequence[tuple[float, float]], bar: str, *, rate: bool = False) -> Row:
     """Return a row with the seconds per operation, or the rate per second: the median of the rounds, and the range."""
     ours, peer = (statistics.median(side) for side in zip(*found, strict=True))
-    shown = [f"{1 / each:,.0f}/s" if rate else f"{each * 1e6:,.0f} µs" for each in (ours, peer)]
+    shown = [f"{1 / each:,.0f}/s" if rate else _in_units(each) for each in (ours, peer)]
     return row_of(what, *shown, [peer / ours if rate else ours / peer for ours, peer in found], bar)
+
+
+def _in_units(seconds: float) -> str:
+    return f"{seconds * 1e6:,.0f} µs" if seconds < 0.01 else f"{seconds * 1000:,.0f} ms"
+
+
+def limited(what: str, limit: float, found: Sequence[float]) -> Row:
+    """Return a row that compares the seconds of some rounds with a fixed limit."""
+    shown = map(_in_units, (statistics.median(found), limit))
+    return row_of(what, *shown, [each / limit for each in found], "≤ 1.00")
 
 
 def row_of(what: str, ours: str, peer: str, ratios: Sequence[float], bar: str) -> Row:

@@ -1,7 +1,7 @@
 """Benchmarks of the workload manager and a plain service with the same functions (`peer/`), in turns in one run.
 
     python bench/run.py                    everything
-    python bench/run.py --only calls       one part: calls, growth, start, server, postgres or node
+    python bench/run.py --only calls       one part: calls, growth, start, server, postgres, node or people
     python bench/run.py --docs             also write the tables into docs/performance.md
 
 The exit status is 1 if a result misses its limit.
@@ -14,7 +14,6 @@ import os
 import platform
 import random
 import resource
-import statistics
 import subprocess
 import sys
 import time
@@ -28,12 +27,13 @@ from typing import Any
 REPOSITORY = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
-from measuring import Make, Row, Side, by_turns, compared, row_of  # noqa: E402 - found by the line above
+from measuring import Make, Row, Side, by_turns, compared, limited  # noqa: E402 - found by the line above
 from peer.manager import Manager  # noqa: E402
 from peer.models import State  # noqa: E402
 from peer.tables import farms, nodes, users  # noqa: E402
+from people import people  # noqa: E402
 from real_nodes import node  # noqa: E402
-from servers import postgres, server  # noqa: E402
+from servers import COMMAND, postgres, server  # noqa: E402
 from sqlalchemy import insert  # noqa: E402
 from world import World, fill  # noqa: E402
 
@@ -196,7 +196,7 @@ def start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         script = f"import time; begun = time.perf_counter(); {line}; print(time.perf_counter() - begun)"
         if "start" in line:
             script = f"import workloadmanager; workloadmanager.start; {script}"
-        yield _seconds(what, limit, [float(_printed(sys.executable, "-c", script)) for _ in range(rounds)])
+        yield limited(what, limit, [float(_printed(sys.executable, "-c", script)) for _ in range(rounds)])
 
     def processor_time(*arguments: str) -> float:
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -204,22 +204,17 @@ def start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
-    ours = (str(Path(sys.executable).with_name("workloadmanager")), "--store", str(store), "user", "list")
+    ours = (str(COMMAND), "--store", str(store), "user", "list")
     theirs = (sys.executable, str(REPOSITORY / "bench/peer/command.py"), plain)
     found = [(processor_time(*ours), processor_time(*theirs)) for _ in range(rounds + 1)]
-    yield compared("`workloadmanager user list`, processor time", found[1:], "≤ 1.00")
-
-
-def _seconds(what: str, limit: float, found: list[float]) -> Row:
-    shown = (f"{statistics.median(found) * 1000:.0f} ms", f"{limit * 1000:.0f} ms")
-    return row_of(what, *shown, [each / limit for each in found], "≤ 1.00")
+    yield compared("`workloadmanager user list`, processor time", found[1:], "≤ 0.50")
 
 
 def _printed(*command: str) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
-PARTS = {"calls": calls, "growth": growth, "start": start, "server": server, "postgres": postgres, "node": node}
+PARTS = {part.__name__: part for part in (calls, growth, start, server, postgres, node, people)}
 HEAD = "| | workload manager | peer | ratio | spread | bar | |\n|---|---:|---:|---:|---:|---:|---|"
 
 

@@ -31,6 +31,7 @@ STREAMS, BROWSERS = 300, 50
 PAUSE = 5.0
 """Seconds after which a browser reloads its page."""
 FAR = 10**9
+COMMAND = Path(sys.executable).with_name("workloadmanager")
 HERE = Path(__file__).resolve().parent
 POLL = "tfgrid.workloads.workload_manager.workloads_list"
 
@@ -92,16 +93,23 @@ Polling = Callable[[list[str]], float]
 
 
 @contextmanager
-def _ours(store: Path) -> Iterator[tuple[Polling, Polling, int]]:
-    """Serve a store. Yield functions that poll over the Redis protocol and over HTTP, and the HTTP port."""
-    command = [Path(sys.executable).with_name("workloadmanager"), "--store", store, "serve", "--json"]
-    with _process([*command, "--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"]) as process:
+def serving(store: Path) -> Iterator[tuple[int, int, int]]:
+    """Serve a store. Yield the id of the process, and the ports of the Redis protocol and of HTTP."""
+    addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"]
+    with _process([COMMAND, "--store", store, "serve", "--json", *addresses]) as process:
         ready = json.loads(process.stdout.readline())
         port, http = (int(ready[each][0]["address"].rpartition(":")[2]) for each in ("addresses", "http"))
+        yield process.pid, port, http
+
+
+@contextmanager
+def _ours(store: Path) -> Iterator[tuple[Polling, Polling, int]]:
+    """Serve a store. Yield functions that poll over the Redis protocol and over HTTP, and the HTTP port."""
+    with serving(store) as (process, port, http):
         clients = [redis.Redis(port=port) for _ in range(CALLERS)]
         polls = [lambda n, c=c: c.execute_command(POLL, json.dumps({"node_id": n, "cursor": FAR})) for c in clients]
         path = f"/api/v2/nodes/{{}}/workloads?cursor={FAR}"
-        yield lambda nodes: _polls(process.pid, polls, nodes), _http_polling(process.pid, http, path), http
+        yield lambda nodes: _polls(process, polls, nodes), _http_polling(process, http, path), http
 
 
 @contextmanager

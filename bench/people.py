@@ -1,0 +1,78 @@
+"""Benchmarks of what people wait for: an order in the browser, and their own page in a large grid."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from html import unescape
+from pathlib import Path
+
+import httpx
+from measuring import Row, compared, limited
+from servers import COMMAND, serving
+from world import World, fill
+
+import workloadmanager
+from workloadmanager.signing import Key
+
+NODES = 10_000
+HARDWARE = {"cru": 64, "mru": 256, "sru": 4000}
+IMAGE = "https://hub.example/shop.flist"
+
+
+def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
+    """Measure the elapsed time at a server with many nodes, and one customer who has all reservations."""
+    with workloadmanager.start(path=folder / "store") as wm:
+        world = World(wm)
+        more = [{"node_id": Key.generate().node_id, "farm_id": world.farm_id} for _ in range(NODES - len(world.nodes))]
+        with ThreadPoolExecutor(32) as pool:
+            list(pool.map(lambda node: wm.nodes_add(node=node | {"total_resources": HARDWARE}), more))
+        fill(lambda order: wm.reservation_register(reservation=order), world, stored)
+    with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
+        browser.timeout = httpx.Timeout(120)
+        for who, tid in (("customer", world.customer_tid), ("farmer", world.farmer_tid)):
+            load = partial(_load, browser, f"/people/{tid}")
+            first, *later = (_elapsed(load) for _ in range(rounds + 1))
+            yield limited(f"page of the {who}, {stored:,} reservations and {NODES:,} nodes", 0.3, later)
+            print(f"the first page of the {who} after the start took {first:.1f} s", flush=True)
+        found = [
+            (
+                _elapsed(partial(_order_in_browser, browser, world.customer_tid)),
+                _elapsed(partial(_order_in_terminal, folder / f"order{turn}.yaml", port, world.customer_tid)),
+            )
+            for turn in range(rounds + 1)
+        ]
+        yield compared("an order drafted, checked and registered over HTTP", found[1:], "≤ 1.00")
+
+
+def _elapsed(action: Callable[[], object]) -> float:
+    begun = time.perf_counter()
+    action()
+    return time.perf_counter() - begun
+
+
+def _load(browser: httpx.Client, path: str) -> None:
+    browser.get(path, headers={"accept": "text/html"}).raise_for_status()
+
+
+def _order_in_browser(browser: httpx.Client, tid: int) -> None:
+    """Send the form for a container with a disk, and then what its review holds."""
+    container = {"image": IMAGE, "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""}
+    form = {"customer": str(tid), "description": "", "days": "30", "farm": "", "country": "", "connect": ""}
+    review = browser.post("/order", data={**form, **container, "do": "review"})
+    hidden = re.findall(r'<input type="hidden" name="(\w+)" value="([^"]*)">', review.text)
+    kept = browser.post("/order", data={name: unescape(value) for name, value in hidden} | {"do": "keep"})
+    if not kept.headers.get("location", "").startswith("/reservations/"):
+        raise RuntimeError("the form did not order")
+
+
+def _order_in_terminal(file: Path, port: int, tid: int) -> None:
+    """Write the same order into a file, and register it at the same server."""
+    shared = ["--connect", f"tcp://127.0.0.1:{port}", "--keys", file.parent / "keys"]
+    wish = ["--customer", str(tid), "--container", IMAGE, "--volume", "10GiB", "--for", "30 days", "--no-access"]
+    for words in (["new", file, *wish, "--yes"], ["register", file]):
+        subprocess.run([COMMAND, "reservation", *words, *shared], check=True, capture_output=True)
