@@ -28,6 +28,7 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Measure the elapsed time at a server with many nodes, and one customer who has all reservations."""
     with workloadmanager.start(path=folder / "store") as wm:
         world = World(wm)
+        newcomer = wm.phonebook.add(name="newcomer", public_key=Key.generate().public_key).id
         more = [{"node_id": Key.generate().node_id, "farm_id": world.farm_id} for _ in range(NODES - len(world.nodes))]
         with ThreadPoolExecutor(32) as pool:
             list(pool.map(lambda node: wm.nodes_add(node=node | {"total_resources": HARDWARE}), more))
@@ -41,8 +42,8 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             print(f"the first page of the {who} after the start took {first:.1f} s", flush=True)
         found = [
             (
-                _elapsed(partial(_order_in_browser, browser, world.customer_tid)),
-                _elapsed(partial(_order_in_terminal, folder / f"order{turn}.yaml", port, world.customer_tid)),
+                _elapsed(partial(_order_in_browser, browser, newcomer)),
+                _elapsed(partial(_order_in_terminal, folder / f"order{turn}.yaml", port, newcomer)),
             )
             for turn in range(rounds + 1)
         ]

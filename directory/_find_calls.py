@@ -227,15 +227,15 @@ class NodesFind(EntryCall):
                 "used": _amounts(node.used),
                 "free": _amounts(node.total.minus(node.reserved)),
                 "seen": node.seen,
-                "kinds": node.availability.kinds,
-                "images": node.availability.images,
+                "kinds": list(node.availability.kinds),
+                "images": list(node.availability.images),
                 "public_ip6": node.availability.public_ip6,
                 "approved": not node.availability.waits,
                 "paused": node.availability.paused,
             }
             for node in chosen
         ]
-        return self._output.new(nodes=nodes)
+        return self._output.convert({"nodes": nodes}, parsed=True)
 
 
 def _amounts(room: Room) -> dict[str, int]:
