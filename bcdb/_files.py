@@ -171,10 +171,10 @@ def remove_unfinished(directory: Path) -> None:
 def made_beside(target: Path) -> Iterator[Path]:
     """Create a folder for a block, and rename it to ``target`` at the end. Folders of killed processes are removed."""
     require_folder(target)
-    if not target.parent.is_dir():
-        raise InputError(f"there is no folder {target.parent}; make it, or name another place")
     around = target.parent / f".{target.name}.{_UNFINISHED}"
     try:
+        if not target.parent.is_dir():
+            raise InputError(f"there is no folder {target.parent}; make it, or name another place")
         around.mkdir(mode=0o700, exist_ok=True)
         with ExitStack() as cleaning:
             try:
@@ -190,7 +190,8 @@ def made_beside(target: Path) -> Iterator[Path]:
             folder.rename(target)
             sync(target.parent)
     except OSError as error:
-        _refuse_taken(target)
+        with suppress(OSError):
+            _refuse_taken(target)
         raise Unavailable(f"{target} cannot be written: {error.strerror}") from error
 
 

@@ -79,8 +79,9 @@ def closed_store(path: str | Path) -> Path:
         raise InputError("a store in memory has no file; name the directory of one on disk")
     files.require_folder(path)
     directory = Path(path)
-    if not (directory / files.DATA_FILE).is_file():
-        raise NotFound(f"there is no store at {directory}", next_step="user add NAME")
+    with translated(str(directory)):
+        if not (directory / files.DATA_FILE).is_file():
+            raise NotFound(f"there is no store at {directory}", next_step="user add NAME")
     wait_for_closing()
     refuse_open(directory)
     return directory

@@ -43,8 +43,11 @@ def restore_store(source: str | Path, target: str | Path, progress: Progress | N
     """
     require_folder(source)
     source = Path(source)
-    if not source.exists():
-        raise NotFound(f"there is no backup {source}")
+    try:
+        if not source.exists():
+            raise NotFound(f"there is no backup {source}")
+    except OSError as error:
+        raise Unavailable(f"the backup {source} cannot be read: {error.strerror}") from error
     with made_beside(Path(target)) as folder:
         if source.is_dir():
             copy_backup(source, folder, progress)

@@ -10,7 +10,7 @@ import threading
 
 import pytest
 
-from workloadmanager.bcdb import LAYOUT, open_store, restore_store
+from workloadmanager.bcdb import LAYOUT, compact_store, examine_store, open_store, restore_store, upgrade_store
 from workloadmanager.bcdb._tables import INDEX
 from workloadmanager.errors import Conflict, InputError, Internal, NotFound, Unavailable
 
@@ -126,6 +126,17 @@ def test_a_backup_needs_a_folder_to_be_in_and_a_store_on_disk(tmp_path, filled):
     with pytest.raises(Internal, match="cannot wait for another"):
         filled.write(lambda _: filled.backup(tmp_path / "backup"))
     assert names(tmp_path) == ["store"]
+
+
+def test_a_path_that_the_system_refuses_is_an_error_of_ours(tmp_path, filled):
+    """A name that is too long fails as a folder that the user cannot enter does, and for root too."""
+    refused = tmp_path / ("x" * 300)
+    for use in (filled.backup, compact_store, upgrade_store, examine_store):
+        for path in (refused, refused / "inner"):
+            with pytest.raises(Unavailable, match="File name too long"):
+                use(path)
+    with pytest.raises(Unavailable, match="cannot be read: File name too long"):
+        restore_store(refused, tmp_path / "new")
 
 
 def test_a_store_that_does_not_agree_with_itself_gets_no_verified_backup(tmp_path, filled):
