@@ -1,7 +1,5 @@
 """The errors of this package, and what they have for programs and for people (``docs/errors.md``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, ClassVar, Self

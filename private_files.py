@@ -1,7 +1,5 @@
 """Creates, replaces and checks files that only their owner can use."""
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path

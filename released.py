@@ -1,7 +1,5 @@
 """All deprecated names of earlier versions. Each still does its job, and warns with what to use instead."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext

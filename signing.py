@@ -1,11 +1,9 @@
 """Keys and signatures for clients, and secrets that are sealed to a node (``docs/signatures.md``)."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Literal, TypeAlias
+from typing import Literal, Self, TypeAlias
 
 import base58
 from nacl.exceptions import CryptoError
@@ -33,12 +31,12 @@ class Key:
         self._signing = SigningKey(seed)
 
     @classmethod
-    def generate(cls) -> Key:
+    def generate(cls) -> Self:
         """Generate a new key."""
         return cls(bytes(SigningKey.generate()))
 
     @classmethod
-    def from_hex(cls, text: str) -> Key:
+    def from_hex(cls, text: str) -> Self:
         """Read a key from the hex text of its seed, 64 digits. The error for an invalid text does not quote it."""
         return cls(_from_hex(text, "seed"))
 

@@ -1,7 +1,5 @@
 """Reads text files in any Unicode encoding, with any line ends."""
 
-from __future__ import annotations
-
 from json import detect_encoding
 
 from .errors import InputError, Problem

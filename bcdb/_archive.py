@@ -1,7 +1,5 @@
 """Archives: the contents of a store of any kind, as a stream of entries (``docs/store.md``)."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Checks the indexes of a store against its documents, and rebuilds them."""
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 from collections.abc import Iterator

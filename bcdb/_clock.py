@@ -1,7 +1,5 @@
 """Follows the clock, so that a wrong one does not end reservations (``docs/operating.md``, "The clock")."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The path of a store, which can be an address with a password, and its files: locks, rights, atomic replacement."""
 
-from __future__ import annotations
-
 import fcntl
 import logging
 import os

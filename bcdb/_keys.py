@@ -4,8 +4,6 @@ Numbers are big-endian. A text has its length in front, unless it comes last. Th
 function of the document alone, for writing, checking and rebuilding. ``docs/store.md`` lists the tables.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Reads a store over a view of its tables."""
 
-from __future__ import annotations
-
 import heapq
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping

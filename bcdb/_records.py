@@ -1,7 +1,5 @@
 """What a store takes and returns: records, filters and figures, with the limits of each value."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping

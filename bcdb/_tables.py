@@ -1,7 +1,5 @@
 """Ordered tables of bytes: the interface that readers and transactions use."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from bisect import bisect_left, insort
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Changes a store over a view of its tables."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ..errors import Conflict, InputError, NotFound

@@ -1,7 +1,5 @@
 """The base of all types, the table of simple types, and enumerations."""
 
-from __future__ import annotations
-
 import base64
 import copy
 import enum

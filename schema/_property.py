@@ -1,7 +1,5 @@
 """Parses the properties of a schema, and reads values with parts: lists and free data."""
 
-from __future__ import annotations
-
 import copy
 import json
 import keyword
@@ -176,6 +174,18 @@ class Property:
         return tuple(map(str, self.kind.members)) if isinstance(self.kind, EnumerationKind) else ()
 
 
+class Expression(NamedTuple):
+    """The parts of an expression."""
+
+    default: str  # without the quotes around all of it
+    quoted: bool  # whether it begins with a quote
+    parted: bool  # whether that quote ends before the text does, as in "a", "b"
+    type: str
+    reference: str
+    comment: str
+    text: str  # everything as written, without the comment
+
+
 def read_lines(draft: Draft, objects_of: ObjectsOf, problems: list[Problem]) -> tuple[tuple[Property, ...], str]:
     """Return the properties of a draft, and the normalized text for its md5."""
     found: dict[str, Property] = {}
@@ -301,18 +311,6 @@ def _read_default(kind: Kind, expression: Expression) -> Value:
     except Refusal as refusal:
         raise Refusal(f"the default {refusal}") from refusal
     return kind.empty() if default is UNSET else default
-
-
-class Expression(NamedTuple):
-    """The parts of an expression."""
-
-    default: str  # without the quotes around all of it
-    quoted: bool  # whether it begins with a quote
-    parted: bool  # whether that quote ends before the text does, as in "a", "b"
-    type: str
-    reference: str
-    comment: str
-    text: str  # everything as written, without the comment
 
 
 def read_expression(text: str) -> Expression:

@@ -1,7 +1,5 @@
 """The Python types of schemas: generated `msgspec.Struct` classes, whose ``repr`` shows no secrets."""
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Connections to a database: a pool for readers, and single ones for changes."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence

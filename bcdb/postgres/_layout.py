@@ -5,8 +5,6 @@ are read only by key use the keys of `_keys`. Texts are stored as UTF-8 bytes, s
 There are no triggers, sequences, foreign keys or JSON columns, which other engines lack.
 """
 
-from __future__ import annotations
-
 import psycopg
 from psycopg import errors
 
