@@ -43,7 +43,7 @@ def stored_clock(reader: Reader) -> StoredClock:
     return StoredClock() if stored is None else msgspec.msgpack.decode(stored, type=StoredClock)
 
 
-def _store(transaction: Transaction, now: int, gap: int, confirmed: int) -> None:
+def _write_clock(transaction: Transaction, now: int, gap: int, confirmed: int) -> None:
     clock = StoredClock(now, gap, confirmed, stored_clock(transaction).since or now)
     transaction.put_document(_COLLECTION, _KEY, msgspec.msgpack.encode(clock))
 
@@ -97,7 +97,7 @@ class Timekeeper:
         now, gap = self.look()
 
         def change(transaction: Transaction) -> T:
-            _store(transaction, now, 0, stored_clock(transaction).confirmed + 1)
+            _write_clock(transaction, now, 0, stored_clock(transaction).confirmed + 1)
             return answer(gap)
 
         confirmed = self._store.submit(change)
@@ -132,4 +132,4 @@ class Timekeeper:
     def _keep(self, transaction: Transaction, now: int, gap: int) -> None:
         confirmed = self._known.confirmed if self._known else 0
         if stored_clock(transaction).confirmed == confirmed:  # else the operator just confirmed the clock
-            _store(transaction, now, gap, confirmed)
+            _write_clock(transaction, now, gap, confirmed)

@@ -146,6 +146,7 @@ def examine_database(
 def _examined(
     view: View, reader: TablesReader, *, full: bool, now: int | None, progress: Progress | None
 ) -> dict[str, Any]:
+    """Return the fields of `Examined`."""
     documents = view.count(RESERVATIONS) + view.count(DOCUMENTS)
     if full or documents <= _SMALL:
         looked_at, problems = documents, check_tables(view, reader, progress)

@@ -74,8 +74,7 @@ def number(key: bytes) -> int:
 @_reads_key
 def pair(key: bytes) -> tuple[int, int]:
     """Return the two numbers of a history key, or of an index row by epoch or deadline without its first byte."""
-    first, second = PAIR.unpack(key)
-    return first, second
+    return PAIR.unpack(key)
 
 
 def counter(name: str) -> bytes:

@@ -32,7 +32,7 @@ _COLUMNS = {
 
 _KEYS = {"node_reservation": 2}  # the number of key columns, if it is not 1
 
-LATEST = RESERVATIONS, b""  # under what id and epoch are known that no stored reservation is above
+LATEST = RESERVATIONS, b""  # the key in the cache for an id and an epoch that no stored reservation is above
 
 _CONFLICTS = (errors.SerializationFailure, errors.DeadlockDetected, errors.UniqueViolation, errors.LockNotAvailable)
 """Other servers wrote at the same time. Nothing was stored, and the next try sees what they wrote."""
@@ -322,7 +322,7 @@ class PostgresCommitter(Committer):
                 with changing(connection) as view:
                     rows = view.read(f"SELECT batch FROM {WRITER} WHERE id = %s", (self.id,))
                     stored = int(rows[0][0]) if rows else 0
-                    connection.send(_PUT_NUMBER, (self.id, stored))  # who confirms this has all before it, too
+                    connection.send(_PUT_NUMBER, (self.id, stored))  # a standby with this has all earlier ones
             except psycopg.Error as another:
                 self._patience.wait(another, is_unsure=True)
             else:
