@@ -6,7 +6,7 @@ from uuid import uuid4
 import psycopg
 import pytest
 
-from workloadmanager.bcdb import Record, _care, open_store
+from workloadmanager.bcdb import Record, _examine, open_store
 from workloadmanager.bcdb.postgres._layout import LAYOUT
 
 DAY = 24 * 3600
@@ -76,8 +76,8 @@ def test_what_does_not_agree_is_found(look, database):
 
 def test_of_a_large_store_a_part_is_looked_at(look, database, monkeypatch):
     """Which says how much that was, and finds what is wrong with it."""
-    monkeypatch.setattr(_care, "_SMALL", 1)
-    monkeypatch.setattr(_care, "_SAMPLE", 1)
+    monkeypatch.setattr(_examine, "_SMALL", 1)
+    monkeypatch.setattr(_examine, "_SAMPLE", 1)
     ((severity, sentence, following),) = look()["agreement"]
     assert (severity, following) == ("ok", "--full checks all of them")
     assert sentence == "1 of 2 documents checked, without a problem"
