@@ -6,14 +6,7 @@ describes the calls for users, ``docs/embedding.md`` how a host runs and asks th
 
 from ..models.documents import Farm, Node, User
 from ..released import Letter, Stored, Together, answer_here, once_together, renamed
-from . import (
-    clock_confirm,
-    reading_calls,
-    reporting_calls,
-    reservation_register,
-    reservations_attention,
-    signing_calls,
-)
+from . import clock_confirm, reading_calls, reporting_calls, reservation_register, reservations_attention, signing_calls
 from ._access import (
     HOST,
     Access,
@@ -62,11 +55,6 @@ __all__ += ["Letter", "Seldom", "Stored", "Together", "answer_here", "once_toget
 Seldom = renamed("Seldom", "a logging filter", RateLimit)
 
 CALLS = calls_in(
-    reservation_register,
-    reading_calls,
-    signing_calls,
-    reporting_calls,
-    reservations_attention,
-    clock_confirm,
+    reservation_register, reading_calls, signing_calls, reporting_calls, reservations_attention, clock_confirm
 )
 """The actor of each documented call, by its name."""

@@ -1,7 +1,5 @@
 """The declaration of a call, and who may make it (``docs/access.md``)."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Mapping
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Converts reservations to stored records and back, and encodes their history."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable
 from typing import Any, cast
@@ -35,12 +33,8 @@ class History:
 
     def since(self, entries: Iterable[bytes]) -> int:
         """Return when a reservation with this history entered its state, in seconds since 1970; 0 if it is empty."""
-        since = 0
-        for entry in entries:
-            happened = self.decode(entry)
-            if happened.from_state != happened.to_state:
-                since = int(happened.epoch)
-        return since
+        moves = [each.epoch for each in map(self.decode, entries) if each.from_state != each.to_state]
+        return int(moves[-1]) if moves else 0
 
 
 class _Body(msgspec.Struct, frozen=True, array_like=True):

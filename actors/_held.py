@@ -5,8 +5,6 @@ a node has a document with the reservations that took it. Those that are over st
 The documents of a node are made from its reservations when they are first needed.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from functools import lru_cache

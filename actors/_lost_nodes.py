@@ -1,7 +1,5 @@
 """Nodes that are given up, and those that poll again (``docs/extending.md``, "Nodes that are gone")."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from ..bcdb import Filter, Transaction

@@ -1,7 +1,5 @@
 """Metrics of the calls and of polls, and a live feed of committed changes to reservations."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from itertools import islice

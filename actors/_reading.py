@@ -1,12 +1,10 @@
 """Reads what is true now, in pages: deadlines that have passed count, even if the store refuses changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
 
-from ..bcdb import Reader, Transaction
+from ..bcdb import Reader
 from ..errors import InputError, Overloaded, Problem, Unavailable
 from ..rules import Room
 from ._changes import expire, expire_due
@@ -70,7 +68,9 @@ def reading(context: Context, *, rooms: bool = False) -> Iterator[Reader]:
     except (Overloaded, Unavailable):
         if not context.store.drafts:
             raise
-        with _draft(context) as draft:
+        with context.store.draft() as draft:  # the store refuses changes, as with a full disk
+            now = context.deadline_time()
+            expire(context, list(draft.due(now)), now, draft)
             yield draft
         return
     with context.store.read() as reader:
@@ -80,15 +80,5 @@ def reading(context: Context, *, rooms: bool = False) -> Iterator[Reader]:
 def reserved_rooms(context: Context) -> Mapping[str, Room]:
     """Return the reserved room of each node. Nodes without any can be absent."""
     with reading(context, rooms=True) as reader:
-        if isinstance(reader, Transaction):
-            add_all(context, reader)
+        add_all(context, reader)
         return rooms_in(reader)
-
-
-@contextmanager
-def _draft(context: Context) -> Iterator[Transaction]:
-    """Open a draft with all due deadlines, for when the store refuses changes, as with a full disk."""
-    with context.store.draft() as draft:
-        now = context.deadline_time()
-        expire(context, list(draft.due(now)), now, draft)
-        yield draft

@@ -1,7 +1,5 @@
 """Idempotency keys, which detect repeated registrations."""
 
-from __future__ import annotations
-
 import hashlib
 from itertools import islice
 

@@ -4,8 +4,6 @@ Each node has a document with the sum. New reservations are added to the sums wh
 of a reservation update the sums in the same transaction.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
@@ -75,8 +73,7 @@ def check_free(context: Context, reader: Reader, data: Data, hardware: Mapping[s
     """Find the workloads of a new reservation that do not fit into the free room, unless overbooking is allowed."""
     if context.settings.overbooking == "allow":
         return []
-    if isinstance(reader, Transaction):
-        add_all(context, reader)
+    add_all(context, reader)
     stored = reader.get_documents(ROOMS, hardware)
     free = {
         node_id: total_of(amount).minus(_decode(stored[node_id]) if node_id in stored else NOTHING)
@@ -85,9 +82,9 @@ def check_free(context: Context, reader: Reader, data: Data, hardware: Mapping[s
     return list(check_room(workloads_of(data), free, _find_another))
 
 
-def add_all(context: Context, transaction: Transaction) -> None:
-    """Add all new reservations to the sums, in one transaction."""
-    while _add_some(context, transaction):
+def add_all(context: Context, reader: Reader) -> None:
+    """Add all new reservations to the sums, if the reader is a transaction."""
+    while isinstance(reader, Transaction) and _add_some(context, reader):
         pass
 
 

@@ -1,7 +1,5 @@
 """The status of reservations, which calls add to their reply on request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 

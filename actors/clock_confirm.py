@@ -1,7 +1,5 @@
 """The call `clock_confirm`, and the warning that asks for it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from ..rules import LIVE

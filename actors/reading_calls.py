@@ -1,7 +1,5 @@
 """The calls that read reservations and workloads."""
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The calls of nodes that report on workloads."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from concurrent.futures import Future
 from typing import Any, cast

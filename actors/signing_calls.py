@@ -1,9 +1,8 @@
 """The calls that add a signature to a reservation, and those of its customer (``docs/extending.md``)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
+from functools import partial
 from typing import Any, cast
 
 from .. import rules
@@ -33,15 +32,9 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
     def _verified(self, record: Record, purpose: rules.Purpose, tid: int, signature: str) -> Cause:
         """Verify a signature. This needs no transaction, as the signed text never changes."""
         context = self._context
-        found = rules.verify(
-            context.key_of(tid),
-            signature,
-            json=context.documents.signed_text(record),
-            purpose=purpose,
-            reservation_id=record.id,
-            tid=tid,
-            forms=rules.accepted_forms(purpose, context.settings),
-        )
+        key, text = context.key_of(tid), context.documents.signed_text(record)
+        forms = rules.accepted_forms(purpose, context.settings)
+        found = rules.verify(key, signature, json=text, purpose=purpose, reservation_id=record.id, tid=tid, forms=forms)
         if not found:
             raise PermissionDenied(f"the signature is refused: {found.reason}", path="signature")
         return self._by(tid, SingleUse(tid, found.digest, purpose) if found.single_use else None)
@@ -191,18 +184,9 @@ signature = (S)        # made with the signer's private key, 128 hex digits""",
         """Find the request that a signature names, and count the signature in one transaction."""
         context, purpose = self._context, rules.PURPOSE_OF[event.name]
         case, cause, key = context.documents.case(self._record(reservation_id)), self._by(tid), context.key_of(tid)
+        verify = partial(rules.verify, key, signature, json=case.reservation.json, purpose=purpose, tid=tid)
         for number in _requests(case, purpose, tid, until):
-            found = rules.verify(
-                key,
-                signature,
-                json=case.reservation.json,
-                purpose=purpose,
-                reservation_id=reservation_id,
-                tid=tid,
-                forms=("bound",),
-                number=number,
-                until=until,
-            )
+            found = verify(reservation_id=reservation_id, forms=("bound",), number=number, until=until)
             if found:
                 signed = event(rules.Answer(tid, number, signature, cause.now, reason), until)
                 owners = missing_owners(context, case)
