@@ -1,7 +1,5 @@
 """Makes a reservation from what a customer wants: chooses nodes, and creates the network and workloads."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -9,18 +7,19 @@ from contextlib import suppress
 from itertools import chain, count, cycle, islice
 from secrets import token_hex, token_urlsafe
 from shlex import quote
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+from types import SimpleNamespace
+from typing import Any, NamedTuple, TypeAlias
 
 from ..errors import InputError, NotFound, Unavailable
-from ..rules import Room
+from ..models.documents import NodeEntry
+from ..rules import Room, total_of
 from ._network import Network, make_network, sealed
 from ._wish import FLIST, IMAGE, Container, Part, Wish
 
-if TYPE_CHECKING:
-    from ..directory import NodeEntry
-
 Manager: TypeAlias = Any
 """A workload manager, a client, or another object with the calls as methods and the ``directory``."""
+FoundNode: TypeAlias = Any
+"""A node as `nodes_find` returns it. Earlier servers do not know of approval, pauses or offers."""
 
 BOUNDLESS = Room(*[2**60] * len(Room._fields))
 ALIVE = ["create", "sign", "pay", "deploy", "delete"]
@@ -48,64 +47,57 @@ class Draft(NamedTuple):
 
 def draft_of(manager: Manager, customer_tid: int, wish: Wish) -> Draft:
     """Make a reservation. It is refused if no node has room for a part of it."""
-    places, _ = _places(manager, wish)
+    places = [node.node_id for node in _places(manager, wish)]
     entries = {node_id: manager.directory.get_node(node_id) for node_id in dict.fromkeys(places)}
-    nodes, used = [entries[node_id] for node_id in places], list(entries.values())
+    used = list(entries.values())
     network = _network_for(manager, customer_tid, used, wish) if wish.has_network else None
     password = token_urlsafe(15)
-    data = _workloads(wish, iter(nodes), network, password)
-    names = manager.directory.names_of([node.node_id for node in used])
+    data = _workloads(wish, (entries[node_id] for node_id in places), network, password)
+    names = manager.directory.names_of(list(entries))
     remarks = _remarks(used, network, names, password if wish.zdbs else "", with_access=wish.with_access)
     return Draft(data, network.access if network else "", list(remarks))
 
 
 def default_image(manager: Manager, wish: Wish) -> str:
     """Return an image to suggest for the first container: one that the node takes that has room for it."""
-    places, offers = _places(manager, wish)
-    return IMAGE if "docker" in offers[places[0]] else FLIST
+    return IMAGE if "docker" in _offer_of(_places(manager, wish)[0]) else FLIST
 
 
-def farms_with_room(manager: Manager, wish: Wish) -> dict[int, list[Any]]:
-    """Return the nodes for the parts of a reservation, as `nodes_find` has them, at each farm that can run them all.
+def farms_with_room(manager: Manager, wish: Wish) -> dict[int, list[tuple[FoundNode, Room]]]:
+    """Return a node for each part of a reservation, with the room that it takes there, at each farm that can run all.
 
-    Nodes that the customer names can be of several farms; they are listed by the first one.
+    The farm 0 stands for nodes that the customer names, and for those of several farms if no farm can run it alone.
 
     Raises:
         Unavailable: the nodes of all farms together cannot run them.
     """
-    farms, parts = defaultdict[int, dict[str, Any]](dict), wish.parts()
-    if wish.nodes:
-        named = [manager.directory.get_node(node_id) for node_id in _places(manager, wish)[0]]
-        return {named[0].farm_id: named}
-    found = _candidates(manager, wish, parts)
-    for node in found:
-        farms[node.farm_id][node.node_id] = node
-    able = {}
+    farms, parts, able = defaultdict[int, list[FoundNode]](list), wish.parts(), {}
+    for node in () if wish.nodes else _candidates(manager, wish, parts):
+        farms[node.farm_id].append(node)
     for farm_id, nodes in farms.items():
         with suppress(Unavailable):
-            able[farm_id] = [nodes[node_id] for node_id in _fitting(nodes.values(), parts)[0]]
-    if not able:
-        _fitting(found, parts)  # raises the error that says what is missing
-    return {farm_id: nodes for farm_id, nodes in able.items() if not any(map(is_silent, nodes))} or able
+            able[farm_id] = _fitting(nodes, parts)
+    alive = {farm_id: nodes for farm_id, nodes in able.items() if not any(map(is_silent, nodes))}
+    return {
+        farm_id: [(node, _on_disks_of(node, part.room)) for node, part in zip(nodes, parts, strict=True)]
+        for farm_id, nodes in (alive or able or {0: _places(manager, wish)}).items()
+    }
 
 
-def is_silent(node: Any) -> bool:  # noqa: ANN401 - an object of a generated type
-    """Tell whether a node that was found did not report for a day, and is probably gone."""
+def is_silent(node: FoundNode) -> bool:
+    """Tell whether a node did not report for a day, and is probably gone."""
     return bool(time.time() - node.seen > SILENT)
 
 
-def _places(manager: Manager, wish: Wish) -> tuple[list[str], dict[str, frozenset[str]]]:
-    """Return the id of a node for each part, and what the nodes offer."""
+def _places(manager: Manager, wish: Wish) -> list[FoundNode]:
+    """Return a node for each part."""
     parts = wish.parts()
-    if wish.nodes:
-        return _named_places(manager, wish.nodes, parts)
-    return _fitting(_candidates(manager, wish, parts), parts)
+    return _named(manager, wish.nodes, parts) if wish.nodes else _fitting(_candidates(manager, wish, parts), parts)
 
 
-def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Any]:
+def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[FoundNode]:
     """Return nodes that may have room, the best first: for all parts, or else for some of them."""
-    needs = frozenset[str]().union(*(part.needs for part in parts))
-    together = Room(*map(sum, zip(*(part.room for part in parts), strict=True)))
+    needs, together = _needs(parts), Room(*map(sum, zip(*(part.room for part in parts), strict=True)))
     found = [
         node
         for node in manager.nodes_find(country=wish.country, farm_id=wish.farm_id, **together._asdict()).nodes
@@ -126,19 +118,42 @@ def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Any
     return sorted(found, key=lambda node: (is_silent(node), not node.known, 0 if node.known else -node.seen))
 
 
-def _fitting(nodes: Iterable[Any], parts: Sequence[Part]) -> tuple[list[str], dict[str, frozenset[str]]]:
-    """Return the id of a node for each part, and what the nodes offer."""
-    offers = {node.node_id: _offer_of(node) for node in nodes}
-    free = {
-        node.node_id: Room(*[getattr(node.free, name) for name in Room._fields]) if node.known else BOUNDLESS
-        for node in nodes
-    }
-    return find_places(parts, free, offers), offers
+def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[FoundNode]:
+    """Return the first node with room for each part, so that few nodes are used. The best nodes come first."""
+    offers, left, places = [_offer_of(node) for node in nodes], [_free(node) for node in nodes], []
+    for part in parts:
+        able = {number: room for number, room in enumerate(left) if part.needs <= offers[number]}
+        if not able:
+            missing = part.needs.difference(*offers) or part.needs
+            raise Unavailable(f"no node offers {_offers_in_words(missing)}", next_step="node list")
+        first = next((number for number, room in able.items() if min(room.minus(part.room)) >= 0), None)
+        if first is None:
+            most = Room(*map(max, zip(*able.values(), strict=True)))
+            raise Unavailable(
+                f"no node has room for {_in_words(part.room)}; the most that any has left is {_in_words(most)}",
+                next_step="node list",
+            )
+        left[first] = left[first].minus(part.room)
+        places.append(nodes[first])
+    return places
 
 
-def _named_places(
-    manager: Manager, names: Sequence[str], parts: Sequence[Part]
-) -> tuple[list[str], dict[str, frozenset[str]]]:
+def _free(node: FoundNode) -> Room:
+    """Return the free room of a node. Its disks count as SSD, as those of a `Part` do."""
+    disk = node.free.hdd if _has_no_ssd(node.total) else node.free.ssd
+    return Room(node.free.cpu, node.free.memory, ssd=disk) if node.known else BOUNDLESS
+
+
+def _has_no_ssd(total: Room) -> bool:
+    """Tell whether a node has only hard disks. Other nodes get all disks of an order on SSD."""
+    return total.hdd > 0 and not total.ssd
+
+
+def _on_disks_of(node: FoundNode, room: Room) -> Room:
+    return room._replace(hdd=room.ssd, ssd=0) if _has_no_ssd(node.total) else room
+
+
+def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> list[FoundNode]:
     """Let the named nodes take turns. Refuse those that cannot run their parts."""
     if len(names) > len(parts):
         message = f"names {len(names)} nodes, but there is work for {len(parts)}; leave out the others"
@@ -146,64 +161,42 @@ def _named_places(
     node_ids = [str(manager.nodes_resolve(name=text).node_id) for text in names]
     farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
     found = {node.node_id: node for farm_id in farms for node in manager.nodes_find(farm_id=farm_id).nodes}
-    offers = {node_id: _offer_of(found.get(node_id)) for node_id in node_ids}
-    places = list(islice(cycle(node_ids), len(parts)))
-    for node_id, name in zip(node_ids, names, strict=True):
-        if not getattr(found.get(node_id), "approved", True):
+    # If a server leaves a node out of a long list, its offer is unknown, and the registration decides.
+    nodes = [
+        found.get(node_id, SimpleNamespace(node_id=node_id, kinds=OFFERS, total=BOUNDLESS)) for node_id in node_ids
+    ]
+    for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
+        if not getattr(node, "approved", True):
             message = f"{name} is not approved: its farmer does it with workloadmanager node approve {quote(name)}"
             raise Unavailable(message, path="nodes")
-        if not _takes_orders(found.get(node_id)):
+        if not _takes_orders(node):
             raise Unavailable(f"{name} gets no new orders, as its farmer paused it; name another one", path="nodes")
-        needs = frozenset[str]().union(
-            *(part.needs for part, place in zip(parts, places, strict=True) if place == node_id)
-        )
-        if missing := needs - offers[node_id]:
+        if missing := _needs(parts[turn :: len(nodes)]) - _offer_of(node):
             raise Unavailable(f"{name} does not offer {_offers_in_words(missing)}", path="nodes")
-    return places, offers
+    return list(islice(cycle(nodes), len(parts)))
 
 
-def _takes_orders(node: Any) -> bool:  # noqa: ANN401 - an object of a generated type
-    """Tell whether a node gets orders. Earlier servers do not know of approval, pauses or offers."""
+def _needs(parts: Iterable[Part]) -> set[str]:
+    return {each for part in parts for each in part.needs}
+
+
+def _takes_orders(node: FoundNode) -> bool:
     return getattr(node, "approved", True) and not getattr(node, "paused", False)
 
 
-def _offer_of(node: Any) -> frozenset[str]:  # noqa: ANN401 - as above
-    """Return what a node offers, as in `OFFERS`. Nodes that do not say it run everything, from flists.
-
-    Of a node that a server leaves out of a long list, this is unknown, and the registration decides.
-    """
-    if node is None:
-        return frozenset(OFFERS)
+def _offer_of(node: FoundNode) -> frozenset[str]:
+    """Return what a node offers, as in `OFFERS`. Nodes that do not say it run everything, from flists."""
     kinds = getattr(node, "kinds", ()) or OFFERS.keys() - {"docker", "flist"}
-    return frozenset({*kinds, *(getattr(node, "images", ()) or ("flist",))})
+    offer = frozenset({*kinds, *(getattr(node, "images", ()) or ("flist",))})
+    return offer - {"kubernetes"} if _has_no_ssd(node.total) else offer  # its machines are always on SSD
 
 
 def _offers_in_words(offers: Iterable[str]) -> str:
     return " and ".join(OFFERS[each] for each in OFFERS if each in offers)
 
 
-def find_places(parts: Sequence[Part], free: Mapping[str, Room], offers: Mapping[str, frozenset[str]]) -> list[str]:
-    """Return the first node with room for each part, so that few nodes are used. The best nodes come first."""
-    left, places = dict(free), []
-    for part in parts:
-        able = {node_id: room for node_id, room in left.items() if part.needs <= offers[node_id]}
-        if not able:
-            missing = part.needs.difference(*offers.values()) or part.needs
-            raise Unavailable(f"no node offers {_offers_in_words(missing)}", next_step="node list")
-        place = next((node_id for node_id, room in able.items() if min(room.minus(part.room)) >= 0), None)
-        if place is None:
-            most = Room(*map(max, zip(*able.values(), strict=True)))
-            raise Unavailable(
-                f"no node has room for {_in_words(part.room)}; the most that any has left is {_in_words(most)}",
-                next_step="node list",
-            )
-        left[place] = left[place].minus(part.room)
-        places.append(place)
-    return places
-
-
 def _in_words(room: Room) -> str:
-    return f"{room.cpu} cores, {room.memory} MiB of memory and {room.ssd} GiB of SSD"
+    return f"{room.cpu} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory and {room.ssd} GiB of disk"
 
 
 def _network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wish) -> Network:
@@ -245,7 +238,8 @@ def _workloads(
         made["containers"] = [_container(each, next(nodes), network, made["volumes"]) for each in wish.containers]
     made["volumes"] += [_disk(next(nodes), size) for size in wish.disks]
     for size in wish.zdbs:
-        node, kind = next(nodes), {"disk_type": "ssd", "mode": "user"}
+        node = next(nodes)
+        kind = {"disk_type": _disk_type(node).lower(), "mode": "user"}
         made["zdbs"].append({"node_id": node.node_id, "size": size, **kind, "password": sealed(node, password)})
     if network:
         made |= {"kubernetes": list(_machines(wish, nodes, network)), "networks": [network.fields]}
@@ -273,7 +267,11 @@ def _container(wish: Container, node: NodeEntry, network: Network, volumes: list
 
 
 def _disk(node: NodeEntry, size: int) -> dict[str, Any]:
-    return {"node_id": node.node_id, "size": size, "type": "SSD"}
+    return {"node_id": node.node_id, "size": size, "type": _disk_type(node)}
+
+
+def _disk_type(node: NodeEntry) -> str:
+    return "HDD" if _has_no_ssd(total_of(node.total_resources)) else "SSD"
 
 
 def _machines(wish: Wish, nodes: Iterator[NodeEntry], network: Network) -> Iterator[dict[str, Any]]:

@@ -1,16 +1,11 @@
 """Fills in what a reservation leaves out: workload ids, quorums, networks, addresses and a deadline."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from itertools import count, islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ..schema import NOT_SET, to_dict
-
-if TYPE_CHECKING:
-    from ..schema import Registry
+from ..schema import NOT_SET, Registry, to_dict
 
 DATA = "data_reservation"
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")

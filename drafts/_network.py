@@ -12,16 +12,14 @@ import secrets
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
 from itertools import islice
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from nacl.public import PrivateKey
 
 from ..errors import Conflict, InputError
+from ..models.documents import NodeEntry
 from ..rules import is_endpoint, node_key
 from ..signing import seal
-
-if TYPE_CHECKING:
-    from ..directory import NodeEntry
 
 PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"))
 """The ranges for networks. The second is only used if the first is full, as Docker often uses parts of it."""

@@ -1,7 +1,5 @@
 """What a customer wants, and how people write images and variables."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
