@@ -69,6 +69,7 @@ from ._forms import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gw
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from ._networks import guests_of, node_address
 from ._prices import Refund, added_prices, check_prices, prices_of, refunds_of
+from ._prices import unpaid as unpaid
 from ._quorum import Quorum, quorum, signers_of
 from ._registration import check_document_size, check_json, check_registration, same_data
 from ._room import NOTHING, Room, check_room, container_room, reserved_by, rooms_of, total_of

@@ -58,6 +58,14 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
     )
 
 
+def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
+    """Return the farmers who have not confirmed the payment of the order or of a later end, and their prices."""
+    if case.state in (NextAction.create, NextAction.sign, NextAction.pay):
+        farmers = quorum(case, Purpose.farmer).missing
+        return farmers, tuple([each for each in case.terms.prices if each.farmer_tid in farmers])
+    return quorum(case, Purpose.extend_paid).missing, added_prices(case)
+
+
 def paid_amount(case: Case, farmer: int, added: int | None = None) -> str:
     """Return what a farmer was paid, as ``12.50 EUR``: for the order, or for some added seconds. Empty for nothing."""
     own = [each for each in case.terms.prices if each.farmer_tid == farmer]

@@ -279,11 +279,14 @@ class Grid:
         for version in ("ipv4", "ipv6"):
             words = f"echo 1 > /proc/sys/net/{version}/conf/all/forwarding"
             run("nsenter", f"--net=/run/netns/{self.internet}", "sh", "-c", words)
-        self.world = self._stack.enter_context(World({"gedis": self.address}, str(folder / "store")))
-        self.world.manager.directory.add_farm(name=self.farm, farmer_tid=self.world.frank.tid)
+        self._start_manager()
         self.nodes = [self.add_node(*options) for _ in range(nodes)]
         self.laptop = self._add(Host(self.internet, 200))
         self.wireguard = new_keys()
+
+    def _start_manager(self):
+        self.world = self._stack.enter_context(World({"gedis": self.address}, str(self.folder / "store")))
+        self.world.manager.directory.add_farm(name=self.farm, farmer_tid=self.world.frank.tid)
 
     def __enter__(self):
         return self

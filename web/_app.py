@@ -34,7 +34,7 @@ from ._person import home_page, person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import delete_page, extend_page, remind_page, retry_page, returned_page, sign_page
-from ._site import Facts, Redirect, Site, Visit, date, span
+from ._site import Facts, Redirect, Site, Visit, date, noun_of, span
 
 _SLASH = "\0"
 """Stands for an encoded slash while a path is matched. No path has it otherwise, as no name has it."""
@@ -127,7 +127,13 @@ class _Pages:
             trim_blocks=True,
             lstrip_blocks=True,
         )
-        self._environment.filters |= {"number": "{:,}".format, "time": _time, "span": span, "date": date}
+        self._environment.filters |= {
+            "number": "{:,}".format,
+            "time": _time,
+            "span": span,
+            "date": date,
+            "noun": noun_of,
+        }
         self._environment.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
         self._environment.globals |= {"static": f"/static/{_digest()}", "grid": site.title}
 

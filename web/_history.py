@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from ..actors import ASSUMED
 from ..rules import Case, Purpose, Result, ResultState, WorkloadKind, parse_gwid, quorum
-from ._site import Visit, count
+from ._site import Visit, count, noun_of
 
 _REPORT = "set_workload_result"
 _SIGNED = {
@@ -107,7 +107,7 @@ def _workload(case: Case, result: Result) -> str:
     """Return the kind and id of the workload of a result."""
     number = parse_gwid(result.workload_id).workload_id
     kinds = {placement.workload_id: WorkloadKind(placement.kind).name for placement in case.placements}
-    return f"{kinds[number]} {result.workload_id}"
+    return f"{noun_of(kinds[number])} {result.workload_id}"
 
 
 def _who(visit: Visit, entry: Any) -> str:  # noqa: ANN401 - an object of a model

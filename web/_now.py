@@ -13,7 +13,21 @@ from ..actors import Happened, sees_queues
 from ..bcdb import Filter
 from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, ResultState, WorkloadKind, parse_gwid, tasks_of
 from ._history import Line, lines_of
-from ._site import ACTS, DAY, EVERYBODY, HOUR, Facts, Visit, count, in_a_line, isolated, line_of, sign_path, span
+from ._site import (
+    ACTS,
+    DAY,
+    EVERYBODY,
+    HOUR,
+    Facts,
+    Visit,
+    count,
+    in_a_line,
+    isolated,
+    line_of,
+    noun_of,
+    sign_path,
+    span,
+)
 
 _FEW = 7
 """People and nodes that are shown without "Show all"."""
@@ -111,7 +125,7 @@ def _actor(visit: Visit, actor: Any) -> Actor | None:  # noqa: ANN401 - as above
     if actor.does == "look":
         kind, message = _failure(cases[0])
         link = f"/reservations/{cases[0].reservation.id}"
-        return Actor(kind, name, one.format(kind), (), message, "failed", is_urgent=True, link=link)
+        return Actor(kind, name, one.format(noun_of(kind)), (), message, "failed", is_urgent=True, link=link)
     number, waiting = actor.number, _waiting(visit, cases, actor)
     if len(waiting) < len(cases):  # changes by other processes are noticed late
         waiting = _waiting(visit, visit.cases(actor.reservations), actor)

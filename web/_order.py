@@ -30,11 +30,11 @@ from ..drafts import (
 )
 from ..errors import InputError, WorkloadManagerError
 from ..rules import Price, Purpose, Room, Terms, open_case, placements_of, prices_of, signed_bytes, with_signature
-from ._order_form import PARTS, OrderForm, fields_of, number_of, person_of
+from ._order_form import PARTS, OrderForm, fields_of, person_of
 from ._sign import afterwards, words_of
-from ._site import DAY, Facts, Redirect, Visit, sign_path, title_of
+from ._site import Facts, Redirect, Visit, sign_path, title_of
 
-_SIZES = {"image", "cpu", "memory", "disk", "size", "room", "machines", "days"}
+_SIZES = {"image", "cpu", "memory", "disk", "size", "room", "machines", "time"}
 """The fields that decide where there is room, and what it costs."""
 
 _MOST = 8
@@ -42,10 +42,9 @@ _MOST = 8
 
 
 class Place(NamedTuple):
-    """A farm that can run the order."""
+    """A farm that can run the order, or several together."""
 
-    farm_id: str
-    node_id: str  # the first of its nodes for the order
+    farm_id: str  # 0 for several, or for the nodes that the customer named
     name: str
     town: str
     country: str
@@ -64,16 +63,14 @@ def order_page(visit: Visit) -> Facts:
         given = fields_of(visit.site.context, visit.call("reservation_get", reservation_id=again))
     form, does = OrderForm(given), given.get("do", "") if visit.request.method == "POST" else ""
     added = _change_parts(visit, form, given)
-    wish, seconds = form.wish(), 0
-    wish.nodes = [] if "anywhere" in given else given.getlist("node")
-    with form.field("days"):
-        seconds = number_of(form.once["days"], most=10_000, unit=DAY)
+    wish, seconds = form.wish(), form.seconds()
     is_right = not any(name.partition("-")[0] in _SIZES for name in form.wrong)
     places = list[Place]()
     with form.field("farm"):
         places += _places(visit, wish, seconds) if is_right else []
-    near = [each for each in places if form.once["country"] in ("", each.country)]
-    chosen = next((each for each in near if form.once["farm"] in ("", each.farm_id)), None)
+    near = [each for each in places if form.once["country"] == each.country] or places
+    is_any = wish.nodes or form.once["farm"] in ("", "0")
+    chosen = next((each for each in near if is_any or form.once["farm"] == each.farm_id), None)
     if near and not chosen:
         form.wrong["farm"] = "There is no room for this where you chose. This is the next place."
     try:
@@ -89,8 +86,8 @@ def order_page(visit: Visit) -> Facts:
         "may_store": not any(each["secrets"] for each in form.parts["container"]),
         "form": form,
         "again": again,
-        "nodes": wish.nodes,
         "added": added,
+        "is_sent": does == "review",
         "wrong": form.wrong if does or again else {"farm": form.wrong.get("farm")},  # not while somebody types
         "is_right": is_right,
         "countries": sorted({each.country for each in places} - {""}),
@@ -103,7 +100,7 @@ def order_page(visit: Visit) -> Facts:
 def _change_parts(visit: Visit, form: OrderForm, given: QueryParams) -> str:
     """Add or remove the part of the order whose button was pressed. Return the kind that was added."""
     added, (kind, _, number) = given.get("add", ""), given.get("drop", "").partition("-")
-    if visit.request.method == "GET" and not any(form.parts.values()):
+    if visit.request.method == "GET" and not any(parts for kind, parts in form.parts.items() if kind != "computer"):
         added = "container"
     if kind in PARTS:
         form.parts[kind] = [each for place, each in enumerate(form.parts[kind], 1) if str(place) != number]
@@ -131,8 +128,8 @@ def _nodes_find(visit: Visit, *, farm_id: int = 0, country: str = "", **room: in
         if farm_id or numbers[node.farm_id] <= _MOST:
             offer, free = node.availability, Room(*[max(amount, 0) for amount in node.total.minus(node.reserved)])
             facts = {"kinds": offer.kinds, "images": offer.images, "approved": not offer.waits, "paused": offer.paused}
-            facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "seen": node.seen, "free": free}
-            nodes.append(SimpleNamespace(known=any(node.total), location=node.location, **facts))
+            facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "seen": node.seen, "location": node.location}
+            nodes.append(SimpleNamespace(known=any(node.total), total=node.total, free=free, **facts))
     return SimpleNamespace(nodes=nodes)
 
 
@@ -141,19 +138,19 @@ def _places(visit: Visit, wish: Wish, seconds: int) -> list[Place]:
 
     Prices in different currencies cannot be compared, so the currency of most farms comes first.
     """
-    parts = wish.parts()
-    farms = farms_with_room(_calls(visit), wish) if parts else {}
-    tariffs = visit.site.context.parties((), {node.node_id for nodes in farms.values() for node in nodes}).tariffs
+    farms = farms_with_room(_calls(visit), wish) if wish.parts() else {}
+    tariffs = visit.site.context.parties((), {node.node_id for rooms in farms.values() for node, _ in rooms}).tariffs
     currencies = Counter(each.currency for each in {each.farm_id: each for each in tariffs.values()}.values())
     found = []
-    for farm_id, nodes in farms.items():
-        rooms = [(node.node_id, part.room) for node, part in zip(nodes, parts, strict=True)]
-        prices = prices_of(rooms, tariffs, seconds)  # one for each farm
+    for farm_id, rooms in farms.items():
+        prices = prices_of([(node.node_id, room) for node, room in rooms], tariffs, seconds)  # one for each farm
         price, text = next(iter(prices), None), " and ".join(f"{each.amount} {each.currency}" for each in prices)
         rank = (-currencies[price.currency], price.currency, Decimal(price.amount)) if price else (1, "", Decimal(0))
-        node = nodes[0]
-        town, country = node.location.city, node.location.country
-        found.append((rank, Place(str(farm_id), node.node_id, visit.place(node.node_id).farm, town, country, text)))
+        names = {node.farm_id: visit.place(node.node_id).farm for node, _ in rooms}
+        name = " and ".join(names[each] for each in sorted(names))
+        towns = {(node.location.city, node.location.country) for node, _ in rooms}
+        town, country = min(towns) if farm_id or len(towns) == 1 else ("", "")
+        found.append((rank, Place(str(farm_id), name, town, country, text)))
     return [place for _, place in sorted(found)]
 
 

@@ -16,7 +16,7 @@ from ..drafts import Container, Wish, image_address, ssh_keys_of, variables_of
 from ..errors import InputError, NotFound, WorkloadManagerError
 from ..rules import container_room
 from ..schema import to_dict
-from ._site import DAY
+from ._site import DAY, HOUR
 
 PARTS: Mapping[str, Mapping[str, str]] = {
     "container": {"image": "", "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""},
@@ -24,16 +24,17 @@ PARTS: Mapping[str, Mapping[str, str]] = {
     "database": {"room": "5"},
     "cluster": {"machines": "3", "ssh_keys": ""},
     "person": {"signer": "", "signs": "both"},
+    "computer": {"node": ""},
 }
 """The parts of an order that can be added, each with its fields and their first values."""
 
-_ONCE = {"description": "", "days": "30", "farm": "", "country": "", "customer": "", "connect": "yes"}
+_ONCE = {"description": "", "time": "30", "unit": "days", "farm": "", "country": "", "customer": "", "connect": "yes"}
 """The other fields."""
 
 _FIELDS = {
     "customer_tid": "customer",
     "description": "description",
-    "expiration_reservation": "days",
+    "expiration_reservation": "time",
     "flist": "image",
     "environment": "variables",
     "secret_environment": "secrets",
@@ -92,6 +93,13 @@ class OrderForm:
                     found[purpose].append(tid)
         return {f"signing_request_{purpose}": {"signers": tids} for purpose, tids in found.items()}
 
+    def seconds(self) -> int:
+        """Return for how long the order is; 0 after a mistake."""
+        seconds = 0
+        with self.field("time"):
+            seconds = number_of(self.once["time"], most=10_000, unit=HOUR if self.once["unit"] == "hours" else DAY)
+        return seconds
+
     def wish(self) -> Wish:
         """Return what the customer wants."""
         wish = Wish(containers=[self._container(*each) for each in enumerate(self.parts["container"], 1)])
@@ -115,6 +123,7 @@ class OrderForm:
                 wish.machines += number_of(typed["machines"])
             with self.field(f"ssh_keys-{place}"):
                 wish.ssh_keys = ssh_keys_of(typed["ssh_keys"], "this")
+        wish.nodes = [name for typed in self.parts["computer"] if (name := typed["node"].strip())]
         wish.disks, wish.zdbs, wish.with_access = disks, zdbs, bool(self.once["connect"])
         wish.computer = self.once["connect"].removeprefix("yes")  # a public key, if the browser has made one
         return wish
@@ -123,6 +132,8 @@ class OrderForm:
         one = Container()
         with self.field(f"image-{place}"):
             one.image = image_address(typed["image"])
+        if not one.image and "flist" not in typed["image"]:  # the reason would name flists
+            self.wrong[f"image-{place}"] = "Type the name of an image in small letters, such as nginx:1.27."
         with self.field(f"cpu-{place}"):
             one.cpu = number_of(typed["cpu"])
         with self.field(f"memory-{place}"):
@@ -148,8 +159,10 @@ def fields_of(context: Context, reservation: Any) -> QueryParams:  # noqa: ANN40
         fields.extend((name, str(value)) for name, value in values.items())
 
     node_id = next((each.node_id for each in (*data.containers, *data.volumes, *data.zdbs, *data.kubernetes)), "")
-    days = round((data.expiration_reservation - reservation.epoch) / DAY)
-    add(description=data.description, days=max(days, 1), customer=context.phonebook.get(reservation.customer_tid).name)
+    seconds = data.expiration_reservation - reservation.epoch
+    unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
+    add(time=max(round(seconds / length), 1), unit=unit)
+    add(description=data.description, customer=context.phonebook.get(reservation.customer_tid).name)
     add(farm=context.directory.get_node(node_id).farm_id if node_id else "")
     sizes = {f"-{each.workload_id}": each.size for each in data.volumes}
     for place, one in enumerate(data.containers, 1):
@@ -182,16 +195,16 @@ def person_of(context: Context, name: str) -> int:
 
 
 def number_of(text: str, *, least: int = 1, most: int = 2**20, unit: int = 1) -> int:
-    """Return a number that was typed, in a smaller unit. It may be a fraction if that is a whole number then."""
+    """Return a number that was typed. If it is wanted in a smaller ``unit``, it may be a fraction."""
     try:
-        number = Decimal(text) * unit
+        number = Decimal(text)
     except InvalidOperation:
         number = Decimal("NaN")
-    if not number.is_finite() or number % 1:
-        raise InputError("type a number such as 0.5 or 4" if unit == 1024 else "type a whole number")
-    if not least <= number <= most * unit:
-        raise InputError(f"type a number from {least} to {most:,}")
-    return int(number)
+    if not number.is_finite() or (unit == 1 and number != number.to_integral_value()):
+        raise InputError("type a whole number" if unit == 1 else "type a number such as 0.5 or 4")
+    if not (0 <= number <= most and round(number * unit) >= least):
+        raise InputError(f"type a number {f'from {least}' if unit == 1 else 'above 0, up'} to {most:,}")
+    return round(number * unit)
 
 
 def _lines(text: str) -> Iterator[tuple[str, str]]:

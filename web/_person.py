@@ -8,11 +8,11 @@ from typing import Any, NamedTuple
 from ..bcdb import Filter
 from ..directory import rooms_of_nodes
 from ..errors import NotFound
-from ..rules import OPEN, PURPOSE_OF, SIGNING, next_deadline, refunds_of
+from ..rules import OPEN, PURPOSE_OF, SIGNING, next_deadline, refunds_of, unpaid
 from ..schema import brief
 from ._nodes import farms_of
 from ._now import now_page
-from ._reservation import sum_of, unpaid
+from ._reservation import sum_of
 from ._reservations import list_rows
 from ._site import PAYMENTS, Facts, Redirect, Visit, line_of, sign_path
 
@@ -88,7 +88,7 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Todo]:  # noqa: ANN
         number, customer, (farmers, prices) = case.reservation.id, case.reservation.customer_tid, unpaid(case)
         purpose, until = PURPOSE_OF.get(actor.does), actor.until and next_deadline(case)
         if purpose in PAYMENTS:
-            prices = [each for each in prices if each.farmer_tid == tid]
+            prices = tuple(each for each in prices if each.farmer_tid == tid)
         returned = [each.amount for each in refunds_of(case) if tid in (customer, each.farmer_tid)]
         path = f"/reservations/{number}{'/extend' if actor.does == 'end' else ''}"
         if purpose:

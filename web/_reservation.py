@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from decimal import Decimal
 from typing import Any, NamedTuple
 
+from ..actors import payments_of
 from ..rules import (
     PURPOSE_OF,
     SIGNING,
@@ -18,7 +19,6 @@ from ..rules import (
     Purpose,
     WorkloadKind,
     WorkloadStatus,
-    added_prices,
     answers_at,
     can_sign,
     guests_of,
@@ -29,6 +29,7 @@ from ..rules import (
     signers_of,
     statuses_of,
     tasks_of,
+    unpaid,
     who_signs,
     why_invalid,
     workloads_of,
@@ -36,7 +37,7 @@ from ..rules import (
 from ..schema import NOT_SET
 from ._history import Line, lines_of, together
 from ._reservations import Standing, standing_of
-from ._site import ACTS, STATES, Facts, Visit, count, date, kinds_of, sign_path, span, title_of
+from ._site import ACTS, LATER, STATES, Facts, Visit, count, date, kinds_of, noun_of, sign_path, span, title_of
 
 _MOST_ARCS = 3
 """With more nodes, the lines between them would be confusing."""
@@ -54,7 +55,6 @@ _WORDS = {
     "lost": ("wait", "node given up"),
 }
 """The mark and the words for each status of a workload, and for cases that the statuses do not tell apart."""
-_LATER = (Purpose.extend, Purpose.extend_paid)
 _TITLES = {
     Purpose.customer: "Customer",
     Purpose.provision: "Co-signers",
@@ -76,6 +76,14 @@ class Item(NamedTuple):
     mark: str
     word: str
     message: str
+
+
+class Payment(NamedTuple):
+    """What a farmer is paid, and where. Unknown is empty."""
+
+    farmer: str
+    amount: str
+    account: str
 
 
 class Host(NamedTuple):
@@ -103,7 +111,7 @@ def reservation_page(visit: Visit) -> Facts:
     headline, note = _waits(visit, case, standing, items)
     words = {each.word for each in items}
     hidden = [] if data.signing_request_provision.signers else [Purpose.provision, Purpose.extend]  # nobody co-signs
-    hidden += [] if quorum(case, Purpose.extend_paid).needed else _LATER  # nobody asked for a later end
+    hidden += [] if quorum(case, Purpose.extend_paid).needed else LATER  # nobody asked for a later end
     return {
         "id": reservation_id,
         "title": title_of(case),
@@ -169,7 +177,7 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
     if failed := [each for each in items if each.mark == "bad"]:
         first, running = failed[0], sum(each.word == "running" for each in items)
         others = f"{running} of {count(len(items), 'workload')} run{'s' * (running == 1)}."
-        return f"The {first.kind} {first.id} failed", f"{first.message or 'The node gave no reason'}. {others}"
+        return f"The {noun_of(first.kind)} {first.id} failed", f"{first.message or 'The node gave no reason'}. {others}"
     progress = next((f"{each.id}: {each.message}. " for each in items if each.word == _WORDS["working"][1]), "")
     headline = "Everything runs" if standing.part == "all run" else f"Waits for {standing.waits_for}"
     if case.ends > visit.deadline_time:
@@ -177,24 +185,15 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
     return headline, f"{progress}Its end has passed. Without the payment, it is deleted in {left}."
 
 
-def paid_to(visit: Visit, case: Case, farmers: Iterable[int], prices: Iterable[Price]) -> list[str]:
-    """Return whom to pay: each farmer with the price and the account, if they are known."""
+def payments_to(visit: Visit, case: Case, farmers: Iterable[int], prices: Sequence[Price]) -> list[Payment]:
+    """Return the payments to some farmers."""
     accounts = {place.farmer_tid: place.account for place in [visit.place(each.node_id) for each in case.placements]}
-    lines = []
+    payments = []
     for farmer in dict.fromkeys(farmers):
-        asked = [(f"{each.amount} {each.currency}", each.account) for each in prices if each.farmer_tid == farmer]
-        for amount, account in asked or [("", accounts.get(farmer, ""))]:
-            parts = (visit.person(farmer), amount, f"account {account}" if account else "")
-            lines.append(", ".join(filter(None, parts)))
-    return lines
-
-
-def unpaid(case: Case) -> tuple[Collection[int], Sequence[Price]]:
-    """Return the farmers who have not confirmed a payment, and what they get, if it is known."""
-    if case.state is NextAction.deploy:
-        return quorum(case, Purpose.extend_paid).missing, added_prices(case)
-    farmers = quorum(case, Purpose.farmer).missing if case.state in SIGNING else ()
-    return farmers, [each for each in case.terms.prices if each.farmer_tid in farmers]
+        name, own = visit.person(farmer), [each for each in prices if each.farmer_tid == farmer]
+        known = [Payment(name, f"{each.amount} {each.currency}", each.account) for each in own]
+        payments += known or [Payment(name, "", accounts.get(farmer, ""))]
+    return payments
 
 
 def sum_of(prices: Iterable[Price]) -> str:
@@ -210,7 +209,8 @@ def _asked(visit: Visit, case: Case) -> Facts:
     tid, number, signers = visit.caller.tid, case.reservation.id, can_sign(case, Purpose.delete, visit.deadline_time)
     asked = [(int(task.who), PURPOSE_OF[task.does]) for task in tasks_of(case) if task.does in PURPOSE_OF]
     own = [each for each in asked if tid in (0, each[0])]  # the browsers of others may have several keys
-    _, prices = unpaid(case)
+    farmers, prices = unpaid(case)
+    is_due = payments_of(tasks_of(case), case.reservation.customer_tid)
     delete = ""
     if signers and visit.may_delete:
         delete = f"/reservations/{number}/delete"
@@ -221,7 +221,8 @@ def _asked(visit: Visit, case: Case) -> Facts:
         "own": [(visit.person(each), visit.key(each), sign_path(number, purpose, each)) for each, purpose in own],
         "remind": any(each != tid for each, _ in asked),
         "answers": who_signs(case, visit.person) if case.state is NextAction.deploy else "",
-        "costs": paid_to(visit, case, [each.farmer_tid for each in prices], prices),
+        "payments": payments_to(visit, case, farmers, prices) if is_due else [],
+        "price": sum_of(prices) if case.state in SIGNING and not is_due else "",
         "delete": delete,
     }
 
@@ -290,7 +291,7 @@ def _signing(visit: Visit, case: Case, purpose: Purpose, lines: Sequence[Line]) 
     counted = quorum(case, purpose)
     asked = [int(task.who) for task in tasks_of(case) if PURPOSE_OF.get(task.does) is purpose]
     reservation, terms = case.reservation, case.terms
-    if purpose in _LATER:
+    if purpose in LATER:
         answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
         when = {each.tid: each.epoch for each in answers}
     elif purpose is Purpose.customer:

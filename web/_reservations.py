@@ -47,7 +47,7 @@ def standing_of(visit: Visit, case: Case) -> Standing:
     silent = next(filter(visit.silence, nodes), "")  # what it reported before may no longer be true
     part = "all run" if is_running and done == len(statuses) and not silent else f"{done} of {len(statuses)}"
     if failed:
-        return Standing(part, f"{count(failed, 'workload')} failed", is_stuck=True)
+        return Standing(part, f"{count(failed, 'part')} failed", is_stuck=True)
     if lost and is_running:
         return Standing(part, f"nothing: node {visit.node(next(iter(lost)))} was given up", is_stuck=True)
     if silent:

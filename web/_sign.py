@@ -15,20 +15,34 @@ from ..rules import (
     PaymentReturned,
     Purpose,
     Retried,
-    added_prices,
     apply,
     can_sign,
     format_gwid,
-    quorum,
+    next_deadline,
     refunds_of,
     signed_bytes,
     signers_of,
     still_needed,
     tasks_of,
+    unpaid,
     with_signature,
 )
-from ._reservation import items_of, paid_to
-from ._site import DAY, EVERYBODY, PAYMENTS, Facts, Redirect, Visit, date, line_of, sign_path, span, title_of
+from ._reservation import Payment, items_of, payments_to
+from ._site import (
+    DAY,
+    EVERYBODY,
+    LATER,
+    PAYMENTS,
+    Facts,
+    Redirect,
+    Visit,
+    date,
+    line_of,
+    noun_of,
+    sign_path,
+    span,
+    title_of,
+)
 
 _QUESTIONS = {
     Purpose.customer: ("Order this?", "Sign the order"),
@@ -40,9 +54,6 @@ _QUESTIONS = {
     Purpose.decline: ("Decline this?", "Decline"),
 }
 """The question and the button for each purpose."""
-_KINDS = {"volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
-"""What customers call some workloads."""
-_LATER = (Purpose.extend, Purpose.extend_paid)
 
 
 def sign_page(visit: Visit) -> Facts:
@@ -67,7 +78,7 @@ def sign_page(visit: Visit) -> Facts:
         "purpose": purpose,
         "signer": {"tid": tid, "name": visit.person(tid), "key": visit.key(tid)},
         "others": [(visit.person(other), sign_path(reservation_id, purpose, other)) for other in asked if other != tid],
-        "until": until if purpose in _LATER else 0,
+        "until": until if purpose in LATER else 0,
         "can_decline": purpose in PAYMENTS and tid in can_sign(case, Purpose.decline, visit.deadline_time),
         "text": text.decode() if text else "",
         "bytes": text.hex() if text else "",  # browsers change the ends of lines in a text
@@ -119,31 +130,34 @@ def words_of(
     ``is_whole`` is whether images are named, which only participants see.
     """
     data, items, end = case.reservation.data_reservation, items_of(visit, case), case.ends
-    farmers, prices = signers_of(case, Purpose.farmer), case.terms.prices
-    if purpose in _LATER:
-        farmers, prices = quorum(case, Purpose.extend_paid).missing, added_prices(case)
+    farmers, prices = unpaid(case) if purpose in LATER else (signers_of(case, Purpose.farmer), case.terms.prices)
     if purpose in (*PAYMENTS, Purpose.decline):
         farmers, end = (tid,), case.end_of(tid)
         items = [each for each in items if visit.place(each.node_id).farmer_tid == tid] or items
-    yield "Customer", [visit.person(case.reservation.customer_tid)]
-    parts = [each for each in items if each.kind != "network"] or items
-    numbers = Counter(f"{_KINDS.get(each.kind, each.kind)}, {each.what}" for each in parts)
+    yield "Ordered by", [visit.person(case.reservation.customer_tid)]
+    parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
+    numbers = Counter(f"{noun_of(each.kind)}, {each.what}" for each in parts)
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]
     places = {each.node_id: visit.place(each.node_id) for each in items}
     yield from _contents([each for each in data.containers if is_whole and each.node_id in places])
     yield "Where", [f"{' in '.join(filter(None, place[:2]))}, node {visit.node(id_)}" for id_, place in places.items()]
-    if purpose in _LATER and (until := case.terms.requests[-1].until) > end:
+    if purpose in LATER and (until := case.terms.requests[-1].until) > end:
         yield "How long", [f"{span(until - end)} more, until {date(until)}"]
     elif purpose is Purpose.delete:
         yield "Otherwise", [f"it ends {date(end)}, in {visit.left(end)}"]
-    elif purpose not in (Purpose.decline, *_LATER):
+    elif purpose not in (Purpose.decline, *LATER):
         yield "How long", [f"{visit.left(end)}, until {date(end)}"]
     if farmers and purpose not in (Purpose.delete, Purpose.decline):
-        yield "Who is paid", paid_to(visit, case, farmers, prices)
-    if purpose in (Purpose.delete, *_LATER):
+        yield "Price", map(_price_in_words, payments_to(visit, case, farmers, prices))
+    if purpose in (Purpose.delete, *LATER):
         status = visit.call("reservation_get", reservation_id=case.reservation.id, status=True).status
         if status.warnings:
             yield "Keep in mind", [f"{warning[0].upper()}{warning[1:]}." for warning in status.warnings]
+
+
+def _price_in_words(payment: Payment) -> str:
+    words = f"{payment.amount} to {payment.farmer}" if payment.amount else f"as agreed with {payment.farmer}"
+    return f"{words}, account {payment.account}" if payment.account else words
 
 
 def _contents(containers: Sequence[Container]) -> Iterator[tuple[str, Iterable[str]]]:
@@ -161,16 +175,18 @@ def afterwards(visit: Visit, case: Case, purpose: Purpose, tid: int = 0) -> Iter
         yield f"It comes too late to count. Return the money to {visit.person(case.reservation.customer_tid)}."
         return
     for each, counted in still_needed(case, purpose) if tid else ():
+        if each in PAYMENTS and purpose is Purpose.customer:
+            yield f"You pay within {visit.left(next_deadline(case))}."
         yield f"{counted.who(visit.person)} must {'confirm the payment' if each in PAYMENTS else 'sign, too'}."
     is_running = case.state in (NextAction.deploy, NextAction.delete)
-    if purpose in _LATER:
+    if purpose in LATER:
         yield f"Then it runs until {date(case.terms.requests[-1].until)}."
     elif purpose is Purpose.decline and is_running:
         yield f"What runs at your nodes ends {date(case.end_of(tid))}, as before."
     elif purpose not in (Purpose.delete, Purpose.decline):
         yield "Then its nodes run it."
     elif is_running:
-        yield "Its nodes remove its workloads, with their data. This cannot be undone."
+        yield "Its nodes remove all of it, with its data. This cannot be undone."
     else:
         yield "It never runs. This cannot be undone."
 
@@ -226,7 +242,7 @@ def retry_page(visit: Visit) -> Facts:
     gwid, deleted = format_gwid(case.reservation.id, number), _deleted(visit, Retried(number, delete_data=True))
     if deleted is None:
         raise Redirect(f"/reservations/{case.reservation.id}")
-    items = [f"{each.kind} {each.id}, {each.what}" for each in items_of(visit, case) if each.id in deleted]
+    items = [f"{noun_of(each.kind)} {each.id}, {each.what}" for each in items_of(visit, case) if each.id in deleted]
     after = ["Its node deletes what is left of it, and starts it again."]
     if loses := _deleted(visit, Retried(number)) is None:
         after.append("All data on it is lost. If you need it, wait: the node may still mend it.")
@@ -253,7 +269,7 @@ def returned_page(visit: Visit) -> Facts:
         ("What", [f"{each.amount or 'money'}: {each.reason}" for each in refunds_of(case) if each.farmer_tid == tid]),
     ]
     if deleted:
-        words.append(("Afterwards", [f"These workloads are deleted, with their data: {', '.join(sorted(deleted))}."]))
+        words.append(("Afterwards", [f"These parts are deleted, with their data: {', '.join(sorted(deleted))}."]))
     command, sent = f"reservation returned {number} --from {tid}", {"reservation_id": number, "tid": tid}
     return {
         **_heading(visit, "Do you have the money back?", words),

@@ -18,7 +18,7 @@ from ..actors import Caller, Context, Request, Role, sees_queues
 from ..address import parse_address
 from ..errors import InputError, NotFound
 from ..host import Health
-from ..rules import Case, Purpose, WorkloadKind, total_of, workloads_of
+from ..rules import Case, Purpose, total_of, workloads_of
 from ..schema import brief
 
 HOUR, DAY = 3600, 86400
@@ -36,12 +36,19 @@ ACTS = {
 STATES = tuple(ACTS)
 PAYMENTS = (Purpose.farmer, Purpose.extend_paid)
 """The purposes for which farmers confirm payments."""
+LATER = (Purpose.extend, Purpose.extend_paid)
+"""The purposes that are about a later end."""
+_NOUNS = {"volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
+
+
+def noun_of(kind: str) -> str:
+    """Return what people call a kind of workload."""
+    return _NOUNS.get(kind, kind)
 
 
 def count(number: int, noun: str) -> str:
     """Return ``1 node`` or ``2 nodes``."""
-    plural = "" if number == 1 or noun == "kubernetes" else "s"
-    return f"{number:,} {noun}{plural}"
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 def date(seconds: int) -> str:
@@ -57,7 +64,8 @@ def short(node_id: str) -> str:
 def span(seconds: float) -> str:
     """Return a duration such as ``42 min``, ``2 h 12 min`` or ``3 d``."""
     minutes = int(max(seconds, 0) // 60)
-    hours, days = minutes // 60, minutes // 1440
+    hours = (minutes + 30) // 60 if minutes >= 1440 else minutes // 60  # 30 days are not 29 a moment later
+    days = hours // 24
     if not minutes:
         return "less than a minute"
     if not hours:
@@ -74,10 +82,10 @@ def in_a_line(text: str, most: int) -> str:
 
 
 def kinds_of(case: Case) -> str:
-    """Return the workloads, such as ``1 volume, 2 containers``. Networks are named only if there is nothing else."""
-    counted = Counter(each.kind for each in workloads_of(case.reservation.data_reservation))
-    others = [count(number, kind.name) for kind, number in counted.items() if kind is not WorkloadKind.network]
-    return ", ".join(others) or count(counted[WorkloadKind.network], "network")
+    """Return the workloads, such as ``1 disk, 2 containers``. Networks are named only if there is nothing else."""
+    counted = Counter(each.kind.name for each in workloads_of(case.reservation.data_reservation))
+    others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
+    return ", ".join(others) or count(counted["network"], "network")
 
 
 def isolated(name: str) -> str:

@@ -1,30 +1,21 @@
 """The dashboard in Chromium: what a reader sees, without a finding of axe, and what happens without a click."""
 
-import os
-import shutil
-import subprocess
-from pathlib import Path
-
 import pytest
 from http_app import SECRET
 from world import NOW, World
 
 from workloadmanager.server import Gedis
 
-if shutil.which("chromium") is None and "CI" not in os.environ:
-    pytest.skip("Chromium is not installed", allow_module_level=True)
+from .browsers import browser, expect, findings, open_page
 
-from playwright.sync_api import expect, sync_playwright
-
+__all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.slow
-expect.set_options(timeout=60_000)  # a busy machine may take its time
 
-AXE = "axe-core@4"
-LEVELS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"]
 PATHS = ("/", "/reservations", "/reservations/1", "/reservations/1/sign", "/remind?reservation=1", "/nodes")
 PATHS += ("/reservations/4/extend?days=0x", "/reservations/7", "/reservations/7/retry?workload=1")
 PATHS += ("/reservations/1/sign?purpose=decline&as=5", "/nodes/node-1", "/people", "/account", "/health-checks")
-PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?image=nginx&size=1&room=1&machines=1&signer=")
+PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?again=1")
+PATHS += ("/order?image=nginx&size=1&room=1&machines=1&signer=&node=node-1",)
 
 
 @pytest.fixture(scope="module")
@@ -41,36 +32,26 @@ def world():
     shared.manager.stop()
 
 
-@pytest.fixture(scope="module")
-def browser():
-    """Chromium."""
-    with sync_playwright() as playwright:
-        started = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        yield started
-        started.close()
-
-
 @pytest.fixture
-def visit(world, browser):
-    """Open a page; every request to another host, and every complaint of the browser, fails the test."""
-    (address,) = world.manager.addresses
+def visit(world, open_page):
+    """Open a page; every complaint of the browser fails the test."""
     complaints = []
-    contexts = []
 
-    def opened(path, *, width=1440):
-        context = browser.new_context(viewport={"width": width, "height": 900}, base_url=address)
-        contexts.append(context)
-        page = context.new_page()
+    def opened(path, **options):
+        page = open_page(world.manager.addresses[0], None, **options)
         page.on("console", lambda message: complaints.append(message.text) if message.type == "error" else None)
-        page.on("pageerror", lambda error: complaints.append(str(error)))
-        page.on("request", lambda sent: None if sent.url.startswith(address) else complaints.append(sent.url))
         page.goto(path)
         return page
 
     yield opened
-    for context in contexts:
-        context.close()
     assert complaints == []
+
+
+def send_secret(page, secret):
+    """Log in with a secret."""
+    page.get_by_text("Log in with a secret").click()
+    page.get_by_label("Your secret").fill(secret)
+    page.get_by_role("button", name="Log in").click()
 
 
 def add_key(page, person):
@@ -79,34 +60,10 @@ def add_key(page, person):
     page.get_by_role("button", name="Use this key").click()
 
 
-@pytest.fixture(scope="module")
-def axe(tmp_path_factory):
-    """The script that looks for what keeps people out."""
-    folder = tmp_path_factory.mktemp("axe")
-    subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, AXE], check=True)
-    return Path(folder, "node_modules/axe-core/axe.min.js").read_text(encoding="utf-8")
-
-
 @pytest.mark.parametrize("path", PATHS)
-def test_everybody_can_read_and_use_each_page(visit, axe, path):
+def test_everybody_can_read_and_use_each_page(visit, path):
     """Nothing is found by axe, on a desk, on a phone and by night; the page is never wider than the window."""
-    assert findings(visit(path), axe) == []
-
-
-def findings(page, axe):
-    """Return what keeps people out of a page."""
-    page.evaluate(axe)
-    told = []
-    for width in (320, 390, 1440):
-        page.set_viewport_size({"width": width, "height": 900})
-        if (wide := page.evaluate("document.documentElement.scrollWidth")) > width:
-            told.append((width, "", f"is {wide} wide"))
-        # what is laid out for 390 is laid out alike for 320, and colours alone are others by night
-        for theme, rules in {"light": LEVELS, "dark": ["color-contrast"]}.items() if width > 320 else ():
-            page.emulate_media(color_scheme=theme)
-            found = page.evaluate("rules => axe.run({runOnly: rules})", rules)
-            told += [(width, theme, f"{each['id']}: {each['nodes'][0]['html']}") for each in found["violations"]]
-    return told
+    assert findings(visit(path)) == []
 
 
 def test_long_names_stay_within_the_page(browser):
@@ -179,8 +136,7 @@ def test_a_page_says_who_is_logged_in_also_after_a_login_in_another_tab(browser)
     first, second = context.new_page(), context.new_page()
     for page, secret in ((first, SECRET), (second, f"1{SECRET}")):
         page.goto("/login")
-        page.get_by_label("Your secret").fill(secret)
-        page.get_by_role("button", name="Log in").click()
+        send_secret(page, secret)
         expect(page.locator("#live")).to_have_text("live")
     own.register()
     expect(first.locator("header")).to_contain_text("alice.3bot")
@@ -199,8 +155,7 @@ def test_who_logs_in_in_another_tab_can_sign_in_the_first(browser):
     first, second = context.new_page(), context.new_page()
     for page, secret in ((first, f"7{SECRET}"), (second, f"5{SECRET}")):
         page.goto(f"/login?next=/reservations/{made.id}/sign")
-        page.get_by_label("Your secret").fill(secret)
-        page.get_by_role("button", name="Log in").click()
+        send_secret(page, secret)
         page.wait_for_url("**/sign?*")
     expect(first.get_by_text("Only participants")).to_be_visible()
     first.reload()
@@ -290,23 +245,25 @@ def test_an_order_is_extended_from_the_request_to_the_payment(world, visit):
     assert case.terms.ends == {world.frank.tid: NOW + 3 * 86400}
 
 
-def test_an_order_is_made_signed_and_found_on_its_page(world, visit, axe):
+def test_an_order_is_made_signed_and_found_on_its_page(world, visit):
     """By keyboard, with two containers. A double click orders once, and the way back leads to the form."""
     before = len(world.manager.reservation_list().reservations)
     page = visit("/order", width=390)
     page.get_by_label("Who orders").fill("nobody")
     page.get_by_label("What it is for").fill("Choir")
+    page.get_by_text("Add more to it").press("Enter")
     page.get_by_role("button", name="Add another container").press("Enter")
     expect(page.get_by_role("group", name="Container 2")).to_be_focused()
     for place in (1, 2):
         page.locator(f"#image-{place}").fill("https://hub.example/shop.flist")
-    page.locator("#days").press("Enter")
+    page.locator("#time").press("Enter")
     expect(page.get_by_label("Who orders")).to_have_accessible_description("There is nobody with this name.")
-    assert findings(page, axe) == []
+    expect(page.get_by_label("Who orders")).to_be_focused()
+    assert findings(page) == []
     page.get_by_label("Who orders").fill("alice.3bot")
-    page.locator("#days").press("Enter")
+    page.locator("#time").press("Enter")
     expect(page.get_by_role("heading", name="Order this?")).to_be_visible()
-    assert findings(page, axe) == []
+    assert findings(page) == []
     add_key(page, world.alice)
     page.locator("#sign button").dblclick()
     expect(page.get_by_role("heading", name="Choir")).to_be_visible()
@@ -314,6 +271,26 @@ def test_an_order_is_made_signed_and_found_on_its_page(world, visit, axe):
     assert len(world.manager.reservation_list().reservations) == before + 1
     page.go_back()
     expect(page.get_by_label("What it is for")).to_have_value("Choir")
+
+
+def test_prices_follow_the_size_and_are_new_on_the_way_back_from_the_review(open_page):
+    """The form is as it was, and nothing is stored."""
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource={"cru": 8, "mru": 8, "sru": 99})
+        own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 3}])
+        page = open_page(own.manager.addresses[0], "/order")
+        page.get_by_label("Who orders").fill("alice.3bot")
+        page.get_by_label("Cores").fill("2")
+        page.keyboard.press("Tab")
+        expect(page.locator("#places")).to_contain_text("6.00 EUR")
+        page.get_by_role("button", name="Review the order").click()
+        expect(page.get_by_text("6.00 EUR to frank.3bot")).to_be_visible()
+        own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 4}])
+        page.go_back()
+        expect(page.get_by_label("Cores")).to_have_value("2")
+        expect(page.locator("#places")).to_contain_text("8.00 EUR")
+        assert own.manager.reservation_list().reservations == []
+        page.close()
 
 
 def test_a_key_is_removed_from_the_browser(world, visit):
@@ -490,8 +467,7 @@ def test_after_a_restart_who_was_logged_in_is_asked_again_and_comes_back(browser
 
     def log_in():
         page.wait_for_url("**/login?next=/reservations")
-        page.get_by_label("Your secret").fill(SECRET)
-        page.get_by_role("button", name="Log in").click()
+        send_secret(page, SECRET)
         expect(page.get_by_text("Choir")).to_be_visible()
         expect(page.locator("#live")).to_have_text("live")
 
@@ -505,7 +481,7 @@ def test_after_a_restart_who_was_logged_in_is_asked_again_and_comes_back(browser
     second.manager.stop()
 
 
-def test_without_scripts_all_can_be_read_and_filtered(world, browser):
+def test_without_scripts_all_can_be_read_filtered_and_ordered(world, browser):
     (address,) = world.manager.addresses
     context = browser.new_context(base_url=address, java_script_enabled=False)
     page = context.new_page()
@@ -520,4 +496,11 @@ def test_without_scripts_all_can_be_read_and_filtered(world, browser):
     page.get_by_label("Search for").fill("alice.3bot")
     page.keyboard.press("Enter")
     page.wait_for_url("**/people/1")
+    page.goto("/order")
+    page.get_by_label("Who orders").fill("alice.3bot")
+    page.get_by_text("Add more to it").click()
+    for button in ("Add a database", "Review the order", "Keep it for later"):
+        page.get_by_role("button", name=button).click()
+    page.wait_for_url("**/sign?purpose=customer&as=1")
+    expect(page.get_by_text("database, 5 GiB")).to_be_visible()
     context.close()

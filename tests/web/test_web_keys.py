@@ -17,13 +17,10 @@ from world import World
 from workloadmanager.server import Gedis
 from workloadmanager.signing import Key
 
-if shutil.which("chromium") is None and "CI" not in os.environ:
-    pytest.skip("Chromium is not installed", allow_module_level=True)
+from .browsers import READER, browser, download, expect, findings, join, open_page, read_code, script
 
-from playwright.sync_api import expect, sync_playwright
-
+__all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.slow
-expect.set_options(timeout=60_000)  # a busy machine may take its time
 
 NAME = "Zoë Ünal"
 CAMERA = """
@@ -48,54 +45,16 @@ def world():
         yield shared
 
 
-@pytest.fixture(scope="module")
-def reader(tmp_path_factory):
-    """A script that reads codes."""
-    folder = tmp_path_factory.mktemp("jsqr")
-    subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, "jsqr@1"], check=True)
-    return Path(folder, "node_modules/jsqr/dist/jsQR.js").read_text(encoding="utf-8")
-
-
 @pytest.fixture
-def device(world):
-    """Open the dashboard in a browser of its own, as on another device, and record what it sends."""
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+def device(world, open_page):
+    """Open the dashboard in a browser of its own, as on another device."""
 
-        def opened(path="/", width=390):
-            context = browser.new_context(base_url=world.manager.addresses[0], viewport={"width": width, "height": 800})
-            page = context.new_page()
-            page.sent = []
-            page.on("request", lambda request: page.sent.append(f"{request.url} {request.post_data}"))
-            page.on("dialog", lambda dialog: dialog.accept())
-            page.goto(path)
-            return page
+    def opened(path="/", width=390):
+        page = open_page(world.manager.addresses[0], path, width=width)
+        page.on("dialog", lambda dialog: dialog.accept())
+        return page
 
-        yield opened
-        browser.close()
-
-
-def join(page, name):
-    """Join with a name, and return the content of the file with the new key."""
-    page.get_by_label("New here?").fill(name)
-    page.get_by_role("button", name="Join").click()
-    with page.expect_download() as download:
-        page.get_by_role("link", name="Save the file").click()
-    return Path(download.value.path()).read_text(encoding="utf-8")
-
-
-def read(page, reader):
-    """Return the text of the code on a page."""
-    page.evaluate(reader)
-    return page.evaluate("""() => {
-        const canvas = document.querySelector("#shown canvas, #device canvas"), {width, height} = canvas;
-        const big = new OffscreenCanvas(width * 4 + 40, height * 4 + 40), context = big.getContext("2d");
-        context.fillStyle = "white";
-        context.fillRect(0, 0, big.width, big.height);
-        context.imageSmoothingEnabled = false;
-        context.drawImage(canvas, 20, 20, width * 4, height * 4);
-        return jsQR(context.getImageData(0, 0, big.width, big.height).data, big.width, big.height).data;
-    }""")
+    return opened
 
 
 def test_a_new_customer_joins_with_a_name_and_logs_out_and_in(world, device):
@@ -121,14 +80,15 @@ def test_a_new_customer_joins_with_a_name_and_logs_out_and_in(world, device):
     expect(page.get_by_role("button", name="Join")).to_be_visible()
 
 
-def test_a_phone_logs_in_with_the_code_that_another_browser_shows(device, reader):
+def test_a_phone_logs_in_with_the_code_that_another_browser_shows(device):
     """Its own camera opens a link, which logs nobody in without a click, and is gone from the address at once."""
     first = device("/", width=1440)
     join(first, "Ada")
     first.goto("/account")
     first.get_by_role("button", name="Show… the key of Ada").click()
     expect(first.locator("#shown")).to_be_visible()
-    link = read(first, reader)
+    assert findings(first) == []
+    link = read_code(first)
     phone = device(link)
     expect(phone.get_by_label("Your name")).to_have_value("Ada")
     assert "#" not in phone.url
@@ -138,7 +98,7 @@ def test_a_phone_logs_in_with_the_code_that_another_browser_shows(device, reader
     assert not [each for each in phone.sent if seed in each.partition("#")[0] + each.partition(" ")[2]]
 
 
-def test_the_camera_reads_a_code_on_the_page_that_asks_for_a_key(device, reader):
+def test_the_camera_reads_a_code_on_the_page_that_asks_for_a_key(device):
     first = device()
     join(first, "Grace")
     picture = first.evaluate("""() => {
@@ -147,7 +107,7 @@ def test_the_camera_reads_a_code_on_the_page_that_asks_for_a_key(device, reader)
         return {width, height, data: [...data]};
     }""")
     phone = device()
-    phone.add_init_script(f"{reader};{CAMERA}")
+    phone.add_init_script(f"{script(*READER)};{CAMERA}")
     phone.reload()
     phone.evaluate(
         """async ({width, height, data}) => {
@@ -195,11 +155,31 @@ def test_a_wrong_key_says_so_in_plain_words(device):
         expect(page.locator("#problem")).to_have_text(problem)
 
 
+def test_a_session_that_ends_while_somebody_orders_loses_nothing(device):
+    """The form stays as it is, and the key that signs the order logs in again."""
+    page = device("/order")
+    join(page, "Radia")
+    page.get_by_role("link", name="Continue").click()
+    page.get_by_label("What it is for").fill("Choir")
+    session = page.context.cookies()
+    page.context.clear_cookies()
+    page.get_by_text("Add more to it").click()
+    page.get_by_role("button", name="Add a disk").click()
+    expect(page.get_by_text("You are logged out.")).to_be_attached()
+    page.context.add_cookies(session)
+    page.get_by_role("button", name="Review the order").click()
+    expect(page.get_by_role("heading", name="Order this?")).to_be_visible()
+    page.context.clear_cookies()
+    page.get_by_role("button", name="Sign the order").click()
+    expect(page.get_by_role("heading", name="Choir")).to_be_visible()
+    expect(page.get_by_role("link", name="Cancel…")).to_be_visible()
+
+
 GUEST = {"public_key": "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", "allowed_iprange": ["10.1.255.2/32"]}
 """The customer's own computer in a network."""
 
 
-def test_the_page_of_an_order_shows_the_file_that_connects_a_device(world, device, reader, tmp_path):
+def test_the_page_of_an_order_shows_the_file_that_connects_a_device(world, device, tmp_path):
     """Also as a code for a phone. The server does not get it, and it stays when the page updates itself."""
     order = world.every_kind()
     for resource in order["networks"][0]["network_resources"]:
@@ -218,13 +198,11 @@ def test_the_page_of_an_order_shows_the_file_that_connects_a_device(world, devic
     file.write_text("[Interface]\nPrivateKey = 6JWnp3mGFBmVkZr1Ca0e3sBUmIWYnZwwWWpPHUMtZ3A=\nAddress = 10.1.255.2/32\n")
     page.get_by_label("Show it for a phone…").set_input_files(file)
     expect(page.get_by_role("img", name="A code with the file")).to_be_visible()
-    assert read(page, reader) == file.read_text()
+    assert read_code(page) == file.read_text()
     world.report(f"{made.id}-4", world.south, data_json='{"IP": "10.1.2.1", "Port": 9900}')
     expect(page.get_by_text("10.1.2.1:9900").first).to_be_visible()
-    assert read(page, reader) == file.read_text()
-    with page.expect_download() as download:
-        page.get_by_role("link", name="Save the file").click()
-    assert Path(download.value.path()).read_text() == file.read_text()
+    assert read_code(page) == file.read_text()
+    assert download(page) == file.read_text()
     assert not [each for each in page.sent if "6JWnp3mG" in each]
 
 
@@ -249,9 +227,7 @@ def test_who_orders_in_the_browser_has_a_file_whose_private_key_nobody_else_saw(
     world.sign(made, "farmer", machines[machine])
     for place in world.status(made).workloads:
         world.report(place.workload_id, machine)
-    with page.expect_download() as download:
-        page.get_by_role("link", name="Save the file").click()
-    file = Path(download.value.path()).read_text()
+    file = download(page)
     private = re.search("PrivateKey = (\\S+)", file)[1]
     (peer,) = made.data_reservation.networks[0].network_resources[0].peers
     assert b64encode(bytes(PrivateKey(b64decode(private)).public_key)).decode() == peer.public_key

@@ -15,7 +15,7 @@ from workloadmanager.signing import unseal
 DAY = 86400
 ONE = {"image": "https://hub.example/shop.flist", "cpu": "2", "memory": "4", "disk": "10"}
 ONE |= {"variables": "", "secrets": ""}
-FORM = {"customer": "alice.3bot", "description": "Choir", "days": "30", "farm": "", "country": "", "connect": "", **ONE}
+FORM = {"customer": "alice.3bot", "description": "Choir", "time": "30", "farm": "", "country": "", "connect": "", **ONE}
 
 
 @pytest.fixture
@@ -81,8 +81,8 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, ask_
     page = look_alone("/order")
     assert "north farm Oslo, Norway 4.00 EUR south farm Rome, Italy 6.00 EUR" in page
     review = words(send())
-    assert "Customer alice.3bot What disk, 10 GiB container, 2 cores, 4 GiB" in review
-    assert "How long 30 d, until 2027-02-14 08:00 UTC Who is paid frank.3bot, 7.00 EUR" in review
+    assert "Ordered by alice.3bot What container, 2 cores, 4 GiB disk, 10 GiB" in review
+    assert "How long 30 d, until 2027-02-14 08:00 UTC Price 7.00 EUR to frank.3bot" in review
     made = kept(priced, send, ask_alone)
     (price,) = json.loads(made.json)["prices"]
     assert (price["farm"], price["amount"]) == (1, "7.00")
@@ -125,11 +125,14 @@ def test_an_order_has_several_containers_disks_databases_and_signers(priced, sen
 @pytest.mark.parametrize(
     ("field", "typed", "why"),
     [
-        ("image", "docker pull nginx", "is neither an image nor a flist"),
+        ("image", "docker pull nginx", "Type the name of an image in small letters, such as nginx:1.27."),
+        ("image", "hub.example/shop.flist", "has no https:// in front"),
         ("cpu", "few", "Type a whole number."),
-        ("memory", "0.3", "Type a number such as 0.5 or 4."),
+        ("memory", "much", "Type a number such as 0.5 or 4."),
+        ("memory", "0", "Type a number above 0, up to 1,048,576."),
+        ("cpu", "1e999999999", "Type a number from 1 to 1,048,576."),
         ("disk", "-1", "Type a number from 0 to 1,048,576."),
-        ("days", "9999", "is too far away"),
+        ("time", "9999", "is too far away"),
         ("variables", "PORT", "is not a variable with a value: use NAME=VALUE."),
         ("secrets", "A=1\nA=2", "A is given twice"),
         ("customer", "nobody", "nobody"),
@@ -138,7 +141,7 @@ def test_an_order_has_several_containers_disks_databases_and_signers(priced, sen
 )
 def test_a_mistake_is_told_at_its_field_and_everything_typed_stays(priced, send, field, typed, why):
     page = send(**{field: typed})
-    place = "" if field in ("days", "customer") else "-1"
+    place = "" if field in ("time", "customer") else "-1"
     told = re.search(rf'<small id="wrong-{field}{place}" class="alert">([^<]*)</small>', page.text)
     assert why in unescape(told[1])
     assert 'value="Choir"' in page.text
@@ -152,14 +155,15 @@ def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
     assert "wrong-" not in page.text, "nobody is told what is wrong while typing"
     page = send("", drop="container-1", image=["redis:7", "nginx"], cpu=["1", "1"], memory=["1", "1"])
     assert ('value="redis:7"' in page.text, 'value="nginx"' in page.text) == (False, True)
-    for kind, field in {"disk": "size", "database": "room", "cluster": "machines", "person": "signer"}.items():
+    for kind, field in {"disk": "size", "database": "room", "cluster": "machines", "computer": "node"}.items():
         assert f'name="{field}"' in send("", add=kind).text
 
 
 def test_who_is_too_late_learns_what_is_left(priced, send, ask_alone):
     """The chosen farm is full, or all are; or the price has risen since the review."""
     assert "There is no room for this where you chose." in words(send(farm="99"))
-    assert "no node has room for 17 cores" in words(send(cpu="17")).lower()
+    full = words(send(cpu="17"))
+    assert ("No node has room for 17 cores" in full, "Try less memory or a smaller disk." in full) == (True, True)
     review = hidden(send())
     priced.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 30}])
     refused = ask_alone("POST", "/order", data={**review, "do": "keep"})
@@ -183,24 +187,53 @@ def test_a_place_without_hard_disks_is_offered_though_they_are_overbooked(priced
     assert "north farm" in look_alone("/order")
 
 
+def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, send, ask_alone):
+    """Real nodes have only one kind of disk, and many virtual machines report that theirs is a hard disk."""
+    for farm_id, machine in enumerate((priced.north, priced.south), 1):
+        priced.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 4, "mru": 8, "hru": 50})
+        priced.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "hru": farm_id, "sru": 9}])
+    assert "north farm Oslo, Norway 15.00 EUR" in words(send("", room="5"))
+    for named in ([], [priced.north.node_id]):
+        made = kept(priced, send, ask_alone, room="5", node=named)
+        assert [each["amount"] for each in json.loads(made.json)["prices"]] == ["15.00"]
+    assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in words(send(disk="51"))
+    assert "No node" in words(send(machines="1", ssh_keys="ssh-ed25519 AAAA alice"))
+
+
 def test_nodes_can_be_chosen_also_of_several_farms(priced, send, ask_alone, look_alone):
     """They take turns, and each farmer is paid."""
     north, south = priced.north.node_id, priced.south.node_id
     assert f"/order?node={south}" in look_alone(f"/nodes/{south}").links
     page = look_alone(f"/order?node={south}")
     assert ("6.00 EUR" in page, "4.00 EUR" in page) == (True, False)
-    assert "7.00 EUR" in words(send("", node=south, anywhere="yes")), "the button shows other places, too"
+    assert "7.00 EUR" in words(send("", node=south, drop="computer-1")), "without it, there are other places, too"
+    assert "Try other computers." in words(send(node="nowhere"))
     two = {name: [value, value] for name, value in ONE.items()}
-    assert "frank.3bot, 7.00 EUR grace.3bot, 11.00 EUR" in words(send(**two, node=[north, south]))
+    assert "7.00 EUR to frank.3bot 11.00 EUR to grace.3bot" in words(send(**two, node=[north, south], farm="2"))
     made = kept(priced, send, ask_alone, **two, node=[north, south])
     assert [each.node_id for each in made.data_reservation.containers] == [north, south]
+
+
+def test_what_no_farm_can_run_alone_is_spread_over_several(priced, send, ask_alone):
+    two = {name: [value, value] for name, value in ONE.items()} | {"cpu": ["10", "10"]}
+    assert "north farm and south farm 31.00 EUR and 51.00 EUR" in words(send("", **two))
+    containers = kept(priced, send, ask_alone, **two, farm="0").data_reservation.containers
+    assert {each.node_id for each in containers} == {priced.north.node_id, priced.south.node_id}
+
+
+def test_an_order_can_be_as_short_and_as_small_as_on_the_command_line(priced, send, ask_alone, look_alone):
+    made = kept(priced, send, ask_alone, time="2", unit="hours", memory="0.293")
+    data = made.data_reservation
+    assert (data.expiration_reservation, data.containers[0].capacity.memory) == (NOW + 7200, 300)
+    again = sent_by(look_alone(f"/order?again={made.id}"))
+    assert (again["time"], again["unit"]) == (["2"], ["hours"])
 
 
 def test_users_order_for_themselves(priced, ask_alone, look_alone):
     secret = {"authorization": "Bearer mallory-0123456789-abcdef"}
     assert 'name="customer"' not in look_alone("/order", secret=secret["authorization"][7:]).response.text
     review = ask_alone("POST", "/order", headers=secret, data={**FORM, "do": "review"})
-    assert "Customer mallory.3bot" in words(review)
+    assert "Ordered by mallory.3bot" in words(review)
     ask_alone("POST", "/order", headers=secret, data={**hidden(review), "do": "keep", "tid": str(priced.alice.tid)})
     assert orders(priced) == []
     assert SECRET not in review.text

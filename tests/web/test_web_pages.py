@@ -78,11 +78,11 @@ def test_an_invalid_reservation_never_ran(world, look):
 def test_a_workload_that_failed_is_seen_on_the_first_page_and_in_the_list(world, look):
     reservation = world.bring("deploy")
     world.report(f"{reservation.id}-1", world.north, "error", message="the disk is broken")
-    assert "alice.3bot has a volume that failed the disk is broken" in look("/")
-    assert "1 workload failed" in look("/reservations?state=look")
+    assert "alice.3bot has a disk that failed the disk is broken" in look("/")
+    assert "1 part failed" in look("/reservations?state=look")
     page = look(f"/reservations/{reservation.id}")
-    assert f"The volume {reservation.id}-1 failed the disk is broken." in page
-    assert f"reports that volume {reservation.id}-1 failed" in page
+    assert f"The disk {reservation.id}-1 failed the disk is broken." in page
+    assert f"reports that disk {reservation.id}-1 failed" in page
 
 
 @pytest.mark.slow
@@ -527,8 +527,8 @@ def test_who_deletes_is_told_what_is_removed_from_which_nodes(world, look):
     paths = [f"/reservations/{world.bring(state).id}/delete" for state in ("deploy", "pay")]
     running, waiting = (look(path, secret=SECRET) for path in paths)
     for page in (running, waiting):
-        assert "Customer alice.3bot What disk, 10 GiB Where north farm, node CuN8V…w6yz" in page
-    assert "Its nodes remove its workloads, with their data." in running
+        assert "Ordered by alice.3bot What disk, 10 GiB Where north farm, node CuN8V…w6yz" in page
+    assert "Its nodes remove all of it, with its data." in running
     assert "It never runs." in waiting
 
 
@@ -598,17 +598,18 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
         (
             "create",
             "customer",
-            "Who is paid frank.3bot, account GABC grace.3bot Afterwards 2 of bob.3bot, carol.3bot, dave.3bot must sign,"
-            " too. frank.3bot and grace.3bot must confirm the payment. Then its nodes run it.",
+            "Price as agreed with frank.3bot, account GABC as agreed with grace.3bot Afterwards 2 of bob.3bot,"
+            " carol.3bot, dave.3bot must sign, too. You pay within 10 min."
+            " frank.3bot and grace.3bot must confirm the payment. Then its nodes run it.",
         ),
         (
             "sign",
             "provision",
-            "Who is paid frank.3bot, account GABC grace.3bot Afterwards 1 of carol.3bot, dave.3bot must sign, too."
+            "account GABC as agreed with grace.3bot Afterwards 1 of carol.3bot, dave.3bot must sign, too."
             " frank.3bot and grace.3bot must confirm the payment. Then its nodes run it.",
         ),
-        ("pay", "farmer", "Who is paid frank.3bot, account GABC Afterwards grace.3bot must confirm the payment. Then"),
-        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its nodes remove its workloads"),
+        ("pay", "farmer", "with frank.3bot, account GABC Afterwards grace.3bot must confirm the payment. Then"),
+        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its nodes remove all of it"),
     ],
 )
 def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(own, look_alone, state, purpose, said):
@@ -621,7 +622,8 @@ def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(own, look_
     end = "Otherwise it ends 2027-02-14 08:00 UTC" if purpose == "delete" else "How long 30 d, until 2027-02-14"
     assert end in page
     assert said in page
-    assert "Customer alice.3bot What container, 1 core, 1 GiB disk, 10 GiB" in page
+    assert "Ordered by alice.3bot What container, 1 core, 1 GiB" in page
+    assert "disk, 10 GiB" in page
     assert ("database, 5 GiB" in page) == (purpose != "farmer")
 
 

@@ -91,7 +91,7 @@ def test_a_person_has_orders_and_nodes(own, look_alone):
     own.report(f"{made.id}-1", own.north)
     own.register(own.order(description="Photo archive", **DAYS))
     page = look_alone(f"/people/{own.alice.tid}")
-    assert "Choir 1 volume · runs ends 14 Feb" in page
+    assert "Choir 1 disk · runs ends 14 Feb" in page
     assert repr(page).count("Photo archive") == 1
     farmer = look_alone(f"/people/{own.frank.tid}")
     assert {f"/nodes/{own.north.node_id}", f"/nodes/{own.named.node_id}"} < set(farmer.links)

@@ -38,7 +38,10 @@ def test_a_customer_chooses_an_end_and_reads_what_happens_before_signing(own, lo
     assert f"Now it ends {END}, in 10 d" in look_alone(f"{path}/extend")
     page, sign = follow(look_alone, f"{path}/extend?days=20&date=")
     assert sign == f"{path}/sign?purpose=extend&as={own.alice.tid}&until={NOW + 30 * DAY}"
-    assert "How long 20 d more, until 2027-02-14 08:00 UTC Who is paid frank.3bot grace.3bot" in page
+    assert (
+        "How long 20 d more, until 2027-02-14 08:00 UTC Price as agreed with frank.3bot as agreed with grace.3bot"
+        in page
+    )
     assert (
         "Afterwards 2 of bob.3bot, carol.3bot, dave.3bot must sign, too. frank.3bot and grace.3bot must confirm the "
         "payment. Then it runs until 2027-02-14 08:00 UTC." in page
@@ -83,7 +86,7 @@ def test_a_customer_withdraws_a_request(own, look_alone, running, path):
     own.answer("extend", running, own.alice, until=NOW + 30 * DAY)
     (withdraw,) = {link for link in look_alone(path).links if "until=" in link}
     page = look_alone(withdraw)
-    assert f"Withdraw your request? order 1 , reservation {running.id}" in page
+    assert f"Withdraw your request? order 1 , order {running.id}" in page
     assert f"Afterwards Then it runs until {END}. Sign" in page
 
 
@@ -171,7 +174,7 @@ def test_a_node_that_was_given_up_is_named(own, look_alone, running, path):
     assert "grace.3bot has to return a payment to alice.3bot It was for the order: a node was given up." in page
     assert f"nothing: node {name} was given up" in look_alone("/reservations")
     back = look_alone(f"{path}/returned?from={own.grace.tid}", secret=SECRET)
-    assert f"These workloads are deleted, with their data: {running.id}-2." in back
+    assert f"These parts are deleted, with their data: {running.id}-2." in back
 
 
 def test_the_page_of_a_silent_node_has_the_commands_to_pause_it_and_to_give_it_up(own, look_alone):
@@ -197,17 +200,21 @@ def test_who_pays_and_who_was_paid_read_the_price(own, look_alone):
         wallet_addresses=["BE68 5390"],
     )
     days = {"expiration_provisioning": NOW + 7 * DAY, "expiration_reservation": NOW + 30 * DAY}
-    made = own.bring("pay", own.order(**days))
+    made = own.bring("sign", own.order(**days))
     path = f"/reservations/{made.id}"
-    pay = "It costs: frank.3bot, 0.50 EUR, account BE68 5390. Write “order 1” beside the payment."
-    assert f"Otherwise it becomes invalid in 7 d. {pay}" in look_alone(path)
-    assert "Who is paid frank.3bot, 0.50 EUR, account BE68 5390" in look_alone(f"{path}/sign", follow_redirects=True)
+    assert ("It costs 0.50 EUR." in look_alone(path), "BE68" in look_alone(path)) == (True, False), "not due yet"
+    own.sign(made, "provision", own.bob, own.carol)
+    pay = "alice.3bot pays 0.50 EUR to frank.3bot Account BE68 5390. Write “order 1” beside the payment."
+    own.clock.now += 60
+    assert pay in look_alone(path)
+    assert "Otherwise it becomes invalid in 7 d." in look_alone(path)
+    assert "Price 0.50 EUR to frank.3bot, account BE68 5390" in look_alone(f"{path}/sign", follow_redirects=True)
     own.sign(made, "farmer", own.frank)
-    added = "Who is paid frank.3bot, 1.00 EUR, account BE68 5390"
+    added = "Price 1.00 EUR to frank.3bot, account BE68 5390"
     assert added in follow(look_alone, f"{path}/extend?days=60")[0]
     own.extend(made, NOW + 90 * DAY)
     assert added in look_alone(f"{path}/sign?purpose=extend-paid&as={own.frank.tid}")
-    assert f"Waits for frank.3bot to confirm payment. {pay.replace('0.50', '1.00')}" in look_alone(path)
+    assert pay.replace("0.50", "1.00") in look_alone(path)
     own.answer("extend-paid", made, own.frank, until=NOW + 90 * DAY)
     own.sign(made, "delete", own.bob, own.carol)
     assert "frank.3bot has to return 1.00 EUR to alice.3bot" in look_alone(path)

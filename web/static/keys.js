@@ -167,7 +167,7 @@ offer();
 async function showDevice() {
   const place = $("#device"), name = `order ${place?.dataset.id}`;
   if (!place) return;
-  const choose = $("label", place), save = $("a", place), picture = $("figure", place), file = localStorage[name];
+  const choose = $("label", place), save = $("a[download]", place), picture = $("figure", place), file = localStorage[name];
   choose.hidden = !!file;
   save.hidden = !file;
   $("input", choose).onchange = async event => { localStorage[name] = await event.target.files[0].text(); showDevice(); };
@@ -193,6 +193,7 @@ if (canSign && $("#enter")) list().then(number => {
   [form.seed.value, form.of.value] = [seed, of];
   $("button.first", form).focus();
 });
+else if ($("#enter")) $("#by-secret").open = true;
 else if (canSign && $("#keys")) list();
 if (canSign && $("#add-key")) {
   const scanning = $("#scan"), file = $("#add-key [type=file]");

@@ -78,7 +78,9 @@ document.body.addEventListener("htmx:beforeSwap", event => {
   const isAway = xhr.status === 503;  // for a moment: keep the page, and try again later
   event.detail.shouldSwap = !isAway && !$("#held") && xhr.responseText.includes('id="main"');  // also pages that refuse, but not those of a proxy
   if (isAway) { live.pause = 10000; live.refresh(event); }
-  if (new URL(xhr.responseURL).pathname === `${root}login`) { event.detail.shouldSwap = false; location.reload(); }  // the session has ended
+  if (new URL(xhr.responseURL).pathname !== `${root}login`) return;
+  event.detail.shouldSwap = false;  // the session has ended
+  if ($("#order")) say("You are logged out. Log in in another window, and go on here."); else location.reload();
 });
 document.body.addEventListener("htmx:afterSwap", () => {
   localize();
@@ -103,12 +105,17 @@ addEventListener("click", async event => {
 });
 
 addEventListener("keydown", event => {
-  if (event.target.matches("input, textarea") || event.ctrlKey || event.metaKey || event.altKey || $("dialog[open]")) return;
+  if (event.target.matches("input, textarea, select") || event.ctrlKey || event.metaKey || event.altKey || $("dialog[open]")) return;
   const places = $$("nav.main a"), rows = $$("a.res"), at = rows.indexOf(document.activeElement);
   if (event.key === "/") { event.preventDefault(); $("#search") ? $("#search").focus() : location.assign(`${root}reservations#search`); }
   if (event.key === "?") $("#help").showModal();
   if (places[event.key - 1]) places[event.key - 1].click();
   if (event.key === "j" || event.key === "k") rows[Math.max(0, Math.min(rows.length - 1, at + (event.key === "j" ? 1 : -1)))]?.focus();
+});
+
+// On the way back to the form for an order, the browser restores what was typed, but shows the first prices.
+addEventListener("pageshow", event => {
+  if ($("#order") && (event.persisted || performance.getEntriesByType("navigation")[0].type === "back_forward")) setTimeout(() => htmx.trigger("body", "prices"));
 });
 
 localize();

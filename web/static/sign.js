@@ -22,9 +22,14 @@ async function prepare() {
 }
 
 // Register an order as it is shown, and put its number into the text to sign. If this is repeated, the server finds the first one.
-async function register({bytes: text, tid, token}) {
+async function register({bytes: text, tid, token, key}) {
   const shown = new TextDecoder().decode(bytes(text)), json = shown.slice(shown.indexOf("\n") + 1);
-  const {id} = await send("POST", "reservations", {customer_tid: +tid, json}, "Nothing was ordered: ", {"idempotency-key": token});
+  const order = () => send("POST", "reservations", {customer_tid: +tid, json}, "Nothing was ordered: ", {"idempotency-key": token});
+  const {id} = await order().catch(async error => {
+    if (error.status !== 401 && error.status !== 403) throw error;
+    await logIn(key, tid);  // the session has ended since the page was made
+    return order();
+  });
   if ($("#access")) localStorage[`order ${id}`] = decodeURIComponent($("#access").href.split(",")[1]);  // for the page of the order
   Object.assign(form.dataset, {id, bytes: hex(new TextEncoder().encode(shown.replace(" 0 ", ` ${id} `)))});
 }

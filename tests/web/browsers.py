@@ -1,0 +1,115 @@
+"""Chromium for tests, and what they find out with it: what a code says, and what keeps people out of a page."""
+
+import os
+import shutil
+import subprocess
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+
+if shutil.which("chromium") is None and "CI" not in os.environ:
+    pytest.skip("Chromium is not installed", allow_module_level=True)
+
+from playwright.sync_api import expect, sync_playwright
+
+PATIENCE = 60_000  # milliseconds; a busy machine may take its time
+LEVELS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"]
+WIDTHS = (320, 390, 768, 1024, 1920)
+PHONE = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True}
+AXE, READER = ("axe-core@4", "axe.min.js"), ("jsqr@1", "dist/jsQR.js")
+
+expect.set_options(timeout=PATIENCE)
+
+
+@pytest.fixture(scope="module")
+def browser():
+    """Chromium."""
+    with sync_playwright() as playwright:
+        started = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        yield started
+        started.close()
+
+
+@pytest.fixture
+def open_page(browser):
+    """Open a page in a browser of its own, as on another device: ``open_page(address, path)``.
+
+    The page has a list ``sent`` of its requests. A request to another host, or a failed script, fails the test.
+    """
+    contexts, complaints = [], []
+
+    def opened(address, path="/", *, width=1440, **options):
+        context = browser.new_context(base_url=address, **{"viewport": {"width": width, "height": 900}, **options})
+        context.set_default_timeout(PATIENCE)
+        contexts.append(context)
+        page = context.new_page()
+        page.sent = []
+        page.on("request", lambda sent: page.sent.append(f"{sent.url} {sent.post_data}"))
+        page.on("request", lambda sent: None if address in sent.url else complaints.append(sent.url))
+        page.on("pageerror", lambda error: complaints.append(str(error)))
+        if path:
+            page.goto(path)
+        return page
+
+    yield opened
+    for context in contexts:
+        context.close()
+    assert complaints == []
+
+
+@cache
+def script(package, file):
+    """Return a script of a package on npm."""
+    with TemporaryDirectory() as folder:
+        command = ["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, package]
+        subprocess.run(command, check=True)
+        return Path(folder, "node_modules", package.partition("@")[0], file).read_text(encoding="utf-8")
+
+
+def findings(page):
+    """Return what keeps people out of a page: on a phone, at a desk and by night."""
+    page.evaluate(script(*AXE))
+    before, told = page.viewport_size, []
+    if len(main := page.locator(".first:visible").all_inner_texts()) > 1:
+        told.append((0, "", f"has several main buttons: {main}"))
+    for width in WIDTHS:
+        page.set_viewport_size({"width": width, "height": 900})
+        if (wide := page.evaluate("document.documentElement.scrollWidth")) > width:
+            told.append((width, "", f"is {wide} wide"))
+        # There are two layouts, and only colours differ by night.
+        for theme, rules in {"dark": ["color-contrast"], "light": LEVELS}.items() if width in (320, 1920) else ():
+            page.emulate_media(color_scheme=theme)
+            found = page.evaluate("rules => axe.run({runOnly: rules})", rules)
+            told += [(width, theme, f"{each['id']}: {each['nodes'][0]['html']}") for each in found["violations"]]
+    page.set_viewport_size(before)
+    return told
+
+
+def read_code(page):
+    """Return the text of the QR code on a page."""
+    page.evaluate(script(*READER))
+    return page.evaluate("""() => {
+        const canvas = document.querySelector("#shown canvas, #device canvas"), {width, height} = canvas;
+        const big = new OffscreenCanvas(width * 4 + 40, height * 4 + 40), context = big.getContext("2d");
+        context.fillStyle = "white";
+        context.fillRect(0, 0, big.width, big.height);
+        context.imageSmoothingEnabled = false;
+        context.drawImage(canvas, 20, 20, width * 4, height * 4);
+        return jsQR(context.getImageData(0, 0, big.width, big.height).data, big.width, big.height).data;
+    }""")
+
+
+def download(page, link="Save the file"):
+    """Return the text of the file behind a link."""
+    with page.expect_download() as started:
+        page.get_by_role("link", name=link).click()
+    return Path(started.value.path()).read_text(encoding="utf-8")
+
+
+def join(page, name):
+    """Join with a name, and return the content of the file with the new key."""
+    page.get_by_label("New here?").fill(name)
+    page.get_by_role("button", name="Join").click()
+    return download(page)

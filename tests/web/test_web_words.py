@@ -1,0 +1,57 @@
+"""The pages that ask a customer for something need no glossary."""
+
+import re
+from html import unescape
+
+import pytest
+from http_app import Server
+from world import NOW
+
+ALICE = {"authorization": "Bearer alice-0123456789-abcdef"}
+DAYS = {"expiration_provisioning": NOW + 86400, "expiration_reservation": NOW + 30 * 86400}
+ORDER = {"image": "https://hub.example/shop.flist", "size": "1", "room": "1", "signer": "bob.3bot", "do": "review"}
+WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines": "1", "ssh_keys": "none", "signer": ""}
+
+
+@pytest.fixture(scope="module")
+def glossary(repository):
+    """The words that the glossary explains, also in the plural."""
+    text = (repository / "docs/glossary.md").read_text(encoding="utf-8")
+    words = [word for names in re.findall(r"^\| (.+?) \|", text, re.MULTILINE)[1:] for word in names.split(", ")]
+    assert "workload" in words
+    return re.compile(rf"\b(?:{'|'.join((*words, 'reservation', 'volume'))})s?\b", re.IGNORECASE)
+
+
+@pytest.fixture
+def read(own):
+    """Read a page as alice, without the menu, and without what is folded away for terminals."""
+    server = Server(own, secrets={f"user:{own.alice.tid}": ALICE["authorization"].removeprefix("Bearer ")})
+
+    def words(path, **form):
+        response = server("POST" if form else "GET", path, headers=ALICE, data=form)
+        assert response.status_code == 200, path
+        main = re.search("<main.*</main>", response.text, re.DOTALL)[0]
+        shown = re.sub(r'<details id="terminal".*?</details>|<pre.*?</pre>|<[^>]*>', " ", main, flags=re.DOTALL)
+        return re.sub(
+            r"(north|south|named) farm|Workload manager|https://\S+", "", unescape(shown)
+        )  # names
+
+    yield words
+    server.stop()
+
+
+def test_no_page_asks_a_customer_for_a_word_of_the_glossary(own, read, glossary):
+    alone = {"signing_request_delete": {"signers": []}, **DAYS}
+    new, running = own.bring("create", own.every_kind(**alone)), own.bring("deploy", own.every_kind(**alone))
+    own.report(f"{running.id}-3", own.north, "error")
+    lost = own.bring("deploy", own.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **alone))
+    own.call("nodes_remove", node_id="node-1", lost=True)
+    sign = f"sign?as={own.alice.tid}&purpose="
+    paths = ["/login", "/account", "/notifications", f"/people/{own.alice.tid}", "/order", f"/order?again={new.id}"]
+    paths += [f"/reservations/{new.id}/{sign}customer", f"/reservations/{lost.id}/returned?from={own.frank.tid}"]
+    acts = ("extend", f"{sign}extend&until={NOW + 60 * 86400}", f"{sign}delete", "retry?workload=3")
+    pages = {path: read(path) for path in (*paths, *(f"/reservations/{running.id}/{act}" for act in acts))}
+    pages["review"] = read("/order", **ORDER)
+    pages["mistakes"] = read("/order", **WRONG)
+    assert "Order this?" in pages["review"]
+    assert {name: found for name, words in pages.items() if (found := glossary.findall(words))} == {}
