@@ -162,9 +162,7 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
     farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
     found = {node.node_id: node for farm_id in farms for node in manager.nodes_find(farm_id=farm_id).nodes}
     # If a server leaves a node out of a long list, its offer is unknown, and the registration decides.
-    nodes = [
-        found.get(node_id, SimpleNamespace(node_id=node_id, kinds=OFFERS, total=BOUNDLESS)) for node_id in node_ids
-    ]
+    nodes = [found.get(each, SimpleNamespace(node_id=each, kinds=OFFERS, total=BOUNDLESS)) for each in node_ids]
     for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
         if not getattr(node, "approved", True):
             message = f"{name} is not approved: its farmer does it with workloadmanager node approve {quote(name)}"

@@ -1,7 +1,5 @@
 """The routes of the dashboard. Each page is rendered in a thread."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging
@@ -34,7 +32,8 @@ from ._person import home_page, person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import delete_page, extend_page, remind_page, retry_page, returned_page, sign_page
-from ._site import Facts, Redirect, Site, Visit, date, noun_of, span
+from ._site import Facts, Redirect, Site, Visit
+from ._words import date, noun_of, span
 
 _SLASH = "\0"
 """Stands for an encoded slash while a path is matched. No path has it otherwise, as no name has it."""
@@ -64,6 +63,7 @@ _HEADERS = {
     "referrer-policy": "same-origin",
     "x-content-type-options": "nosniff",
 }
+_Page = Callable[[Visit], Facts]
 _STATUS = {"input": 400, "permission": 403, "not_found": 404, "conflict": 409}
 
 
@@ -127,28 +127,21 @@ class _Pages:
             trim_blocks=True,
             lstrip_blocks=True,
         )
-        self._environment.filters |= {
-            "number": "{:,}".format,
-            "time": _time,
-            "span": span,
-            "date": date,
-            "noun": noun_of,
-        }
+        self._environment.filters.update(number="{:,}".format, time=_time, span=span, date=date, noun=noun_of)
         self._environment.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
         self._environment.globals |= {"static": f"/static/{_digest()}", "grid": site.title}
 
-    def route(self, path: str, template: str, make: Callable[[Visit], Facts]) -> Route:
+    def route(self, path: str, template: str, make: _Page) -> Route:
         """Return the route of a page."""
         methods = ["GET", "POST"] if template in ("decide", "notify", "order") else ["GET"]
         return NameRoute(path, self.handler(template, make), methods=methods)
 
-    def handler(self, template: str, make: Callable[[Visit], Facts]) -> Callable[[Request], Awaitable[Response]]:
+    def handler(self, template: str, make: _Page) -> Callable[[Request], Awaitable[Response]]:
         """Return the handler of a page. ``make`` returns the data for the template."""
 
         async def answer(request: Request) -> Response:
-            if request.method == "POST":
-                request.state.form = await _form(request)
-            return await asyncio.to_thread(self._answer, request, template, make)
+            form = await _form(request) if request.method == "POST" else None
+            return await asyncio.to_thread(self._answer, request, form, template, make)
 
         return answer
 
@@ -167,9 +160,9 @@ class _Pages:
         text = self._environment.get_template("login.html").render(problem=problem, after=after, joins=joins)
         return HTMLResponse(text, 403 if problem else 200, _HEADERS)
 
-    def _answer(self, request: Request, template: str, make: Callable[[Visit], Facts]) -> Response:
+    def _answer(self, request: Request, form: QueryParams | None, template: str, make: _Page) -> Response:
         try:
-            visit = Visit(self._site, request, self._site.who(request))
+            visit = Visit(self._site, request, form)
         except WorkloadManagerError:  # a wrong secret, or too many failed logins
             return _to_login(request)
         if visit.caller.role is Role.stranger:

@@ -1,9 +1,6 @@
 """The page "Health"."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from ..bcdb import Histogram
 from ..errors import PermissionDenied
@@ -15,23 +12,13 @@ _WIDTH, _HEIGHT = 600, 90
 """The size of the commit chart."""
 
 
-class Call(NamedTuple):
-    """The number of calls and refusals, with median and 99th percentile in milliseconds."""
-
-    name: str
-    number: int
-    median: str
-    p99: str
-    refused: int
-
-
 def health_page(visit: Visit) -> Facts:
     """Return the data of the page.
 
     Raises:
         PermissionDenied: the user is neither the operator nor a guest.
     """
-    if not visit.sees_health:
+    if not visit.sees_nodes:
         raise PermissionDenied("only the operator can see this page")
     health = visit.site.health()
     checks = sorted(health.checks, key=lambda check: tuple(State).index(check.state), reverse=True)
@@ -50,15 +37,17 @@ def health_page(visit: Visit) -> Facts:
     }
 
 
-def _calls(visit: Visit) -> list[Call]:
-    """Return the figures of all calls since the start, the most frequent call first."""
-    found = []
-    for name, meter in visit.site.context.meters.all().items():
+def _calls(visit: Visit) -> list[Facts]:
+    """Return the figures of all calls since the start, with times in milliseconds; the most frequent call first."""
+    found: list[Facts] = []
+    meters = visit.site.context.meters.all()
+    for name, meter in sorted(meters.items(), key=lambda item: -sum(item[1].handled.counts)):
         times = meter.stored if sum(meter.stored.counts) else meter.handled
         number, refused = sum(meter.handled.counts), sum(meter.refused.values())
         if number or refused:
-            found.append(Call(name, number, _quantile(times, 0.5), _quantile(times, 0.99), refused))
-    return sorted(found, key=lambda call: -call.number)
+            median, p99 = _quantile(times, 0.5), _quantile(times, 0.99)
+            found.append({"name": name, "number": number, "median": median, "p99": p99, "refused": refused})
+    return found
 
 
 def _quantile(times: Histogram, share: float) -> str:

@@ -1,14 +1,14 @@
 """Describes the history of reservations in sentences."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
+from itertools import groupby
 from typing import Any, NamedTuple
 
 from ..actors import ASSUMED
 from ..rules import Case, Purpose, Result, ResultState, WorkloadKind, parse_gwid, quorum
-from ._site import Visit, count, noun_of
+from ._site import Visit
+from ._words import count, noun_of
 
 _REPORT = "set_workload_result"
 _SIGNED = {
@@ -120,22 +120,14 @@ def _who(visit: Visit, entry: Any) -> str:  # noqa: ANN401 - an object of a mode
 
 def together(lines: Sequence[Line]) -> list[Line]:
     """Merge consecutive lines that report the same about several workloads."""
-    merged: list[Line] = []
-    alike: list[Line] = []
-    for line in (*lines, None):
-        if alike and (line is None or line.alike != alike[0].alike):
-            merged.append(_one_line(alike))
-            alike = []
-        if line is not None and line.alike:
-            alike.append(line)
-        elif line is not None:
-            merged.append(line)
+    merged = list[Line]()
+    for alike, group in groupby(lines, lambda line: line.alike):
+        run = list(group)
+        merged += [_one_line(run)] if alike and len(run) > 1 else run
     return merged
 
 
 def _one_line(lines: Sequence[Line]) -> Line:
-    if len(lines) == 1:
-        return lines[0]
     nodes = dict.fromkeys(line.who for line in lines)
     who = f"{len(nodes)} nodes" if len(nodes) > 1 else lines[0].who
     does = "run" if lines[0].alike == "runs" and len(nodes) > 1 else lines[0].alike

@@ -1,7 +1,5 @@
 """The page "Nodes" and the page of one node."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from itertools import islice
@@ -10,7 +8,8 @@ from shlex import quote
 from ..bcdb import Filter
 from ..directory import NodeRoom, rooms_of_nodes, rooms_together
 from ._reservations import list_rows
-from ._site import Facts, Visit, count, span
+from ._site import Facts, Visit
+from ._words import count, span
 
 _MOST_SQUARES = 2000
 _MOST_DRAWN = 500
@@ -24,7 +23,7 @@ _RESOURCES = (("cpu", "CPU", "cores"), ("memory", "Memory", "MiB"), ("ssd", "SSD
 
 def nodes_page(visit: Visit) -> Facts:
     """Return the data of the page."""
-    wanted = next(visit.numbers("farm"), 0)
+    wanted = visit.number("farm")
     nodes = rooms_of_nodes(visit.site.context, wanted)
     looks = Counter(_look(visit, each) for each in nodes)
     return {
@@ -129,7 +128,7 @@ def node_page(visit: Visit) -> Facts:
     node, place = next(each for each in farm if each.node_id == node_id), visit.place(node_id)
     look, waiting = _look(visit, node), _waiting(visit, node_id)
     others = sum(not _look(visit, each) for each in farm if each is not node)
-    rows, older = list_rows(visit, Filter(node_id=node_id, to_id=next(visit.numbers("cursor"), 0), newest=True))
+    rows, older = list_rows(visit, Filter(node_id=node_id, to_id=visit.number("cursor"), newest=True))
     return {
         "id": node_id,
         "farm": place,

@@ -1,7 +1,5 @@
 """The page on which users choose what they are told, and where (``docs/notifications.md``)."""
 
-from __future__ import annotations
-
 from ..directory import KINDS
 from ..errors import InputError, PermissionDenied
 from ._site import Facts, Redirect, Visit
@@ -14,7 +12,7 @@ def notify_page(visit: Visit) -> Facts:
         PermissionDenied: only users have messages.
         Redirect: this page, after it was stored.
     """
-    tid, form, problem = visit.caller.tid, getattr(visit.request.state, "form", None), ""
+    tid, form, problem = visit.caller.tid, visit.form, ""
     if not tid:
         raise PermissionDenied("messages are for users; log in as one")
     wishes = visit.call("users_get_notifications", tid=tid)

@@ -1,7 +1,5 @@
 """Who has to act next: the pages "Now" and "People"."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Sequence
@@ -9,25 +7,13 @@ from itertools import islice
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from ..actors import Happened, sees_queues
+from ..actors import Happened
 from ..bcdb import Filter
-from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, ResultState, WorkloadKind, parse_gwid, tasks_of
+from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, tasks_of
 from ._history import Line, lines_of
-from ._site import (
-    ACTS,
-    DAY,
-    EVERYBODY,
-    HOUR,
-    Facts,
-    Visit,
-    count,
-    in_a_line,
-    isolated,
-    line_of,
-    noun_of,
-    sign_path,
-    span,
-)
+from ._reservation import items_of
+from ._site import EVERYBODY, Facts, Visit, sign_path
+from ._words import ACTS, DAY, HOUR, count, in_a_line, isolated, line_of, noun_of, span
 
 _FEW = 7
 """People and nodes that are shown without "Show all"."""
@@ -43,7 +29,6 @@ _MOST_ROWS = 500
 """More people and nodes would make the page slow."""
 _MOST_DEADLINES = 20_000
 _MOST_NEWS = 7
-_NEWEST = Filter(newest=True)
 
 
 class Actor(NamedTuple):
@@ -78,7 +63,6 @@ def now_page(visit: Visit) -> Facts:
         "actors": [row for each in shown if (row := _actor(visit, each))],
         "is_all": is_all,
         "more": len(actors) - len(shown),
-        "sees_nodes": sees_queues(visit.caller),
         "hours": _hours(visit),
         "news": _news(visit),
     }
@@ -123,7 +107,9 @@ def _actor(visit: Visit, actor: Any) -> Actor | None:  # noqa: ANN401 - as above
     cases, name = visit.cases(actor.reservations[:_MOST_TITLES]), visit.person(int(actor.who))
     one, several = _DOES[actor.does]
     if actor.does == "look":
-        kind, message = _failure(cases[0])
+        failures = ((each.kind, each.message) for each in items_of(visit, cases[0]) if each.mark == "bad")
+        kind, message = next(failures, ("container", "it no longer exists"))
+        message = in_a_line(message, _MOST_MESSAGE) or "the node gave no reason"
         link = f"/reservations/{cases[0].reservation.id}"
         return Actor(kind, name, one.format(noun_of(kind)), (), message, "failed", is_urgent=True, link=link)
     number, waiting = actor.number, _waiting(visit, cases, actor)
@@ -155,16 +141,6 @@ def _waiting(visit: Visit, cases: Sequence[Case], actor: Any) -> list[Case]:  # 
     """Return the reservations that still wait for a person."""
     task, now = (actor.who, actor.does), visit.deadline_time
     return [case for case in cases if task in {(each.who, each.does) for each in tasks_of(case, now=now)}]
-
-
-def _failure(case: Case) -> tuple[str, str]:
-    """Return the kind of the first failed workload, and the message of its node."""
-    kinds = {placement.workload_id: WorkloadKind(placement.kind).name for placement in case.placements}
-    for result in case.reservation.results:
-        if int(result.state) == ResultState.error:
-            message = in_a_line(result.message, _MOST_MESSAGE) or "the node gave no reason"
-            return kinds[parse_gwid(result.workload_id).workload_id], message
-    return "container", "it no longer exists"
 
 
 def _state(visit: Visit, name: str) -> Facts:
@@ -209,7 +185,7 @@ def _news(visit: Visit) -> list[tuple[int, str, Line]]:
     ids = list(dict.fromkeys(each.reservation_id for each in latest if each.entry))[:_MOST_NEWS]
     with visit.site.context.store.read() as reader:
         if len(ids) < _MOST_NEWS:  # after a server start, the newest reservations stand in
-            ids += [each for each in islice(reader.find_ids(_NEWEST), _MOST_NEWS) if each not in ids]
+            ids += [each for each in islice(reader.find_ids(Filter(newest=True)), _MOST_NEWS) if each not in ids]
         entries = {number: [documents.history.decode(each) for each in reader.history(number)] for number in ids}
     found = [
         (case.reservation.id, line_of(case), line)
@@ -225,7 +201,7 @@ _MOST_COUNTED = 100
 
 def people_page(visit: Visit) -> Facts:
     """Return the data of the page."""
-    first = next(visit.numbers("cursor"), 0)
+    first = visit.number("cursor")
     users = visit.call("users_list", cursor=first, limit=_PAGE + 1).users
     farms = defaultdict[int, list[str]](list)
     for farm in visit.call("farms_list").farms:

@@ -4,8 +4,6 @@ Each button of the form sends everything that was typed, so it also works withou
 draft, and stores nothing before the customer agrees.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from contextlib import suppress
@@ -18,21 +16,13 @@ from typing import Any, NamedTuple
 from starlette.datastructures import QueryParams
 
 from ..directory import nodes_with_room
-from ..drafts import (
-    DATA,
-    PAYING,
-    Container,
-    Wish,
-    complete,
-    default_image,
-    draft_of,
-    farms_with_room,
-)
+from ..drafts import DATA, PAYING, Container, Wish, complete, default_image, draft_of, farms_with_room
 from ..errors import InputError, WorkloadManagerError
 from ..rules import Price, Purpose, Room, Terms, open_case, placements_of, prices_of, signed_bytes, with_signature
 from ._order_form import PARTS, OrderForm, fields_of, person_of
-from ._sign import afterwards, words_of
-from ._site import Facts, Redirect, Visit, sign_path, title_of
+from ._sign import afterwards, signing, words_of
+from ._site import Facts, Redirect, Visit, sign_path
+from ._words import title_of
 
 _SIZES = {"image", "cpu", "memory", "disk", "size", "room", "machines", "time"}
 """The fields that decide where there is room, and what it costs."""
@@ -57,11 +47,11 @@ def order_page(visit: Visit) -> Facts:
     Raises:
         Redirect: the page to sign the order.
     """
-    given: QueryParams = getattr(visit.request.state, "form", visit.request.query_params)
-    again = next(visit.numbers("again"), 0) if visit.request.method == "GET" else 0
+    given = visit.request.query_params if visit.form is None else visit.form
+    again = visit.number("again") if visit.form is None else 0
     if again:
         given = fields_of(visit.site.context, visit.call("reservation_get", reservation_id=again))
-    form, does = OrderForm(given), given.get("do", "") if visit.request.method == "POST" else ""
+    form, does = OrderForm(given), (visit.form or {}).get("do", "")
     added = _change_parts(visit, form, given)
     wish, seconds = form.wish(), form.seconds()
     is_right = not any(name.partition("-")[0] in _SIZES for name in form.wrong)
@@ -100,7 +90,7 @@ def order_page(visit: Visit) -> Facts:
 def _change_parts(visit: Visit, form: OrderForm, given: QueryParams) -> str:
     """Add or remove the part of the order whose button was pressed. Return the kind that was added."""
     added, (kind, _, number) = given.get("add", ""), given.get("drop", "").partition("-")
-    if visit.request.method == "GET" and not any(parts for kind, parts in form.parts.items() if kind != "computer"):
+    if visit.form is None and not any(parts for kind, parts in form.parts.items() if kind != "computer"):
         added = "container"
     if kind in PARTS:
         form.parts[kind] = [each for place, each in enumerate(form.parts[kind], 1) if str(place) != number]
@@ -111,7 +101,7 @@ def _change_parts(visit: Visit, form: OrderForm, given: QueryParams) -> str:
         with suppress(WorkloadManagerError):  # there is no node yet
             new["image"] = default_image(_calls(visit), Wish(containers=[Container()]))
     form.parts[added].append(new)
-    return added if visit.request.method == "POST" else ""
+    return added if visit.form else ""
 
 
 def _calls(visit: Visit) -> Any:  # noqa: ANN401 - what drafts need of a workload manager
@@ -190,13 +180,7 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
             ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
         ],
         "button": "Sign the order",
-        "purpose": "customer",
-        "signer": {"tid": tid, "name": visit.person(tid), "key": visit.key(tid)},
-        "others": [],
-        "until": 0,
-        "can_decline": False,
-        "text": text.decode(),
-        "bytes": text.hex(),
+        **signing(visit, Purpose.customer, tid, text),
         "json": made.json,
         "token": token_urlsafe(),
         "access": draft.access,

@@ -1,7 +1,5 @@
 """The fields of the form for an order: what people type, what is wrong with it, and how an earlier order fills it."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -16,7 +14,7 @@ from ..drafts import Container, Wish, image_address, ssh_keys_of, variables_of
 from ..errors import InputError, NotFound, WorkloadManagerError
 from ..rules import container_room
 from ..schema import to_dict
-from ._site import DAY, HOUR
+from ._words import DAY, HOUR
 
 PARTS: Mapping[str, Mapping[str, str]] = {
     "container": {"image": "", "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""},
@@ -95,10 +93,11 @@ class OrderForm:
 
     def seconds(self) -> int:
         """Return for how long the order is; 0 after a mistake."""
-        seconds = 0
-        with self.field("time"):
-            seconds = number_of(self.once["time"], most=10_000, unit=HOUR if self.once["unit"] == "hours" else DAY)
-        return seconds
+        try:
+            return number_of(self.once["time"], most=10_000, unit=HOUR if self.once["unit"] == "hours" else DAY)
+        except InputError as error:
+            self.wrong["time"] = _sentence(error.message)
+            return 0
 
     def wish(self) -> Wish:
         """Return what the customer wants."""

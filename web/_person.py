@@ -1,9 +1,8 @@
 """The page of a person: what waits for them, their orders and their nodes. Users begin here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from operator import itemgetter
+from typing import Any
 
 from ..bcdb import Filter
 from ..directory import rooms_of_nodes
@@ -12,9 +11,9 @@ from ..rules import OPEN, PURPOSE_OF, SIGNING, next_deadline, refunds_of, unpaid
 from ..schema import brief
 from ._nodes import farms_of
 from ._now import now_page
-from ._reservation import sum_of
 from ._reservations import list_rows
-from ._site import PAYMENTS, Facts, Redirect, Visit, line_of, sign_path
+from ._site import PAYMENTS, Facts, Redirect, Visit, sign_path
+from ._words import line_of, sum_of
 
 _MOST = 20
 """The things that are listed, the most urgent first."""
@@ -33,20 +32,6 @@ TODO = {
 """The icon, the words and the button for each task."""
 
 
-class Todo(NamedTuple):
-    """Something that waits for a person."""
-
-    until: int  # the deadline; 0 for at once
-    id: int  # the reservation
-    title: str
-    icon: str
-    does: str
-    price: str
-    due: str
-    path: str
-    button: str
-
-
 def home_page(visit: Visit) -> Facts:
     """Return the data of the page "Now".
 
@@ -60,12 +45,13 @@ def home_page(visit: Visit) -> Facts:
 
 def person_page(visit: Visit) -> Facts:
     """Return the data of the page."""
-    if not visit.key(tid := visit.number):
+    if not visit.key(tid := visit.path_id):
         raise NotFound(f"there is no user {brief(visit.request.path_params['id'])}")
     actors = visit.call("reservations_attention", who=str(tid)).actors
-    todo = sorted(each for actor in actors for each in _todo_of(visit, actor, tid))[:_MOST]
+    things = [each for actor in actors for each in _todo_of(visit, actor, tid)]
+    todo = sorted(things, key=itemgetter("until", "id"))[:_MOST]
     orders, older = list_rows(visit, Filter(customer_tid=tid, states=OPEN, newest=True))
-    listed = {each.id for each in todo}
+    listed = {each["id"] for each in todo}
     farms = {farm.id for farm in visit.call("farms_list").farms if farm.threebot_id == tid}
     nodes = [each for each in rooms_of_nodes(visit.site.context) if each.farm_id in farms] if farms else []
     return {
@@ -81,7 +67,7 @@ def person_page(visit: Visit) -> Facts:
     }
 
 
-def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Todo]:  # noqa: ANN401 - an object of a schema
+def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: ANN401 - an object of a schema
     """Yield the reservations that wait for one task of a person."""
     icon, does, button = TODO[actor.does]
     for case in visit.cases(actor.reservations[:_MOST]):
@@ -94,14 +80,14 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Todo]:  # noqa: ANN
         if purpose:
             path = sign_path(number, purpose, tid)
         names = {"customer": visit.person(customer), "farmers": " and ".join(map(visit.person, farmers))}
-        yield Todo(
-            until=until,
-            id=number,
-            title=line_of(case),
-            icon=icon,
-            does=does.format(**names),
-            price=sum_of(prices) if until else " and ".join(filter(None, returned)),
-            due=f"{'invalid' if case.state in SIGNING else 'ends'} in {visit.left(until)}" if until else "",
-            path=path,
-            button=button,
-        )
+        yield {
+            "until": until,  # 0 for at once
+            "id": number,
+            "title": line_of(case),
+            "icon": icon,
+            "does": does.format(**names),
+            "price": sum_of(prices) if until else " and ".join(filter(None, returned)),
+            "due": f"{'invalid' if case.state in SIGNING else 'ends'} in {visit.left(until)}" if until else "",
+            "path": path,
+            "button": button,
+        }

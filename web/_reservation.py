@@ -1,43 +1,16 @@
 """The page of one reservation: what it waits for, its nodes and workloads, signatures and history."""
 
-from __future__ import annotations
-
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from decimal import Decimal
 from typing import Any, NamedTuple
 
+from .. import rules
 from ..actors import payments_of
-from ..rules import (
-    PURPOSE_OF,
-    SIGNING,
-    Answer,
-    Case,
-    Found,
-    NextAction,
-    Price,
-    Purpose,
-    WorkloadKind,
-    WorkloadStatus,
-    answers_at,
-    can_sign,
-    guests_of,
-    next_deadline,
-    node_address,
-    quorum,
-    refunds_of,
-    signers_of,
-    statuses_of,
-    tasks_of,
-    unpaid,
-    who_signs,
-    why_invalid,
-    workloads_of,
-)
+from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Price, Purpose, WorkloadKind, WorkloadStatus
 from ..schema import NOT_SET
 from ._history import Line, lines_of, together
 from ._reservations import Standing, standing_of
-from ._site import ACTS, LATER, STATES, Facts, Visit, count, date, kinds_of, noun_of, sign_path, span, title_of
+from ._site import LATER, Facts, Visit, sign_path
+from ._words import ACTS, STATES, count, date, kinds_of, noun_of, span, sum_of, title_of
 
 _MOST_ARCS = 3
 """With more nodes, the lines between them would be confusing."""
@@ -111,12 +84,11 @@ def reservation_page(visit: Visit) -> Facts:
     headline, note = _waits(visit, case, standing, items)
     words = {each.word for each in items}
     hidden = [] if data.signing_request_provision.signers else [Purpose.provision, Purpose.extend]  # nobody co-signs
-    hidden += [] if quorum(case, Purpose.extend_paid).needed else LATER  # nobody asked for a later end
+    hidden += [] if rules.quorum(case, Purpose.extend_paid).needed else LATER  # nobody asked for a later end
     return {
         "id": reservation_id,
         "title": title_of(case),
         "customer": (case.reservation.customer_tid, visit.person(case.reservation.customer_tid)),
-        "epoch": case.reservation.epoch,
         "kinds": f"{kinds_of(case)} on {count(len(hosts), 'node')}",
         "state": case.state.name,
         "steps": _steps(visit, case, reply.history),
@@ -127,10 +99,10 @@ def reservation_page(visit: Visit) -> Facts:
         "late": next((each for each in items if each.mark == "wait"), None),
         **_asked(visit, case),
         "case": case,
-        "refunds": refunds_of(case),
+        "refunds": rules.refunds_of(case),
         "networks": [each.iprange for each in data.networks],
-        "answers_at": answers_at(data, statuses_of(case)),
-        "has_guests": bool(guests_of(data)),
+        "answers_at": rules.answers_at(data, rules.statuses_of(case)),
+        "has_guests": bool(rules.guests_of(data)),
         "hosts": hosts,
         "arcs": _arcs(hosts),
         "items": items,
@@ -138,7 +110,6 @@ def reservation_page(visit: Visit) -> Facts:
         "standing": standing,
         "signings": [_signing(visit, case, purpose, lines) for purpose in _TITLES if purpose not in hidden],
         "lines": together(lines)[::-1],
-        "is_over": case.is_over,
         "never_ran": never_ran,
     }
 
@@ -163,11 +134,11 @@ def _steps(visit: Visit, case: Case, history: Sequence[Any]) -> list[Facts]:
 
 def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) -> tuple[str, str]:
     """Return two sentences: what the reservation waits for, and what happens next."""
-    left = visit.left(next_deadline(case))
+    left = visit.left(rules.next_deadline(case))
     if case.state in SIGNING:
         return f"Waits for {standing.waits_for}", f"Otherwise it becomes invalid in {left}."
     if case.state is NextAction.invalid:
-        reason = why_invalid(case, visit.person)
+        reason = rules.why_invalid(case, visit.person)
         reason = f"it {reason}" if reason else "not everybody signed in time"
         return f"It became invalid: {reason}", "It will not run. You can order it again."
     if case.state is NextAction.deleted:
@@ -196,21 +167,18 @@ def payments_to(visit: Visit, case: Case, farmers: Iterable[int], prices: Sequen
     return payments
 
 
-def sum_of(prices: Iterable[Price]) -> str:
-    """Return the sum of some prices, as ``12.50 EUR``; empty for none."""
-    sums = defaultdict[str, Decimal](Decimal)
-    for each in prices:
-        sums[each.currency] += Decimal(each.amount)
-    return " and ".join(f"{amount:,} {currency}" for currency, amount in sums.items())
+def signatures_wanted(case: Case) -> list[tuple[int, Purpose]]:
+    """Return who is asked to sign now, and for what."""
+    return [(int(task.who), PURPOSE_OF[task.does]) for task in rules.tasks_of(case) if task.does in PURPOSE_OF]
 
 
 def _asked(visit: Visit, case: Case) -> Facts:
     """Return who can sign here now, whether others can be reminded, and where this user can delete."""
-    tid, number, signers = visit.caller.tid, case.reservation.id, can_sign(case, Purpose.delete, visit.deadline_time)
-    asked = [(int(task.who), PURPOSE_OF[task.does]) for task in tasks_of(case) if task.does in PURPOSE_OF]
+    tid, number, asked = visit.caller.tid, case.reservation.id, signatures_wanted(case)
+    signers = rules.can_sign(case, Purpose.delete, visit.deadline_time)
     own = [each for each in asked if tid in (0, each[0])]  # the browsers of others may have several keys
-    farmers, prices = unpaid(case)
-    is_due = payments_of(tasks_of(case), case.reservation.customer_tid)
+    farmers, prices = rules.unpaid(case)
+    is_due = payments_of(rules.tasks_of(case), case.reservation.customer_tid)
     delete = ""
     if signers and visit.may_delete:
         delete = f"/reservations/{number}/delete"
@@ -220,7 +188,7 @@ def _asked(visit: Visit, case: Case) -> Facts:
         "is_own": tid in (0, case.reservation.customer_tid),
         "own": [(visit.person(each), visit.key(each), sign_path(number, purpose, each)) for each, purpose in own],
         "remind": any(each != tid for each, _ in asked),
-        "answers": who_signs(case, visit.person) if case.state is NextAction.deploy else "",
+        "answers": rules.who_signs(case, visit.person) if case.state is NextAction.deploy else "",
         "payments": payments_to(visit, case, farmers, prices) if is_due else [],
         "price": sum_of(prices) if case.state in SIGNING and not is_due else "",
         "delete": delete,
@@ -229,8 +197,8 @@ def _asked(visit: Visit, case: Case) -> Facts:
 
 def items_of(visit: Visit, case: Case, *, never_ran: bool = False) -> list[Item]:
     """Return every workload on each of its nodes, with its status there."""
-    found = {each.workload.workload_id: each for each in workloads_of(case.reservation.data_reservation)}
-    pairs = sorted(zip(case.placements, statuses_of(case), strict=True), key=lambda pair: pair[0].workload_id)
+    found = {each.workload.workload_id: each for each in rules.workloads_of(case.reservation.data_reservation)}
+    pairs = sorted(zip(case.placements, rules.statuses_of(case), strict=True), key=lambda pair: pair[0].workload_id)
     renamed = {"deleted": "never"} if never_ran else {"pending": "leaving"} if case.state is NextAction.delete else {}
     return [
         _item(visit, found[placement.workload_id], status, renamed.get(status.status, status.status))
@@ -273,7 +241,7 @@ def _hosts(visit: Visit, items: Sequence[Item]) -> list[Host]:
         subnet = next((each.what for each in on_it if each.kind == "network"), "")
         silence = span(seconds) if (seconds := visit.silence(node_id)) else ""
         others = [each for each in on_it if each.kind != "network"]
-        address = node_address(subnet) if subnet else ""
+        address = rules.node_address(subnet) if subnet else ""
         hosts.append(Host(node_id, visit.place(node_id).farm, subnet, address, silence, others))
     return hosts
 
@@ -288,8 +256,7 @@ def _arcs(hosts: Sequence[Host]) -> list[tuple[float, float]]:
 
 def _signing(visit: Visit, case: Case, purpose: Purpose, lines: Sequence[Line]) -> Facts:
     """Return the signers for a purpose, and who of them has signed."""
-    counted = quorum(case, purpose)
-    asked = [int(task.who) for task in tasks_of(case) if PURPOSE_OF.get(task.does) is purpose]
+    counted, asked = rules.quorum(case, purpose), signatures_wanted(case)
     reservation, terms = case.reservation, case.terms
     if purpose in LATER:
         answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
@@ -301,10 +268,10 @@ def _signing(visit: Visit, case: Case, purpose: Purpose, lines: Sequence[Line]) 
     signers = [
         {
             "name": visit.person(tid),
-            "mark": "ok" if tid in counted.signed else "wait" if tid in asked else "open",
+            "mark": "ok" if tid in counted.signed else "wait" if (tid, purpose) in asked else "open",
             "at": when.get(tid, 0) if tid in counted.signed else 0,
         }
-        for tid in signers_of(case, purpose)
+        for tid in rules.signers_of(case, purpose)
     ]
     done = f"{min(len(counted.signed), counted.needed)} of {counted.needed}"
     return {"title": _TITLES[purpose], "counted": done, "signers": signers}

@@ -1,27 +1,17 @@
 """Lists of reservations, and the search."""
 
-from __future__ import annotations
-
 import re
+from contextlib import suppress
 from itertools import islice
 from typing import NamedTuple
 from urllib.parse import quote
 
+from .. import rules
 from ..bcdb import Filter
 from ..errors import InputError, NotFound
-from ..rules import (
-    SIGNING,
-    Case,
-    NextAction,
-    Purpose,
-    next_deadline,
-    signers_of,
-    statuses_of,
-    tasks_of,
-    who_signs,
-    why_invalid,
-)
-from ._site import STATES, Facts, Redirect, Visit, count, kinds_of, span, title_of
+from ..rules import SIGNING, Case, NextAction, Purpose
+from ._site import Facts, Redirect, Visit
+from ._words import STATES, count, kinds_of, span, title_of
 
 
 class Standing(NamedTuple):
@@ -34,13 +24,13 @@ class Standing(NamedTuple):
 
 def standing_of(visit: Visit, case: Case) -> Standing:
     """Return the progress of a reservation."""
-    tasks = tasks_of(case)
+    tasks = rules.tasks_of(case)
     if case.state in SIGNING:
-        return Standing(f"{tasks[0].done} of {tasks[0].needed}", who_signs(case, visit.person))
+        return Standing(f"{tasks[0].done} of {tasks[0].needed}", rules.who_signs(case, visit.person))
     if case.state not in (NextAction.deploy, NextAction.delete):
-        reason = why_invalid(case, visit.person) or "was not signed in time"
+        reason = rules.why_invalid(case, visit.person) or "was not signed in time"
         return Standing("", f"nothing: it {reason}" if case.state is NextAction.invalid else "")
-    statuses, is_running = [each.status for each in statuses_of(case)], case.state is NextAction.deploy
+    statuses, is_running = [each.status for each in rules.statuses_of(case)], case.state is NextAction.deploy
     done, failed = statuses.count("ok" if is_running else "deleted"), statuses.count("error") * is_running
     open_nodes, lost = [task.who for task in tasks if not task.is_of_person], case.terms.lost
     nodes = [each.node_id for each in case.placements if each.node_id not in lost] if is_running else open_nodes
@@ -53,7 +43,7 @@ def standing_of(visit: Visit, case: Case) -> Standing:
     if silent:
         return Standing(part, f"node {visit.node(silent)}, silent for {span(visit.silence(silent))}", is_stuck=True)
     if not open_nodes:
-        return Standing(part, who_signs(case, visit.person))
+        return Standing(part, rules.who_signs(case, visit.person))
     first = visit.node(open_nodes[0])
     others = f" and {count(len(open_nodes) - 1, 'other node')}" if len(open_nodes) > 1 else ""
     return Standing(part, f"node {first}{others} to report", is_stuck=case.reservation.id in visit.urgent)
@@ -71,7 +61,7 @@ def row_of(visit: Visit, case: Case) -> Facts:
         "step": STATES.index(state) if state in STATES else -1,  # the index of its state; -1 if it has ended
         "standing": standing_of(visit, case),
         "is_urgent": reservation.id in visit.urgent,
-        "due": f"in {visit.left(next_deadline(case))}" if case.state in SIGNING else "",
+        "due": f"in {visit.left(rules.next_deadline(case))}" if case.state in SIGNING else "",
         "ends": case.ends if case.state is NextAction.deploy else 0,
     }
 
@@ -93,9 +83,9 @@ def reservations_page(visit: Visit) -> Facts:
         {"title": title, "number": number, "is_on": name == state, "link": visit.link(state=name, cursor=None)}
         for name, (title, number) in known.items()
     ]
-    customer, node = next(visit.numbers("customer"), None), visit.request.query_params.get("node", "")
+    customer, node = visit.number("customer") or None, visit.request.query_params.get("node", "")
     states = (int(NextAction[state]),) if state in numbers else ()
-    signer, cursor = next(visit.numbers("signer"), None), next(visit.numbers("cursor"), 0)
+    signer, cursor = visit.number("signer") or None, visit.number("cursor")
     wanted = Filter(states=states, node_id=node, customer_tid=customer, to_id=cursor, newest=True)
     rows, older = list_rows(visit, wanted, only_urgent=state == _LOOK, signer=signer)
     people = {"customer": customer, "signer": signer}
@@ -118,18 +108,17 @@ def list_rows(
     Those of a signer are looked for among a limited number for each page, as there is no index of them.
     """
     size = _PAGE if signer is None else _MOST_READ
-    if only_urgent:
-        urgent = visit.urgent
-        if wanted.node_id or wanted.customer_tid is not None:
-            with visit.site.context.store.read() as reader:
-                urgent = urgent.intersection(reader.find_ids(wanted))
-        ids = sorted((each for each in urgent if each <= (wanted.to_id or each)), reverse=True)
-    else:
-        with visit.site.context.store.read() as reader:
+    urgent = visit.urgent if only_urgent else frozenset[int]()
+    with visit.site.context.store.read() as reader:
+        if not only_urgent:
             ids = list(islice(reader.find_ids(wanted), size + 1))
+        elif wanted.node_id or wanted.customer_tid is not None:
+            ids = [each for each in reader.find_ids(wanted) if each in urgent]
+        else:
+            ids = sorted((each for each in urgent if each <= (wanted.to_id or each)), reverse=True)
     cases, older = visit.cases(ids[:size]), ids[size] if len(ids) > size else 0
     if signer is not None:
-        cases = [case for case in cases if any(signer in signers_of(case, purpose) for purpose in Purpose)]
+        cases = [case for case in cases if any(signer in rules.signers_of(case, purpose) for purpose in Purpose)]
         cases, older = cases[:_PAGE], cases[_PAGE].reservation.id if len(cases) > _PAGE else older
     return [row_of(visit, case) for case in cases], older
 
@@ -154,9 +143,7 @@ def find(visit: Visit) -> Facts:
     for farm in visit.call("farms_list").farms:
         if farm.name.casefold() == text.casefold():
             raise Redirect(f"/nodes?farm={farm.id}")
-    try:
+    with suppress(NotFound):
         node_id = quote(visit.call("nodes_resolve", name=text).node_id, safe="")
         raise Redirect(f"{lists}node={node_id}" if state else f"/nodes/{node_id}")
-    except NotFound:
-        pass
     return {"text": text}

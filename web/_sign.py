@@ -1,48 +1,15 @@
 """Pages to sign, decide and remind. They never update themselves, so people sign what they have read."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
+from .. import rules
 from ..errors import Conflict, InputError, PermissionDenied
-from ..rules import (
-    PURPOSE_OF,
-    Case,
-    Container,
-    NextAction,
-    PaymentReturned,
-    Purpose,
-    Retried,
-    apply,
-    can_sign,
-    format_gwid,
-    next_deadline,
-    refunds_of,
-    signed_bytes,
-    signers_of,
-    still_needed,
-    tasks_of,
-    unpaid,
-    with_signature,
-)
-from ._reservation import Payment, items_of, payments_to
-from ._site import (
-    DAY,
-    EVERYBODY,
-    LATER,
-    PAYMENTS,
-    Facts,
-    Redirect,
-    Visit,
-    date,
-    line_of,
-    noun_of,
-    sign_path,
-    span,
-    title_of,
-)
+from ..rules import PURPOSE_OF, Case, Container, NextAction, PaymentReturned, Purpose, Retried
+from ._reservation import Payment, items_of, payments_to, signatures_wanted
+from ._site import EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path
+from ._words import DAY, date, line_of, noun_of, span, title_of
 
 _QUESTIONS = {
     Purpose.customer: ("Order this?", "Sign the order"),
@@ -63,27 +30,30 @@ def sign_page(visit: Visit) -> Facts:
     requests, (question, button) = after.terms.requests, _QUESTIONS[purpose]
     number, until = len(requests), requests[-1].until if requests else 0
     json = visit.call("reservation_get", reservation_id=reservation_id).json  # only participants get it
-    text = json and signed_bytes(
+    text = json and rules.signed_bytes(
         "bound", json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number, until=until
     )
     command = f"sign {purpose} {reservation_id}"
     if requests != case.terms.requests:
         command = f'extend {reservation_id} --until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
         question, button = (question, button) if until > case.ends else ("Withdraw your request?", "Withdraw it")
-    asked = can_sign(case, purpose, visit.deadline_time) if requests == case.terms.requests else ()
+    asked = rules.can_sign(case, purpose, visit.deadline_time) if requests == case.terms.requests else ()
     words = words_of(visit, after if purpose is Purpose.extend else case, purpose, tid, is_whole=bool(json))
     return {
         **_heading(visit, question, [*words, ("Afterwards", afterwards(visit, after, purpose, tid))]),
+        **signing(visit, purpose, tid, text or b""),
         "button": button,
-        "purpose": purpose,
-        "signer": {"tid": tid, "name": visit.person(tid), "key": visit.key(tid)},
         "others": [(visit.person(other), sign_path(reservation_id, purpose, other)) for other in asked if other != tid],
         "until": until if purpose in LATER else 0,
-        "can_decline": purpose in PAYMENTS and tid in can_sign(case, Purpose.decline, visit.deadline_time),
-        "text": text.decode() if text else "",
-        "bytes": text.hex() if text else "",  # browsers change the ends of lines in a text
+        "can_decline": purpose in PAYMENTS and tid in rules.can_sign(case, Purpose.decline, visit.deadline_time),
         **visit.command(f"reservation {command} --key KEY", tid),
     }
+
+
+def signing(visit: Visit, purpose: Purpose, tid: int, text: bytes) -> Facts:
+    """Return what the browser needs to sign a text. It gets the bytes, too, as it changes the ends of lines."""
+    signer = {"tid": tid, "name": visit.person(tid), "key": visit.key(tid)}
+    return {"purpose": purpose, "signer": signer, "text": text.decode(), "bytes": text.hex()}
 
 
 def _heading(visit: Visit, question: str, words: Iterable[tuple[str, Iterable[str]]]) -> Facts:
@@ -101,18 +71,16 @@ def _asked(visit: Visit, case: Case) -> tuple[Purpose, int, Case]:
     """
     reservation_id, given = case.reservation.id, visit.request.query_params
     done, now = Redirect(f"/reservations/{reservation_id}"), visit.deadline_time
-    word = given.get("purpose") or next(
-        (PURPOSE_OF[each.does] for each in tasks_of(case) if each.does in PURPOSE_OF), ""
-    )
+    word = given.get("purpose") or next((purpose for _, purpose in signatures_wanted(case)), "")
     if not word:  # the link of a reminder that came too late; what could be signed now is the deletion
         raise done
     if word not in list(Purpose):
         raise InputError(f"must be one of {', '.join(Purpose)}", path="purpose")
     purpose = Purpose(word)
-    asked = can_sign(case, purpose, now)
-    tid = next(visit.numbers("as"), visit.caller.tid if visit.caller.tid in asked else next(iter(asked), 0))
+    asked = rules.can_sign(case, purpose, now)
+    tid = visit.number("as") or (visit.caller.tid if visit.caller.tid in asked else next(iter(asked), 0))
     try:
-        after = with_signature(case, purpose, tid, now, until=next(visit.numbers("until"), 0)) if tid else case
+        after = rules.with_signature(case, purpose, tid, now, until=visit.number("until")) if tid else case
     except Conflict as error:
         raise done from error
     if after is case:
@@ -130,7 +98,8 @@ def words_of(
     ``is_whole`` is whether images are named, which only participants see.
     """
     data, items, end = case.reservation.data_reservation, items_of(visit, case), case.ends
-    farmers, prices = unpaid(case) if purpose in LATER else (signers_of(case, Purpose.farmer), case.terms.prices)
+    of_order = rules.signers_of(case, Purpose.farmer), case.terms.prices
+    farmers, prices = rules.unpaid(case) if purpose in LATER else of_order
     if purpose in (*PAYMENTS, Purpose.decline):
         farmers, end = (tid,), case.end_of(tid)
         items = [each for each in items if visit.place(each.node_id).farmer_tid == tid] or items
@@ -164,7 +133,7 @@ def _contents(containers: Sequence[Container]) -> Iterator[tuple[str, Iterable[s
     """Yield what runs in containers."""
     variables = [f"{name}={value}" for each in containers for name, value in each.environment.items()]
     variables += [f"{name}, which only its node can read" for each in containers for name in each.secret_environment]
-    for name, lines in {"Images": [each.flist for each in containers], "Variables": variables}.items():
+    for name, lines in {"Images": [each.flist for each in containers], "Settings": variables}.items():
         if lines:
             yield name, dict.fromkeys(lines)
 
@@ -174,9 +143,9 @@ def afterwards(visit: Visit, case: Case, purpose: Purpose, tid: int = 0) -> Iter
     if purpose in PAYMENTS and case.terms.paid and case.terms.paid[-1].is_late:
         yield f"It comes too late to count. Return the money to {visit.person(case.reservation.customer_tid)}."
         return
-    for each, counted in still_needed(case, purpose) if tid else ():
+    for each, counted in rules.still_needed(case, purpose) if tid else ():
         if each in PAYMENTS and purpose is Purpose.customer:
-            yield f"You pay within {visit.left(next_deadline(case))}."
+            yield f"You pay within {visit.left(rules.next_deadline(case))}."
         yield f"{counted.who(visit.person)} must {'confirm the payment' if each in PAYMENTS else 'sign, too'}."
     is_running = case.state in (NextAction.deploy, NextAction.delete)
     if purpose in LATER:
@@ -204,7 +173,7 @@ def extend_page(visit: Visit) -> Facts:
         raise Redirect(path)
     try:
         until = int(datetime.fromisoformat(day).replace(tzinfo=UTC).timestamp()) if day else case.ends + int(days) * DAY
-        if with_signature(case, Purpose.extend, customer, visit.deadline_time, until=until) is case:
+        if rules.with_signature(case, Purpose.extend, customer, visit.deadline_time, until=until) is case:
             raise Redirect(path)
         raise Redirect(f"{sign_path(case.reservation.id, Purpose.extend, customer)}&until={until}")
     except (ValueError, OverflowError):
@@ -224,8 +193,8 @@ def delete_page(visit: Visit) -> Facts:
     """
     if not visit.may_delete:
         raise PermissionDenied("only the operator can delete reservations here; customers sign the deletion")
-    case, question = visit.case, "Delete this for everybody who uses it?"
-    if not can_sign(case, Purpose.delete, visit.deadline_time):
+    case, (question, _) = visit.case, _QUESTIONS[Purpose.delete]
+    if not rules.can_sign(case, Purpose.delete, visit.deadline_time):
         raise Redirect(f"/reservations/{case.reservation.id}")
     words = [*words_of(visit, case, Purpose.delete), ("Afterwards", afterwards(visit, case, Purpose.delete))]
     sent = _send(visit, "sign_delete", loses=True, reservation_id=case.reservation.id)
@@ -238,8 +207,8 @@ def retry_page(visit: Visit) -> Facts:
     Raises:
         Redirect: the reservation, if it was done, or cannot be done.
     """
-    case, number = visit.case, next(visit.numbers("workload"), 0)
-    gwid, deleted = format_gwid(case.reservation.id, number), _deleted(visit, Retried(number, delete_data=True))
+    case, number = visit.case, visit.number("workload")
+    gwid, deleted = rules.format_gwid(case.reservation.id, number), _deleted(visit, Retried(number, delete_data=True))
     if deleted is None:
         raise Redirect(f"/reservations/{case.reservation.id}")
     items = [f"{noun_of(each.kind)} {each.id}, {each.what}" for each in items_of(visit, case) if each.id in deleted]
@@ -260,13 +229,16 @@ def returned_page(visit: Visit) -> Facts:
     Raises:
         Redirect: the reservation, if it was done, or the farmer has nothing to return.
     """
-    case, tid = visit.case, next(visit.numbers("from"), 0)
+    case, tid = visit.case, visit.number("from")
     number, deleted = case.reservation.id, _deleted(visit, PaymentReturned(tid))
     if deleted is None:
         raise Redirect(f"/reservations/{number}")
     words = [
         ("Who", [visit.person(tid)]),
-        ("What", [f"{each.amount or 'money'}: {each.reason}" for each in refunds_of(case) if each.farmer_tid == tid]),
+        (
+            "What",
+            [f"{each.amount or 'money'}: {each.reason}" for each in rules.refunds_of(case) if each.farmer_tid == tid],
+        ),
     ]
     if deleted:
         words.append(("Afterwards", [f"These parts are deleted, with their data: {', '.join(sorted(deleted))}."]))
@@ -281,10 +253,12 @@ def returned_page(visit: Visit) -> Facts:
 def _deleted(visit: Visit, event: Retried | PaymentReturned) -> set[str] | None:
     """Return the workloads that a decision of the customer deletes; None if it is impossible, or was made before."""
     try:
-        step = apply(visit.case, event, visit.deadline_time)
+        step = rules.apply(visit.case, event, visit.deadline_time)
     except Conflict:
         return None
-    return {format_gwid(visit.case.reservation.id, number) for _, number in step.enqueue} if step.changed else None
+    return (
+        {rules.format_gwid(visit.case.reservation.id, number) for _, number in step.enqueue} if step.changed else None
+    )
 
 
 def _send(visit: Visit, call: str, command: str = "", *, loses: bool, **arguments: object) -> Facts:
@@ -295,7 +269,7 @@ def _send(visit: Visit, call: str, command: str = "", *, loses: bool, **argument
     Raises:
         Redirect: the reservation, after the call.
     """
-    reservation, form, problem = visit.case.reservation, getattr(visit.request.state, "form", None), ""
+    reservation, form, problem = visit.case.reservation, visit.form, ""
     if form is not None and loses and form.get("id", "").strip() != str(reservation.id):
         problem = f"Type {reservation.id} to delete it."
     elif form is not None:
@@ -317,22 +291,19 @@ def remind_page(visit: Visit) -> Facts:
     Raises:
         Redirect: nobody has to sign.
     """
-    person, ids, more = next(visit.numbers("person"), 0), list(visit.numbers("reservation")), 0
-    back = f"/reservations/{ids[0]}" if ids else "/"
+    person, reservation_id, more = visit.number("person"), visit.number("reservation"), 0
+    ids, back = ([reservation_id], f"/reservations/{reservation_id}") if reservation_id else ([], "/")
     for actor in visit.call("reservations_attention", limit=EVERYBODY).actors if person else ():
         if actor.who == str(person) and actor.does in PURPOSE_OF:
             ids += actor.reservations
             more += actor.number - len(actor.reservations)
     base, names, lines = str(visit.request.base_url).rstrip("/"), dict[str, None](), []
     for case in visit.cases(ids):
-        for task in tasks_of(case):
-            if task.does in PURPOSE_OF and (
-                task.who == str(person) or (not person and task.who != str(visit.caller.tid))
-            ):
-                tid = int(task.who)
+        for tid, purpose in signatures_wanted(case):
+            if tid == person or (not person and tid != visit.caller.tid):
                 names[visit.person(tid)] = None
-                path = sign_path(case.reservation.id, PURPOSE_OF[task.does], tid)
-                lines.append((visit.person(tid), f"{line_of(case)}, before {date(task.until)}: {base}{path}"))
+                path, until = sign_path(case.reservation.id, purpose, tid), date(rules.next_deadline(case))
+                lines.append((visit.person(tid), f"{line_of(case)}, before {until}: {base}{path}"))
     if not lines:
         raise Redirect(back)
     text = [f"- {name}: {line}" if len(names) > 1 else f"- {line}" for name, line in lines]

@@ -1,16 +1,12 @@
-"""What all pages share: the interface to the server, and words for numbers, times and reservations."""
+"""What all pages share: the interface to the server, and the request that a page answers."""
 
-from __future__ import annotations
-
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any, NamedTuple, TypeAlias
-from unicodedata import bidirectional
 from urllib.parse import urlencode
 
+from starlette.datastructures import QueryParams
 from starlette.requests import Request as HttpRequest
 from starlette.responses import Response
 
@@ -18,100 +14,17 @@ from ..actors import Caller, Context, Request, Role, sees_queues
 from ..address import parse_address
 from ..errors import InputError, NotFound
 from ..host import Health
-from ..rules import Case, Purpose, total_of, workloads_of
+from ..rules import Case, Purpose, total_of
 from ..schema import brief
-
-HOUR, DAY = 3600, 86400
-_LONG_ID = 14
-_MOST_TITLE = 80
-
-ACTS = {
-    "create": "customer signs",
-    "sign": "co-signers agree",
-    "pay": "farmers confirm",
-    "deploy": "nodes run it",
-    "delete": "nodes remove it",
-}
-"""What happens in each state before a reservation ends, in order."""
-STATES = tuple(ACTS)
-PAYMENTS = (Purpose.farmer, Purpose.extend_paid)
-"""The purposes for which farmers confirm payments."""
-LATER = (Purpose.extend, Purpose.extend_paid)
-"""The purposes that are about a later end."""
-_NOUNS = {"volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
-
-
-def noun_of(kind: str) -> str:
-    """Return what people call a kind of workload."""
-    return _NOUNS.get(kind, kind)
-
-
-def count(number: int, noun: str) -> str:
-    """Return ``1 node`` or ``2 nodes``."""
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
-
-
-def date(seconds: int) -> str:
-    """Return a time for messages, which are read later and elsewhere."""
-    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M UTC")
-
-
-def short(node_id: str) -> str:
-    """Return the first and last letters of a long node id."""
-    return f"{node_id[:5]}…{node_id[-4:]}" if len(node_id) > _LONG_ID else node_id
-
-
-def span(seconds: float) -> str:
-    """Return a duration such as ``42 min``, ``2 h 12 min`` or ``3 d``."""
-    minutes = int(max(seconds, 0) // 60)
-    hours = (minutes + 30) // 60 if minutes >= 1440 else minutes // 60  # 30 days are not 29 a moment later
-    days = hours // 24
-    if not minutes:
-        return "less than a minute"
-    if not hours:
-        return f"{minutes} min"
-    if not days:
-        return f"{hours} h {minutes % 60} min" if minutes % 60 and hours < 10 else f"{hours} h"
-    return f"{days} d {hours % 24} h" if hours % 24 and days < 3 else f"{days} d"
-
-
-def in_a_line(text: str, most: int) -> str:
-    """Return a text in one line, shortened to ``most`` characters."""
-    line = " ".join(text.split())
-    return line if len(line) <= most else f"{line[: most - 1]}…"
-
-
-def kinds_of(case: Case) -> str:
-    """Return the workloads, such as ``1 disk, 2 containers``. Networks are named only if there is nothing else."""
-    counted = Counter(each.kind.name for each in workloads_of(case.reservation.data_reservation))
-    others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
-    return ", ".join(others) or count(counted["network"], "network")
-
-
-def isolated(name: str) -> str:
-    """Return a name for a sentence. Right-to-left letters are isolated, as they would reorder the text beside them."""
-    return f"\u2068{name}\u2069" if any(bidirectional(letter) in ("R", "AL") for letter in name) else name
-
-
-def title_of(case: Case) -> str:
-    """Return the description of a reservation, or its workloads if it has none."""
-    description = case.reservation.data_reservation.description.strip()
-    return description or f"{kinds_of(case)} without a description"
-
-
-def line_of(case: Case) -> str:
-    """Return the title of a reservation in one short line, for a sentence."""
-    return isolated(in_a_line(title_of(case), _MOST_TITLE))
-
-
-def sign_path(reservation_id: int, purpose: str, tid: int | str) -> str:
-    """Return the path of the page on which one person signs for one purpose."""
-    return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}"
-
+from ._words import isolated, short, span
 
 Facts: TypeAlias = dict[str, object]
 """The variables of a template."""
 
+PAYMENTS = (Purpose.farmer, Purpose.extend_paid)
+"""The purposes for which farmers confirm payments."""
+LATER = (Purpose.extend, Purpose.extend_paid)
+"""The purposes that are about a later end."""
 EVERYBODY = 100_000
 """The limit for lists of all people and nodes that have to act."""
 
@@ -144,6 +57,11 @@ class Site:
     command_address: Callable[[HttpRequest], tuple[str, bool]]
 
 
+def sign_path(reservation_id: int, purpose: str, tid: int | str) -> str:
+    """Return the path of the page on which one person signs for one purpose."""
+    return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}"
+
+
 class Redirect(Exception):
     """Redirects the browser to the path in it."""
 
@@ -158,17 +76,16 @@ class Place(NamedTuple):
 
 
 class Visit:
-    """A request for a page. It caches names and other data while the page is rendered."""
+    """A request for a page, with its form if one was sent. It caches names and places while the page is rendered."""
 
-    def __init__(self, site: Site, request: HttpRequest, caller: Caller) -> None:
+    def __init__(self, site: Site, request: HttpRequest, form: QueryParams | None) -> None:
         self.site = site
         self.request = request
-        self.caller = caller
+        self.form = form
+        self.caller = site.who(request)
         self.now = site.context.clock()
-        self._people: dict[int, str] = {}
-        self._places: dict[str, Place] = {}
+        self.person, self.place, self._age = cache(self._person), cache(self._place), cache(self._age_of)
         self._names: dict[str, str] = {}
-        self._ages: dict[str, int] = {}
 
     @cached_property
     def attention(self) -> Any:  # noqa: ANN401 - the reply is the call's own
@@ -183,12 +100,12 @@ class Visit:
     @cached_property
     def silences(self) -> Mapping[str, int]:
         """The seconds since each node's last poll; empty if the user may not see them."""
-        if not sees_queues(self.caller):
+        if not self.sees_nodes:
             return {}
         return {node_id: int(silence) for silence, node_id in self.site.context.meters.polls.silences()}
 
     @property
-    def number(self) -> int:
+    def path_id(self) -> int:
         """The id of a reservation or a person in the path; 0 if there is none."""
         text = self.request.path_params["id"]
         return int(text) if _is_number(text) else 0
@@ -196,7 +113,7 @@ class Visit:
     @cached_property
     def case(self) -> Case:
         """The reservation whose id is in the path."""
-        for case in self.cases([self.number]):
+        for case in self.cases([self.path_id]):
             return case
         raise NotFound(f"there is no reservation {brief(self.request.path_params['id'])}")
 
@@ -213,8 +130,8 @@ class Visit:
         return f"export WORKLOADMANAGER_CONNECT={address}\n{secret}" if address else ""
 
     @property
-    def sees_health(self) -> bool:
-        """Whether the user may see the page "Health"."""
+    def sees_nodes(self) -> bool:
+        """Whether the user may see how nodes and the server are doing."""
         return sees_queues(self.caller)
 
     @property
@@ -243,14 +160,12 @@ class Visit:
         with context.store.read() as reader:
             return [case for each in reader.get_each(ids) if (case := context.documents.readable(each)) is not None]
 
-    def person(self, tid: int) -> str:
+    def _person(self, tid: int) -> str:
         """Return the name of a user."""
-        if tid not in self._people:
-            try:
-                self._people[tid] = isolated(self.site.context.phonebook.get(tid).name)
-            except NotFound:
-                self._people[tid] = f"threebot {tid}"
-        return self._people[tid]
+        try:
+            return isolated(self.site.context.phonebook.get(tid).name)
+        except NotFound:
+            return f"threebot {tid}"
 
     def key(self, tid: int) -> str:
         """Return the public key of a user; empty for unknown users."""
@@ -259,20 +174,17 @@ class Visit:
         except NotFound:
             return ""
 
-    def place(self, node_id: str) -> Place:
+    def _place(self, node_id: str) -> Place:
         """Return the place of a node."""
-        if node_id not in self._places:
-            directory = self.site.context.directory
-            try:
-                farm: Any = directory.get_farm(directory.get_node(node_id).farm_id)
-            except NotFound:
-                self._places[node_id] = Place()
-            else:
-                location = getattr(farm, "location", None)  # the host's own directory may have no locations
-                town = ", ".join(filter(None, (location.city, location.country))) if location else ""
-                name, account = getattr(farm, "name", ""), next(iter(getattr(farm, "wallet_addresses", ())), "")
-                self._places[node_id] = Place(isolated(name), isolated(town), farm.threebot_id, account)
-        return self._places[node_id]
+        directory = self.site.context.directory
+        try:
+            farm: Any = directory.get_farm(directory.get_node(node_id).farm_id)
+        except NotFound:
+            return Place()
+        location = getattr(farm, "location", None)  # the host's own directory may have no locations
+        town = ", ".join(filter(None, (location.city, location.country))) if location else ""
+        name, account = getattr(farm, "name", ""), next(iter(getattr(farm, "wallet_addresses", ())), "")
+        return Place(isolated(name), isolated(town), farm.threebot_id, account)
 
     def nodes(self, node_ids: Sequence[str]) -> Mapping[str, str]:
         """Return the names of nodes by id. Nodes without a name have a short id instead."""
@@ -288,14 +200,12 @@ class Visit:
 
     def silence(self, node_id: str) -> int:
         """Return for how many seconds a node has been silent; 0 if it is not, or the user may not see this."""
-        if node_id in self.silences or not sees_queues(self.caller):
+        if node_id in self.silences or not self.sees_nodes:
             seconds = self.silences.get(node_id, 0)
             return seconds if seconds > _SILENT else 0
-        if node_id not in self._ages:
-            self._ages[node_id] = self._age(node_id)
-        return self._ages[node_id] if self._ages[node_id] > _OLD else 0
+        return age if (age := self._age(node_id)) > _OLD else 0
 
-    def _age(self, node_id: str) -> int:
+    def _age_of(self, node_id: str) -> int:
         """Return the seconds since a node updated its entry; 0 if it never did."""
         try:
             node: Any = self.site.context.directory.get_node(node_id)
@@ -310,12 +220,12 @@ class Visit:
         text = urlencode({name: value for name, value in query.items() if value not in (None, "")})
         return f"{self.request.url.path}?{text}" if text else self.request.url.path
 
-    def numbers(self, name: str) -> Iterator[int]:
-        """Yield the value of a parameter if it is given; raise `InputError` if it is not a whole number."""
-        if text := self.request.query_params.get(name, ""):
-            if not _is_number(text):
-                raise InputError("must be a whole number", path=name)
-            yield int(text)
+    def number(self, name: str) -> int:
+        """Return the value of a parameter, or 0 without one; raise `InputError` if it is not a whole number."""
+        text = self.request.query_params.get(name) or "0"
+        if not _is_number(text):
+            raise InputError("must be a whole number", path=name)
+        return int(text)
 
 
 def _is_number(text: str) -> bool:

@@ -32,9 +32,7 @@ def read(own):
         assert response.status_code == 200, path
         main = re.search("<main.*</main>", response.text, re.DOTALL)[0]
         shown = re.sub(r'<details id="terminal".*?</details>|<pre.*?</pre>|<[^>]*>', " ", main, flags=re.DOTALL)
-        return re.sub(
-            r"(north|south|named) farm|Workload manager|https://\S+", "", unescape(shown)
-        )  # names
+        return re.sub(r"(north|south|named) farm|Workload manager|https://\S+", "", unescape(shown))  # names
 
     yield words
     server.stop()
