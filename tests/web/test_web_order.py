@@ -311,4 +311,4 @@ def test_a_cheap_place_that_is_silent_for_a_day_is_not_chosen(priced, send, monk
     for node_id in (priced.south.node_id, key_of("2").node_id):
         priced.call("nodes_uptime_update", node_id=node_id, uptime=1)
     containers = {name: [value] * len(cores) for name, value in ONE.items()} | {"cpu": cores}
-    assert "Who is paid grace.3bot" in words(send(**containers))
+    assert "EUR to grace.3bot" in words(send(**containers))
