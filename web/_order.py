@@ -51,7 +51,7 @@ def order_page(visit: Visit) -> Facts:
     again = visit.number("again") if visit.form is None else 0
     if again:
         given = fields_of(visit.site.context, visit.call("reservation_get", reservation_id=again))
-    form, does = OrderForm(given), (visit.form or {}).get("do", "")
+    form, does = OrderForm(given), given.get("do", "") if visit.form else ""
     added = _change_parts(visit, form, given)
     wish, seconds = form.wish(), form.seconds()
     is_right = not any(name.partition("-")[0] in _SIZES for name in form.wrong)

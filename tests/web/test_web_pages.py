@@ -39,6 +39,12 @@ def test_when_nothing_waits_nothing_is_stuck(own, look_alone):
     assert "Nothing is stuck. Nobody has to sign anything." in look_alone("/")
 
 
+def test_a_guest_finds_the_way_to_a_first_order(world, look):
+    world.register()
+    assert "/login?next=/order" in look("/").links
+    assert "/login?next=/order" not in look("/", secret=SECRET).links
+
+
 def test_an_empty_grid_says_how_to_begin(look_alone):
     page = look_alone("/")
     assert "Nobody has reserved anything yet" in page
