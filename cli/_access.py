@@ -1,7 +1,5 @@
 """The way of a customer's own computer into an ordered network: its file for ``wg-quick``, and the addresses there."""
 
-from __future__ import annotations
-
 import base64
 import os
 import re
@@ -14,6 +12,7 @@ from shlex import quote
 
 from ..errors import WorkloadManagerError, printable
 from ._files import read_private
+from ._lazy import rules
 from ._session import Session
 from ._text import Record
 
@@ -60,10 +59,8 @@ def address_towards(other: str) -> str:
 
 def is_connected(data: Record) -> bool:
     """Tell whether this computer is in the network of a reservation, as one of its peers."""
-    from ..rules import guests_of, node_address
-
-    ranges = [ip_network(text, strict=False) for guest in guests_of(data) for text in guest.allowed_iprange]
-    nodes = (node_address(part.iprange) for network in data.networks for part in network.network_resources)
+    ranges = [ip_network(text, strict=False) for guest in rules.guests_of(data) for text in guest.allowed_iprange]
+    nodes = (rules.node_address(part.iprange) for network in data.networks for part in network.network_resources)
     own = [ip_address(address) for address in map(address_towards, nodes) if address]
     return any(address in each for address in own for each in ranges)
 
@@ -72,9 +69,7 @@ def way_into(session: Session, data: Record) -> str:
     """Return what connects this computer to the network of a reservation; empty if it is no peer."""
     from nacl.public import PrivateKey
 
-    from ..rules import guests_of
-
-    guests = {guest.public_key for guest in guests_of(data)}
+    guests = {guest.public_key for guest in rules.guests_of(data)}
     for path in sorted(session.keyring().folder.glob(f"*{ENDING}")):
         with suppress(WorkloadManagerError, OSError, ValueError, TypeError):  # one bad file hides no other
             if found := re.search(rb"^PrivateKey *= *(\S+)", read_private(path), re.MULTILINE):
@@ -88,10 +83,8 @@ def say_how_to_reach(session: Session, reply: Record) -> None:
     """Tell people what connects this computer to the workloads that run, and their addresses."""
     if session.as_json:
         return
-    from ..rules import answers_at
-
     data, where = reply.reservation.data_reservation, "at"
-    inside, outside = answers_at(data, reply.status.workloads)
+    inside, outside = rules.answers_at(data, reply.status.workloads)
     if outside:
         session.show(printable(f"It answers everybody at {', '.join(outside)}"))
     if inside and not is_connected(data):

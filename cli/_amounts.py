@@ -1,7 +1,5 @@
 """Numbers, sizes, dates, durations and addresses as people write them: ``10 GiB``, ``31 January 2027``, ``4h``."""
 
-from __future__ import annotations
-
 import re
 from calendar import month_name
 from collections.abc import Callable

@@ -1,13 +1,12 @@
 """The tree of all commands, and how a run of the program ends."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys
 import traceback
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from difflib import get_close_matches
 from functools import partial
 from importlib import import_module
 from typing import Annotated, Any, cast
@@ -17,25 +16,13 @@ from typer import Option
 from typer.main import get_command
 
 from ..errors import InputError, Internal, Unavailable, WorkloadManagerError, in_words, printable
-from ._command import COMPLETE, PROGRAM, REFUSED, USAGE, VERBS, Group, Misuse, shared_by
+from ._command import COMPLETE, NOUNS, PROGRAM, REFUSED, USAGE, VERBS, Group, Misuse, shared_by
+from ._lazy import bcdb
 from ._text import json_text, mistakes, repeated
 
 DEBUG = "WORKLOADMANAGER_DEBUG"
 INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT
 CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 128 + SIGPIPE
-
-NOUNS = {
-    "key": "Your keys, and secrets for logging in: create, show, import, export, sign with, delete.",
-    "user": "Users and their public keys: the phonebook.",
-    "farm": "Farms and their farmers.",
-    "node": "Nodes: add, find, edit, simulate.",
-    "reservation": "Reservations: write, register, sign, watch, delete.",
-    "workload": "Workloads: what nodes have to run, and what they report.",
-    "package": "Your own packages, with models and calls.",
-    "clock": "The clock, which deadlines follow.",
-    "bcdb": "The store: check, back up, restore, copy, upgrade.",
-}
-"""The nouns with their help."""
 
 ALONE = (
     "explain",
@@ -182,9 +169,7 @@ def _without_password(words: str) -> str:
     before, scheme, address = words.partition("postgres")
     if not scheme:
         return words
-    from ..bcdb import without_password
-
-    return before + without_password(scheme + address)
+    return before + bcdb.without_password(scheme + address)
 
 
 def _close_quietly() -> int:
@@ -236,8 +221,6 @@ def _meant(program: Any, typed: Sequence[str]) -> str:  # noqa: ANN401 - typer's
 
 def _nearest(word: str, names: Collection[str]) -> str:
     """Return the name that matches a word: exactly, in the singular, as a synonym, or with a typo."""
-    from difflib import get_close_matches
-
     word = word.lower()
     alike = next((group for group in ALIKE if word in group), ())
     fitting = [name for name in names if name in (word, word.removesuffix("s"), *alike)]

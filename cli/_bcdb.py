@@ -1,7 +1,5 @@
 """``workloadmanager bcdb``: maintenance of the store."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import time
@@ -15,6 +13,7 @@ from typer import Argument, Option
 from ..errors import InputError, printable
 from ._command import REFUSED, NewFile, command
 from ._files import STANDARD, open_input, open_output
+from ._lazy import actors, bcdb, rules
 from ._session import Session
 from ._text import count as counted
 
@@ -48,11 +47,9 @@ def check(session: Session) -> None:
 @command("bcdb rebuild")
 def rebuild(session: Session) -> None:
     """Rebuild all indexes and the reserved capacity of each node, in one transaction."""
-    from ..actors import forget_rooms
-
     with session.store() as store, session.progress("Rebuilding") as progress:
         count = store.rebuild(progress)
-        store.write(forget_rooms)
+        store.write(actors.forget_rooms)
     session.said({"documents": count}, f"Rebuilt all indexes from {counted(count, 'document')}.")
 
 
@@ -87,17 +84,15 @@ def copy(session: Session, source: Source, target: Target, *, replace: Replace =
     Copy while the source is in use, then stop its servers and copy again: only differences are written. An
     interrupted copy continues where it stopped. At the end, both stores are compared.
     """
-    from ..bcdb import copy_store, open_store, without_password
-
-    with session.store(source) as one, open_store(target) as other:
+    with session.store(source) as one, bcdb.open_store(target) as other:
         with session.progress("Copying") as progress:
-            copied = copy_store(one, other, progress, replace=replace)
+            copied = bcdb.copy_store(one, other, progress, replace=replace)
         with session.progress("Comparing") as progress:
-            left = copy_store(one, other, progress, replace=True).changed
+            left = bcdb.copy_store(one, other, progress, replace=True).changed
         problems = other.check()
     document = {"entries": copied.entries, "changed": copied.changed, "changed_meanwhile": left, "problems": problems}
-    places, entries = (without_password(source), without_password(target)), counted(copied.entries, "entry", "entries")
-    sentence = f"Copied {places[0]} to {places[1]}: {entries}, of which {copied.changed:,} differed."
+    way = " to ".join(map(bcdb.without_password, (source, target)))
+    sentence = f"Copied {way}: {counted(copied.entries, 'entry', 'entries')}, of which {copied.changed:,} differed."
     if left:
         sentence += f" {left:,} changed meanwhile: stop the servers of the source, and copy again."
     session.said(document, " ".join([sentence, *problems]))
@@ -136,11 +131,9 @@ def restore(session: Session, file: Backup) -> None:
 
     An existing store is never overwritten: restore into a new folder, stop the server, and swap the folders.
     """
-    from ..bcdb import restore_store
-
     target = session.folder()
     with session.progress("Restoring") as progress:
-        made = restore_store(Path(file).expanduser(), target, progress)
+        made = bcdb.restore_store(Path(file).expanduser(), target, progress)
     session.said(
         {"store": str(target), **asdict(made)},
         f"Restored {target}, verified: reservations {made.reservations:,}, last id {made.last_id}, "
@@ -155,10 +148,8 @@ def compact(session: Session) -> None:
     No process may have the store open; one that opens it meanwhile waits. The old file stays until the new one is
     checked.
     """
-    from ..bcdb import compact_store
-
     with session.progress("Compacting") as progress:
-        done = compact_store(session.folder(), progress)
+        done = bcdb.compact_store(session.folder(), progress)
     freed = done.before - done.after
     sentence = f"Freed {freed:,} bytes; {done.after:,} remain." if freed else "The store has no unused space."
     session.said(asdict(done), sentence)
@@ -171,12 +162,10 @@ def upgrade(session: Session, *, keep: Keep = None) -> None:
     No process may have the store open; one that opens it meanwhile waits. The old version stays until the new one
     is checked. A store in a database is upgraded in one transaction, or created if there is none.
     """
-    from ..bcdb import is_database, upgrade_store
-
     place = session.place()
     with session.progress("Upgrading") as progress:
         kept = None if keep is None else Path(keep).expanduser()
-        done = upgrade_store(place if is_database(place) else session.folder(), keep=kept, progress=progress)
+        done = bcdb.upgrade_store(place if bcdb.is_database(place) else session.folder(), keep=kept, progress=progress)
     if done.before == done.after:
         sentence, keep = f"The store already has the current layout, {done.after}.", None
     else:
@@ -189,12 +178,11 @@ def upgrade(session: Session, *, keep: Keep = None) -> None:
 @command("bcdb stats", "--json")
 def stats(session: Session) -> None:
     """Show statistics of the store."""
-    from ..rules import NextAction
     from ._printing import describe_mapping
 
     with session.store() as store:
         figures = store.statistics()
-    states = {NextAction(state).name: count for state, count in sorted(figures.reservations.items())}
+    states = {rules.NextAction(state).name: count for state, count in sorted(figures.reservations.items())}
     document = {
         "layout": figures.layout,
         "reservations": states,

@@ -1,11 +1,12 @@
 """Declaring commands, and the arguments and options that several of them take."""
 
-from __future__ import annotations
-
+import re
+import shutil
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from functools import partial
+from textwrap import fill, indent
 from typing import Annotated, Any, TypeVar, get_type_hints
 
 import typer
@@ -15,10 +16,24 @@ from typer.main import get_command
 
 from ..errors import WorkloadManagerError
 from ._session import Session
+from ._text import Column, Look, on_screen, paint, table
 
 PROGRAM = "workloadmanager"
 COMPLETE = "_WORKLOADMANAGER_COMPLETE"  # the variable in which a shell asks for completions
 REFUSED, USAGE = 1, 2  # exit statuses
+
+NOUNS = {
+    "key": "Your keys, and secrets for logging in: create, show, import, export, sign with, delete.",
+    "user": "Users and their public keys: the phonebook.",
+    "farm": "Farms and their farmers.",
+    "node": "Nodes: add, find, edit, simulate.",
+    "reservation": "Reservations: write, register, sign, watch, delete.",
+    "workload": "Workloads: what nodes have to run, and what they report.",
+    "package": "Your own packages, with models and calls.",
+    "clock": "The clock, which deadlines follow.",
+    "bcdb": "The store: check, back up, restore, copy, upgrade.",
+}
+"""The nouns with their help."""
 
 Function = TypeVar("Function", bound=Callable[..., None])
 
@@ -130,10 +145,18 @@ class Group(TyperGroup):
 
     context_class = Session
 
+    def get_help(self, ctx: Any) -> str:  # noqa: ANN401 - a session
+        """Return the help page."""
+        return _help_page(self, ctx)
+
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # noqa: ANN401, ARG002 - as typer calls it
         """Return typer's command; None if there is none."""
         make: Any = self.commands.get(cmd_name)
         return make and make()
+
+    def summaries(self) -> list[tuple[str, str]]:
+        """Return the names of the commands with their help. This loads no module of a noun."""
+        return [(name, NOUNS.get(name) or self.get_command(None, name).help) for name in self.commands]
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:  # noqa: ANN401 - as above
         """Find the command that follows. The session notes an unknown word, for the answer to typer's error."""
@@ -153,6 +176,10 @@ class Command(TyperCommand):
     """A verb. Its function gets the session, which is typer's context."""
 
     context_class = Session
+
+    def get_help(self, ctx: Any) -> str:  # noqa: ANN401 - a session
+        """Return the help page."""
+        return _help_page(self, ctx)
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # noqa: ANN401 - as above
         """Read the arguments and options. Two usual mistakes get plain words, the same in all versions of typer."""
@@ -179,6 +206,40 @@ class Command(TyperCommand):
             elif error.next_step:
                 error.add_note(f"Next: {ctx.command_line(error.next_step)}")
             raise
+
+
+FLAG = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")
+HELP_COLUMNS = (
+    Column("", lambda row: ", ".join(reversed(row[0].split(", ")))),  # long names of options come first
+    Column("", lambda row: " ".join(row[1].partition("\n\n")[0].replace("\\[", "[").split()), folds=True),
+)
+"""The columns of a box. Older versions of typer escape brackets for rich."""
+
+
+def _help_page(command: Any, session: Any) -> str:  # noqa: ANN401 - typer's types have no public names
+    """Return the help of a command, of a noun, or of the program.
+
+    It looks like typer's own, but does not load rich, which takes longer than most commands.
+    """
+    width = shutil.get_terminal_size().columns
+    boxes: dict[str, list[tuple[str, str]]] = {"Arguments": [], "Options": [], "Shared options": []}
+    for each in command.get_params(session):
+        title = "Arguments" if each.param_type_name == "argument" else "Options"
+        boxes[getattr(each, "rich_help_panel", None) or title].append(each.get_help_record(session))
+    boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
+    paragraphs = (session.get_usage(), *command.help.split("\n\n"))
+    page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
+    page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]
+    if command.epilog:
+        page += ["", f" {paint(Look.HEADING, 'Example')}", "", indent(command.epilog, " ")]
+    return on_screen("\n".join(page))
+
+
+def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
+    _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
+    inside = (FLAG.sub(lambda flag: paint(Look.NAME, flag[0]), f"{line:{width - 4}}") for line in lines)
+    top, bottom = f"╭─ {title} {'─' * (width - len(title) - 5)}╮", f"╰{'─' * (width - 2)}╯"
+    return "\n".join((top, *(f"│ {line} │" for line in inside), bottom))
 
 
 User = Annotated[str, Argument(metavar="TID|NAME", help="The user's id or name.")]

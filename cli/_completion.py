@@ -14,14 +14,12 @@ import sys
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import redirect_stderr, suppress
 from itertools import chain
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, get_args
+from typing import Any, NamedTuple, TypeAlias, get_args
 
 from ._command import PROGRAM, Group
 from ._files import read_logins
+from ._lazy import bcdb, client, host
 from ._session import Session
-
-if TYPE_CHECKING:
-    from ..host import WorkloadManager
 
 PATIENCE = 1.0  # seconds to wait for a server; then nothing is completed
 MOST = 200  # how many reservations are offered, the newest first
@@ -98,7 +96,7 @@ def _following(program: Any, line: Line) -> Items | None:  # noqa: ANN401 - type
     if last.startswith("-"):
         return [(each.opts[0], each.help) for each in here.params if each.param_type_name == "option"]
     if isinstance(here, Group):
-        return [(name, here.get_command(None, name).help.partition(".")[0]) for name in here.commands]
+        return [(name, about.partition(".")[0]) for name, about in here.summaries()]
     wanted = [each for each in here.params if each.param_type_name == "argument"][arguments:]
     return _values(wanted[0], last, said) if wanted else []
 
@@ -138,25 +136,22 @@ def _may_ask(session: Session) -> bool:
     A store with an older layout is not opened, because that would upgrade it without a backup.
     """
     if not session.server:
-        from ..bcdb import LAYOUT, recognise_store
-
-        return recognise_store(session.folder(), full=None).layout == str(LAYOUT)
-    from ..client import Client  # noqa: F401 - imported before the time limit starts
-
+        return bcdb.recognise_store(session.folder(), full=None).layout == str(bcdb.LAYOUT)
+    _ = client.Client  # imported before the time limit starts
     signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
     signal.setitimer(signal.ITIMER_REAL, PATIENCE)
     login = session.option("login")
     return not login or session.key_file(login).lock is None
 
 
-def _nodes(manager: WorkloadManager) -> Items:
+def _nodes(manager: host.WorkloadManager) -> Items:
     """Return the names of nodes, then the ids of all."""
     found = manager.nodes_find().nodes
     names = [(node.name, f"node {node.node_id}") for node in found if node.name]
     return [*names, *((node.node_id, node.name) for node in found)]
 
 
-LIVE: Mapping[str, Callable[[WorkloadManager], Items]] = {
+LIVE: Mapping[str, Callable[[host.WorkloadManager], Items]] = {
     "RESERVATION": lambda manager: (
         (str(each.id), str(each.next_action))
         for each in manager.reservation_list(order="newest", limit=MOST).reservations

@@ -4,8 +4,6 @@ They use the handle of a workload manager in this process, or each has a client 
 nodes work.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select
@@ -28,6 +26,7 @@ from ..errors import Conflict, PermissionDenied, Unavailable, WorkloadManagerErr
 from ..launcher import start
 from ..node import Machine, Options
 from ._entries import sign_reservation
+from ._node_checks import problems
 from ._text import Look, on_screen, paint
 
 PATIENCE = 30.0
@@ -138,8 +137,6 @@ class Node:
 
 def _folder_of_nodes(folder: Path) -> Path | None:
     """Return a folder for real nodes, or None if this machine cannot run containers, and say why."""
-    from ._node_checks import problems
-
     reasons = [check.sentence for check in problems(as_root="")]
     if not reasons and not any(map(_works, (["image", "exists"], ["pull", "--quiet"]))):
         reasons = [f"there is no image {IMAGE}"]

@@ -1,7 +1,5 @@
 """A small simulated grid for the dashboard: its users order and sign, and its nodes report."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 import sys

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from importlib.metadata import version
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import typer
 
@@ -22,11 +22,9 @@ from ..errors import WorkloadManagerError, printable
 from ..host import Check, State, backup_check, clock_check, deadline_check, disk_check, room_check, share_check
 from ..schema import Registry
 from ._command import REFUSED
+from ._lazy import client, server
 from ._session import Session
 from ._text import Look, count, duration, paint
-
-if TYPE_CHECKING:
-    from ..client import Client
 
 OK, WARNING, WRONG = State
 LOOKS = {OK: Look.DIM, WARNING: Look.SECRET, WRONG: Look.ERROR}
@@ -76,13 +74,13 @@ def report(session: Session, found: Sequence[Check]) -> None:
         raise typer.Exit(REFUSED)
 
 
-def look_at_server(client: Client, address: str) -> Iterator[Check]:
+def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
     """Check a server. An older one does not report everything."""
     try:
         before = time.time()
-        info = client.info
+        info = remote.info
         after = time.time()
-        role = client.role
+        role = remote.role
     except WorkloadManagerError as error:
         advice = "check that it runs, its log, the address and the login"
         yield Check("server", WRONG, error.message, advice)
@@ -110,13 +108,13 @@ def look_at_server(client: Client, address: str) -> Iterator[Check]:
         sentence = f"the server has refused {count(refused, 'connection')} since it started"
         advice = "see its log, and raise maximum_connections if it needs more clients"
         yield Check("connections", WARNING, sentence, advice)
-    yield from _health(client)
+    yield from _health(remote)
 
 
-def _health(client: Client) -> Iterator[Check]:
+def _health(remote: client.Client) -> Iterator[Check]:
     """Yield the server's own health checks. It does not show them to clients that are not logged in."""
     try:
-        health = client.health()
+        health = remote.health()
     except WorkloadManagerError:
         return
     yield from health.checks
@@ -271,10 +269,8 @@ def _processes(processes: Sequence[int]) -> Iterator[Check]:
 
 def _limit_here() -> Check:
     """Check whether a server started here could open enough files."""
-    from ..server import Limits
-
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = Limits().maximum_connections + OTHERS
+    wanted = server.Limits().maximum_connections + OTHERS
     if most == resource.RLIM_INFINITY or most >= wanted:
         return Check("open files", OK, "a server that is started here can open enough files")
     sentence = f"a server that is started here can open {most:,} files, but needs {wanted:,}"

@@ -6,15 +6,12 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from shlex import quote
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
+from ._lazy import drafts, host, schema, signing
 from ._session import Session
 from ._text import Record, duration
-
-if TYPE_CHECKING:
-    from .. import signing
-    from ..host import WorkloadManager
 
 KEPT = "Reservations keep the farmers that they were registered with."
 """The note after a farm or a node gets another farmer."""
@@ -22,29 +19,27 @@ KEPT = "Reservations keep the farmers that they were registered with."
 LONGEST_NUMBER = 10
 
 
-def user_of(manager: WorkloadManager, text: str) -> int:
+def user_of(manager: host.WorkloadManager, text: str) -> int:
     """Return the threebot id of a user."""
     return _id_of(text, "user", manager.phonebook.get, manager.phonebook.find, manager.phonebook.list)
 
 
-def farm_of(manager: WorkloadManager, text: str) -> int:
+def farm_of(manager: host.WorkloadManager, text: str) -> int:
     """Return the id of a farm."""
     return _id_of(text, "farm", manager.directory.get_farm, manager.directory.find_farm, manager.directory.list_farms)
 
 
-def node_of(manager: WorkloadManager, text: str) -> str:
+def node_of(manager: host.WorkloadManager, text: str) -> str:
     """Return the id of a node, by its name, its id, or a unique beginning of the id."""
     return str(manager.nodes_resolve(name=text).node_id)
 
 
-def silences(manager: WorkloadManager, node_ids: Collection[str]) -> Iterator[str]:
+def silences(manager: host.WorkloadManager, node_ids: Collection[str]) -> Iterator[str]:
     """Yield a remark on each node that is silent, so that nobody pays for one that is gone."""
-    from ..drafts import is_silent
-
     with suppress(WorkloadManagerError):  # a server may hide its nodes from strangers
         farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
         for node in [node for farm_id in sorted(farms) for node in manager.nodes_find(farm_id=farm_id).nodes]:
-            if node.node_id in node_ids and is_silent(node):
+            if node.node_id in node_ids and drafts.is_silent(node):
                 name = getattr(node, "name", "") or node.node_id
                 since = duration(int(time.time()) - node.seen)
                 yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."
@@ -64,9 +59,7 @@ def _id_of(
         names = list[str]()
         with suppress(WorkloadManagerError):  # a server may hide the names from strangers
             names += [] if is_number else [each.name for each in every()]
-        from ..schema import near_miss
-
-        similar, farmer = near_miss(text, names), " --farmer NAME" if kind == "farm" else ""
+        similar, farmer = schema.near_miss(text, names), " --farmer NAME" if kind == "farm" else ""
         is_new = text[:1].isalpha() and not similar
         next_step = f"{kind} add {quote(text)}{farmer}" if is_new else f"{kind} list"
         raise NotFound(f'there is no {kind} "{printable(text)}"{similar}', next_step=next_step) from error
@@ -91,7 +84,7 @@ def signer_of(session: Session, key: str, tid: str) -> tuple[int, signing.Key]:
 
 
 def sign_reservation(
-    manager: WorkloadManager,
+    manager: host.WorkloadManager,
     reservation: Record,
     purpose: str,
     tid: int,
@@ -105,14 +98,12 @@ def sign_reservation(
 
     ``number`` and ``until`` are those of a request for a later end; by default the latest.
     """
-    from ..signing import sign
-
     given: dict[str, Any] = dict(more)
     if purpose in ("extend", "extend-paid", "decline"):
         status = manager.reservation_get(reservation_id=reservation.id, status=True).status
         number, until = number or status.requests, until or status.asked
         given |= {} if purpose == "decline" else {"until": until}
-    signature = sign(
+    signature = signing.sign(
         key, purpose, json=reservation.json, reservation_id=reservation.id, tid=tid, number=number, until=until
     )
     given |= {} if purpose == "customer" else {"tid": tid}
@@ -132,7 +123,7 @@ def refuse_nothing(*given: object) -> None:
         raise InputError("nothing to change: give at least one option, as listed by --help")
 
 
-def when(manager: WorkloadManager, text: str) -> int:
+def when(manager: host.WorkloadManager, text: str) -> int:
     """Return the date of ``--epoch`` in seconds since 1970, in any form that models or files accept; 0 if empty."""
     if not text:
         return 0

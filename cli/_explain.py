@@ -6,17 +6,15 @@ from collections.abc import Mapping, Sequence
 from operator import itemgetter
 from pathlib import Path
 from shutil import get_terminal_size
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 from typer import Argument
 
 from ..errors import NotFound, printable
 from ._command import command
+from ._lazy import models, schema
 from ._session import Session
 from ._text import Column, Look, paint, table
-
-if TYPE_CHECKING:
-    from ..schema import Property, Schema
 
 RESERVATION, DATA = "tfgrid.workloads.reservation.1", "tfgrid.workloads.reservation.data.1"
 OF_THE_CUSTOMER = ("customer_tid", "customer_signature", "json")
@@ -59,29 +57,26 @@ def explain(session: Session, name: Name = "") -> None:
     """Explain the fields of a reservation file, with an example."""
     parts = _parts()
     name = _find(parts, name) if name else "reservation"
-    schema, fields = parts[name], list(parts[name].properties)
+    model, fields = parts[name], list(parts[name].properties)
     if name == "reservation":  # in a file, the fields of its data are at the top level, too
         fields = [field for field in fields if field.name in OF_THE_CUSTOMER]
         fields += parts["data_reservation"].properties
     rows = [
-        {"name": field.name, "type": _type(schema, field), "needed": field.name in NEEDED, "help": field.help}
+        {"name": field.name, "type": _type(model, field), "needed": field.name in NEEDED, "help": field.help}
         for field in fields
     ]
-    document = {"name": name, "url": schema.url, "help": schema.help, "fields": rows}
-    session.result(document, lambda: _page(name, schema.help, rows, fields))
+    document = {"name": name, "url": model.url, "help": model.help, "fields": rows}
+    session.result(document, lambda: _page(name, model.help, rows, fields))
 
 
-def _parts() -> dict[str, Schema]:
+def _parts() -> dict[str, schema.Schema]:
     """Return the models of a file by their places in it, as ``containers.capacity``."""
-    from ..models import FOLDER
-    from ..schema import Registry
-
-    registry = Registry()
-    registry.add_folder(FOLDER)
+    registry = schema.Registry()
+    registry.add_folder(models.FOLDER)
     parts = {"reservation": registry.get(RESERVATION), "data_reservation": registry.get(DATA)}
 
-    def add(schema: Schema, inside: str) -> None:
-        for field in schema.properties:
+    def add(model: schema.Schema, inside: str) -> None:
+        for field in model.properties:
             if field.reference:
                 parts[f"{inside}{field.name}"] = registry.get(field.reference)
                 add(parts[f"{inside}{field.name}"], f"{inside}{field.name}.")
@@ -90,20 +85,18 @@ def _parts() -> dict[str, Schema]:
     return parts
 
 
-def _find(parts: Mapping[str, Schema], text: str) -> str:
+def _find(parts: Mapping[str, schema.Schema], text: str) -> str:
     """Return the place of a part, which is named by its place, url or name, or by one of its fields."""
-    from ..schema import near_miss
-
     names = [
-        *((name, place) for place, schema in parts.items() for name in (place, schema.url)),
-        *((name.split(".")[-1], place) for place, schema in parts.items() for name in (place, schema.url[:-2])),
-        *((field.name, place) for place, schema in parts.items() for field in schema.properties),
+        *((name, place) for place, model in parts.items() for name in (place, model.url)),
+        *((name.split(".")[-1], place) for place, model in parts.items() for name in (place, model.url[:-2])),
+        *((field.name, place) for place, model in parts.items() for field in model.properties),
     ]
     for wanted in (_bare(text), _bare(text).split(".")[-1]):
         for name, place in names:
             if _bare(name) == wanted:
                 return place
-    raise NotFound(f'a reservation has no part "{printable(text)}"{near_miss(text, parts)}', next_step="explain")
+    raise NotFound(f'a reservation has no part "{printable(text)}"{schema.near_miss(text, parts)}', next_step="explain")
 
 
 def _bare(name: str) -> str:
@@ -111,21 +104,19 @@ def _bare(name: str) -> str:
     return ".".join(part.removesuffix("s") for part in name.strip().lower().replace("-", "_").split("."))
 
 
-def _type(schema: Schema, field: Property) -> str:
-    from ..models import UNITS
-
+def _type(model: schema.Schema, field: schema.Property) -> str:
     letters = field.kind.name
     if field.reference:
         return "list" if letters == "LO" else "fields of its own"
     if field.choices:
         return " or ".join(field.choices)
-    if (schema.url, field.name) in UNITS:
+    if (model.url, field.name) in models.UNITS:
         return "size"
     one = PEOPLE.get(field.name) or TYPES.get(letters.removeprefix("L"), "text")
     return f"list of {one.replace('IP address', 'IP addresse')}s" if letters.startswith("L") else one
 
 
-def _page(name: str, about: str, rows: Sequence[Mapping[str, Any]], fields: Sequence[Property]) -> str:
+def _page(name: str, about: str, rows: Sequence[Mapping[str, Any]], fields: Sequence[schema.Property]) -> str:
     """Return the help page of a part: its fields, the commands that explain its own parts, and an example."""
     columns = (
         Column("field", itemgetter("name")),

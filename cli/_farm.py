@@ -1,7 +1,5 @@
 """``workloadmanager farm``: the farms in the directory."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from shlex import quote

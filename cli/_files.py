@@ -1,7 +1,5 @@
 """Files that commands read and write: a path or ``-`` for stdin and stdout, private files, and the logins."""
 
-from __future__ import annotations
-
 import os
 import stat
 import sys
@@ -14,6 +12,7 @@ from typing import BinaryIO, TypedDict
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
 from ..private_files import is_open_to_others, new_private_file
 from ..text_files import text_of
+from ._lazy import bcdb
 
 STANDARD = "-"  # the name of stdin as an input, and of stdout as an output
 LARGEST = 65536  # the maximum size of a file with a secret, in bytes
@@ -121,9 +120,7 @@ def read_logins(path: Path) -> Logins:
 
 
 def _translated(error: OSError, file: str, verb: str) -> WorkloadManagerError:
-    from ..bcdb import without_password
-
-    file = without_password(file)  # it is an address if it was meant as the store
+    file = bcdb.without_password(file)  # it is an address if it was meant as the store
     if isinstance(error, FileNotFoundError) and verb == "read":
         is_order = file.endswith((".yaml", ".yml", ".json"))
         return NotFound(f"there is no file {file}", next_step=f"reservation new {quote(file)}" if is_order else "")

@@ -1,21 +1,19 @@
 """``workloadmanager key``: keys, and secrets for logging in."""
 
-from __future__ import annotations
-
 from io import StringIO
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 from urllib.parse import urlencode
 
+from msgspec.structs import replace
 from typer import Argument, Option
 
 from ..errors import InputError, WorkloadManagerError
 from ._command import NewFile, NoPassphrase, command
 from ._files import STANDARD, open_input, open_output
+from ._key_files import KeyFile, choose_passphrase, encode, key_of
+from ._lazy import server, signing
 from ._session import Session
 from ._text import Column, moment, paint
-
-if TYPE_CHECKING:
-    from ._key_files import KeyFile
 
 Name = Annotated[str, Argument(metavar="NAME", help="A name for the key.")]
 Known = Annotated[str, Argument(metavar="KEY", help="The name of one of your keys.")]
@@ -38,9 +36,7 @@ def new(session: Session, name: Name, *, no_passphrase: NoPassphrase = False) ->
 
     It is encrypted with a passphrase, which is read from the terminal or from WORKLOADMANAGER_PASSPHRASE.
     """
-    from ..signing import Key
-
-    session.keyring().add_new(name, Key.generate(), no_passphrase=no_passphrase)
+    session.keyring().add_new(name, signing.Key.generate(), no_passphrase=no_passphrase)
     show(session, name)
 
 
@@ -83,10 +79,6 @@ def show(
 @command("key import", "alice alice.key", "node-1 - < seed.hex")
 def import_key(session: Session, name: Name, file: Exported, *, no_passphrase: NoPassphrase = False) -> None:
     """Import an exported key, which keeps its passphrase, or a seed of 64 hex digits, which gets a new one."""
-    from msgspec.structs import replace
-
-    from ._key_files import key_of
-
     session.keyring().require_free(name)
     with open_input(file) as stream:
         key = key_of(stream.read(), file)
@@ -100,8 +92,6 @@ def import_key(session: Session, name: Name, file: Exported, *, no_passphrase: N
 @command("key export", "alice alice.key", "node-1 - --plain")
 def export_key(session: Session, name: Known, file: NewFile, *, plain: Plain = False) -> None:
     """Export a key as it is stored, to use it on another machine."""
-    from ._key_files import encode
-
     text = f"{session.key(name).seed_hex()}\n".encode() if plain else encode(session.keyring().get(name))
     with open_output(file) as stream:
         stream.write(text)
@@ -128,8 +118,6 @@ def change_passphrase(session: Session, name: Known, *, no_passphrase: NoPassphr
     The current one is read from the terminal or from WORKLOADMANAGER_PASSPHRASE, the new one from the terminal or
     from WORKLOADMANAGER_NEW_PASSPHRASE. Older copies of the key file keep the old passphrase.
     """
-    from ._key_files import KeyFile, choose_passphrase
-
     created, key = session.keyring().get(name).created, session.key(name)
     passphrase = "" if no_passphrase else choose_passphrase(name, again=True)
     session.keyring().add(KeyFile.of(name, key, created=created, passphrase=passphrase), replace=True)
@@ -153,11 +141,9 @@ def secret(session: Session, role: Role = "") -> None:
 
     With a role, this prints a line for the server's file of secrets.
     """
-    from ..server import new_secret, require_role
-
     if role:
-        require_role(role)
-    made = new_secret()
+        server.require_role(role)
+    made = server.new_secret()
     session.said({"role": role, "secret": made}, f'"{role}" = "{made}"' if role else made)
 
 

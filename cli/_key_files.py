@@ -24,11 +24,10 @@ from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailab
 from ..private_files import is_open_to_writers, replace_private_file, write_private_file
 from ..text_files import text_of
 from ._files import read_private
+from ._lazy import schema, signing
 
 if TYPE_CHECKING:
     from nacl.secret import SecretBox
-
-    from ..signing import Key
 
 OPERATIONS, MEMORY = 3, 64 * 1024 * 1024
 """The costs of argon2id for new keys, in passes and bytes: about 0.2 s of one core."""
@@ -53,7 +52,7 @@ class Lock(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     box: Annotated[bytes, msgspec.Meta(min_length=BOX_BYTES, max_length=BOX_BYTES)]  # the secret box with its nonce
 
     @classmethod
-    def of(cls, key: Key, passphrase: str) -> Lock:
+    def of(cls, key: signing.Key, passphrase: str) -> Lock:
         """Encrypt the seed of a key."""
         salt = os.urandom(SALT_BYTES)
         box = _box_of(passphrase, salt, OPERATIONS, MEMORY).encrypt(bytes.fromhex(key.seed_hex()))
@@ -88,7 +87,7 @@ class KeyFile(
         return f"KeyFile(name={self.name!r}, public_key={self.public_key!r})"
 
     @classmethod
-    def of(cls, name: str, key: Key, *, created: int = 0, passphrase: str = "") -> KeyFile:
+    def of(cls, name: str, key: signing.Key, *, created: int = 0, passphrase: str = "") -> KeyFile:
         """Make the file of a key, encrypted if there is a passphrase."""
         lock = Lock.of(key, passphrase) if passphrase else None
         return cls(name, key.public_key, created, lock, seed="" if lock else key.seed_hex())
@@ -100,16 +99,14 @@ class KeyFile(
 
         return base58.b58encode(bytes.fromhex(self.public_key)).decode()
 
-    def open(self, name: str) -> Key:
+    def open(self, name: str) -> signing.Key:
         """Return the key pair; the passphrase of an encrypted one is asked for by this name."""
-        from ..signing import Key
-
         if self.lock is None:
-            key = Key.from_hex(self.seed)
+            key = signing.Key.from_hex(self.seed)
         else:
             given = _given()
             words = ask_secret(f"Passphrase of the key {name}: ", VARIABLE) if given is None else given
-            key = Key(self.lock.open(words))
+            key = signing.Key(self.lock.open(words))
         if key.public_key != self.public_key:
             raise InputError(f"the file of the key {self.name!r} is damaged: its seed and its public key do not match")
         return key
@@ -151,7 +148,7 @@ class Keyring:
             self.make_folder()
             (replace_private_file if replace else write_private_file)(path, encode(key))
 
-    def add_new(self, name: str, key: Key, *, no_passphrase: bool) -> None:
+    def add_new(self, name: str, key: signing.Key, *, no_passphrase: bool) -> None:
         """Store a new key pair. Its owner chooses a passphrase, unless `no_passphrase` is set."""
         self.require_free(name)
         passphrase = "" if no_passphrase else choose_passphrase(name)
@@ -159,10 +156,8 @@ class Keyring:
 
     def ensure(self, name: str, *, no_passphrase: bool) -> bool:
         """Create a key unless there is one of this name, and return whether it is new."""
-        from ..signing import Key
-
         try:
-            self.add_new(name, Key.generate(), no_passphrase=no_passphrase)
+            self.add_new(name, signing.Key.generate(), no_passphrase=no_passphrase)
         except Conflict:
             return False
         return True
@@ -192,10 +187,8 @@ class Keyring:
             message = f"the key {name!r} already exists; choose another name, or move {path} away"
             raise Conflict(message) from error
         except (FileNotFoundError, NotFound) as error:
-            from ..schema import near_miss
-
             names = self.names()
-            similar = near_miss(name, names)
+            similar = schema.near_miss(name, names)
             known = similar or (f"; your keys are {', '.join(names)}" if names else "")
             next_step = "key list" if similar else f"key new {quote(name)}"
             raise NotFound(f"there is no key {name!r}{known}", next_step=next_step) from error
@@ -209,12 +202,10 @@ def _is_name(text: str) -> bool:
 
 def key_of(content: bytes, source: str) -> KeyFile:
     """Return the key in the content of a file, which is a key file or a seed of 64 hex digits."""
-    from ..signing import Key
-
     try:
         text = text_of(content, source).strip()
         if not text.startswith("{"):
-            return KeyFile.of("", Key.from_hex(text))
+            return KeyFile.of("", signing.Key.from_hex(text))
     except InputError:  # without its message, as the file may hold a secret
         raise InputError(f"{source} is neither a key file nor a seed of 64 hex digits") from None
     return parse(text.encode())

@@ -1,7 +1,5 @@
 """``workloadmanager login``, ``whoami`` and ``logout``: which server commands use, and who logs in there."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -15,6 +13,7 @@ from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerErro
 from ..private_files import replace_private_file
 from ._command import REFUSED, command
 from ._files import Grid, Logins, read_logins
+from ._lazy import address, bcdb, schema
 from ._session import REMOTE, Session
 from ._text import Column
 
@@ -40,9 +39,7 @@ def _write(path: Path, logins: Logins) -> None:
 
 def _require(name: str, logins: Logins) -> None:
     if name not in logins["grids"]:
-        from ..schema import near_miss
-
-        similar = near_miss(name, logins["grids"])
+        similar = schema.near_miss(name, logins["grids"])
         raise NotFound(f'there is no login "{printable(name)}"{similar}', next_step="login" if similar else HOW)
 
 
@@ -100,15 +97,13 @@ def log_in(
             session.note(f"But {variable} is set, and wins: unset {variable}")
 
 
-def _try(session: Session, address: str, role: str, key: str) -> Grid:
+def _try(session: Session, server: str, role: str, key: str) -> Grid:
     """Log in at a server, and return what repeats it. Variables give what is not typed, as in every command."""
-    from ..address import parse_address
-
-    address = WEBSITE.sub(lambda found: f"{'tls' if found[1] else 'tcp'}://{found[2]}", address)
-    place = parse_address(address)
+    server = WEBSITE.sub(lambda found: f"{'tls' if found[1] else 'tcp'}://{found[2]}", server)
+    place = address.parse_address(server)
     if "/" in key or (key and "keys" in session.obj):  # later commands run in other folders, without --keys
         key = str((Path(key).expanduser() if "/" in key else session.keyring().path(key)).absolute())
-    typed = {"connect": address, "role": role or place.role, "login": key}
+    typed = {"connect": server, "role": role or place.role, "login": key}
     session.obj |= {name: value for name, value in typed.items() if value}
     try:
         _ = session.client.role
@@ -121,8 +116,8 @@ def _try(session: Session, address: str, role: str, key: str) -> Grid:
     return _options(session, str(place))
 
 
-def _options(session: Session, address: str) -> Grid:
-    return {"connect": address, "role": session.option("role") or "", "login": session.option("login") or ""}
+def _options(session: Session, server: str) -> Grid:
+    return {"connect": server, "role": session.option("role") or "", "login": session.option("login") or ""}
 
 
 def _described(name: str, login: Grid) -> str:
@@ -133,16 +128,12 @@ def _described(name: str, login: Grid) -> str:
 @command("whoami", "", "--connect tcp://127.0.0.1:8901", shared=("store", "keys", "as_json", *REMOTE))
 def who_am_i(session: Session) -> None:
     """Say which server commands use, who logs in there, and whether the server agrees."""
-    from ..address import parse_address
-    from ..bcdb import without_password
-
     if session.server is None:
-        store = without_password(str(session.place()))
+        store = bcdb.without_password(str(session.place()))
         session.said({"store": store}, f"You are not logged in: commands use the store at {store}.")
         session.next_step(HOW)
         return
-    address = str(parse_address(session.server, path="--connect"))  # without a secret
-    login = _options(session, address)
+    login = _options(session, str(address.parse_address(session.server, path="--connect")))  # without a secret
     role = problem = ""
     try:
         role = session.client.role

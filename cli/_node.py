@@ -9,7 +9,7 @@ from contextlib import suppress
 from enum import StrEnum
 from ipaddress import ip_interface
 from shlex import quote
-from typing import TYPE_CHECKING, Annotated, Any, cast
+from typing import Annotated
 
 from typer import Argument, Option
 
@@ -17,13 +17,10 @@ from ..errors import InputError, NotFound, WorkloadManagerError
 from ._amounts import address_in, size_in
 from ._command import Every, InFarm, Node, command
 from ._entries import KEPT, farm_of, node_of, refuse_nothing
+from ._lazy import client, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
 from ._session import Session
 from ._text import Column, Record, duration, size
-
-if TYPE_CHECKING:
-    from ..directory import NodeEntry
-    from ..host import WorkloadManager
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 """The kinds of workloads, as in `workloadmanager.rules`, which is slow to load."""
@@ -195,7 +192,6 @@ def simulate(
     Meanwhile, you can order workloads on it from another terminal. When you run it again, it is the same node and
     continues.
     """
-    from ..client import NodeAgent
 
     def deploy(workload: Record) -> None:
         if str(workload.type) in (fail or ()):
@@ -219,7 +215,7 @@ def simulate(
         manager.nodes_offer(node_id=pair.node_id, kinds=list(Kind), images=["docker", "flist"], public_ip6=True)
     following = session.command_line("reservation new order.yaml")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
-    with NodeAgent(manager, key=pair, deploy=deploy, delete=delete, interval=every) as agent:
+    with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, interval=every) as agent:
         if once:
             agent.run_once()
         else:
@@ -227,7 +223,7 @@ def simulate(
             agent.run(threading.Event())
 
 
-def _report_uptime(manager: WorkloadManager, node_id: str) -> None:
+def _report_uptime(manager: host.WorkloadManager, node_id: str) -> None:
     """Report the uptime of a node regularly, because other processes on the same store do not see its polls."""
     begun = time.monotonic()
     while True:
@@ -236,22 +232,21 @@ def _report_uptime(manager: WorkloadManager, node_id: str) -> None:
             manager.nodes_uptime_update(node_id=node_id, uptime=int(time.monotonic() - begun))
 
 
-def _show(session: Session, node: NodeEntry) -> None:
+def _show(session: Session, node: Record) -> None:
     """Write a node as the result, with its name and what it offers."""
     from msgspec.structs import replace
 
-    from ..schema import to_dict
     from ._printing import describe
 
     manager = session.manager
     in_farm = manager.nodes_find(farm_id=node.farm_id).nodes
     blank = manager.registry.get("tfgrid.directory.node.found.1").new()  # for very large farms: replies are limited
     found: Record = next((each for each in in_farm if each.node_id == node.node_id), blank)
-    shown = replace(cast("Any", node), approved=found.approved)  # the entry only tells who was approved explicitly
+    shown = replace(node, approved=found.approved)  # the entry only tells who was approved explicitly
     text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading
-    offer = {name: getattr(found, name) for name in ("kinds", "images", "public_ip6")}
     paused = getattr(found, "paused", False)  # earlier servers do not have it
-    session.result({"name": found.name, **to_dict(node), **offer, "waits": not found.approved, "paused": paused}, text)
+    offer = {"kinds": found.kinds, "images": found.images, "public_ip6": found.public_ip6, "waits": not found.approved}
+    session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": paused}, text)
     if found.kinds:
         session.note(f"It runs {_offer(found)}.")
     if not found.approved:
@@ -268,9 +263,7 @@ def _name(node: Record) -> str:
 
 def _offer(node: Record) -> str:
     """Return which orders a node takes, as ``container (docker), volume``."""
-    from ..rules import Availability  # slow to load
-
-    return Availability(kinds=node.kinds, images=node.images, public_ip6=node.public_ip6).offer
+    return rules.Availability(kinds=node.kinds, images=node.images, public_ip6=node.public_ip6).offer
 
 
 def _room(node: Record, name: str, unit: str = "") -> str:

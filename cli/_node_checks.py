@@ -1,7 +1,5 @@
 """What a machine needs to be a node, how to get what it lacks, and what it can offer."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import re

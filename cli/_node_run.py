@@ -14,7 +14,7 @@ from ipaddress import IPv4Address, IPv6Network
 from pathlib import Path
 from shlex import join, quote
 from shutil import which
-from typing import TYPE_CHECKING, Annotated, cast
+from typing import Annotated, cast
 
 from typer import Option
 
@@ -23,11 +23,8 @@ from ._access import address_towards
 from ._amounts import address_in, size_in
 from ._command import Every, InFarm, command
 from ._entries import farm_of
+from ._lazy import client, host, server, signing
 from ._session import Session
-
-if TYPE_CHECKING:
-    from ..host import WorkloadManager
-    from ..signing import Key
 
 NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its journal and its disks.")]
 NODE_FOLDER = Path("/var/lib/workloadmanager-node")
@@ -118,7 +115,6 @@ def run(
     When it starts again, also after a restart of the machine, it makes what is missing.
     """
     from ..node import Node, Options
-    from ..server import logging_to
     from ._key_files import Keyring
 
     _refuse_problems(farm)
@@ -135,7 +131,7 @@ def run(
     keyring = Keyring(place)
     keyring.ensure(KEY, no_passphrase=True)  # at the first start
     key = keyring.get(KEY).open(KEY)
-    session.with_resource(logging_to())
+    session.with_resource(server.logging_to())
     manager = manager_for_node(session, key, farm)
     here = address or next(filter(None, map(address_towards, INTERNET)), "127.0.0.1")
     with Node(manager, key, lambda: farm_of(manager, farm), here, offered, options, every) as node:
@@ -182,7 +178,7 @@ def _range(text: str) -> IPv6Network:
     return found
 
 
-def manager_for_node(session: Session, key: Key, farm: str) -> WorkloadManager:
+def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.WorkloadManager:
     """Return the session's manager if it can speak for nodes, or else a client that logs in with the node's key."""
     manager, role = session.manager, "host" if session.server is None else "stranger"
     with suppress(Unavailable):  # a server that does not answer may want a login
@@ -193,15 +189,13 @@ def manager_for_node(session: Session, key: Key, farm: str) -> WorkloadManager:
             manager.directory.approve_node(key.node_id)
     elif role != "stranger":
         return manager
-    from ..client import connect
-
     session.client.close()
-    client = connect(str(session.server), role=f"node:{key.node_id}", key=key)
-    return cast("WorkloadManager", session.with_resource(client))
+    own = client.connect(str(session.server), role=f"node:{key.node_id}", key=key)
+    return cast("host.WorkloadManager", session.with_resource(own))
 
 
 def say_that_it_polls(
-    session: Session, manager: WorkloadManager, node_id: str, farm: str, *, once: bool, following: str
+    session: Session, manager: host.WorkloadManager, node_id: str, farm: str, *, once: bool, following: str
 ) -> None:
     """Print the id of a node that runs now, and suggest to approve it if it waits for that, or else what follows."""
     how = "once" if once else "until Ctrl-C; continue in another terminal"

@@ -1,7 +1,5 @@
 """Reads a reservation file, and registers it."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re
@@ -10,13 +8,14 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, date, datetime, time
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..drafts import DATA, PAYING, complete, image_address
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Problem, WorkloadManagerError, printable
+from ..host import WorkloadManager
 from ..models import UNITS
 from ..rules import LIVE
-from ..schema import SECRET_FIELDS
+from ..schema import SECRET_FIELDS, Property, Schema
 from ._amounts import duration_in, moment_in, number_in, size_in
 from ._entries import node_of, user_of
 from ._explain import DATA as DATA_MODEL
@@ -24,10 +23,6 @@ from ._explain import PEOPLE, RESERVATION
 from ._files import STANDARD, read_text
 from ._order_text import read_order_text
 from ._text import Record, is_in
-
-if TYPE_CHECKING:
-    from ..host import WorkloadManager
-    from ..schema import Property, Schema
 
 _BESIDE = ("metadata", "status")  # fields beside the model: notes of the customer, and the printed status
 _MOMENTS = ("expiration_provisioning", "expiration_reservation")

@@ -1,7 +1,5 @@
 """The formats of reservation files: reads and writes YAML, TOML and JSON."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping
@@ -11,6 +9,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from ..errors import InputError, Problem
+from ..schema import TomlText
 from ..text_files import unseen_near
 
 _TOML = re.compile(r"""(?:\s*+(?:\#[^\n]*+)?\n)*\s*+(?:\[|[\w.'" -]+=)""")
@@ -56,8 +55,6 @@ def read_order_text(text: str, source: str) -> OrderText:
             hint = "; JSON has no comments, and no comma after the last value" if _LOOSE.search(text) else ""
             raise _wrong("JSON", f"{reason}{hint}", text, source, line) from error
     if form == "toml" or (form is None and _TOML.match(text)):
-        from ..schema import TomlText
-
         toml = TomlText(text, source)
         return OrderText(toml.tables, source, line=toml.line)
     return _read_yaml(text, source)

@@ -1,7 +1,5 @@
 """``workloadmanager package new``: a small working package as a starting point."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import unicodedata
@@ -12,6 +10,7 @@ from typer import Argument, Option
 
 from ..errors import Conflict, InputError, Unavailable
 from ._command import PROGRAM, command
+from ._lazy import host
 from ._session import Session
 
 FILES = {
@@ -51,15 +50,13 @@ def new(session: Session, name: Name, *, folder: Folder = "") -> None:
 
 
 def _package_name(text: str) -> str:
-    from ..host import is_package_name
-
     letters = unicodedata.normalize("NFKD", text.casefold())
     plain = "".join(each for each in letters if not unicodedata.combining(each))
     name = re.sub(r"[\W_]+", "_", plain).strip("_")
-    if is_package_name(name) and name != PROGRAM and len(name) <= LONGEST:
+    if host.is_package_name(name) and name != PROGRAM and len(name) <= LONGEST:
         return name
     other = f"my_{name}"[:LONGEST]
-    example = other if name and is_package_name(other) else "shop"
+    example = other if name and host.is_package_name(other) else "shop"
     raise InputError(
         f"{text!r} is not a valid name for a package; use at most {LONGEST} letters (a to z) and digits, and no word "
         f"that Python or this program reserves: {PROGRAM} package new {example}"

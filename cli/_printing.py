@@ -4,8 +4,6 @@
 command line have the full values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, get_args, get_type_hints
 

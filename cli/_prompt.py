@@ -1,7 +1,5 @@
 """The prompt: ptpython with readable objects and errors."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import os

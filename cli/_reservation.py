@@ -1,7 +1,5 @@
 """``workloadmanager reservation``: register, sign, watch, show and delete reservations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from enum import StrEnum
@@ -17,6 +15,7 @@ from . import _reservation_new  # noqa: F401 - they declare commands
 from ._access import say_how_to_reach
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, farm_of, node_of, sign_reservation, signer_of, silences, user_of, when
+from ._lazy import actors, rules, schema
 from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, wait_until_running
 from ._session import Session
 from ._text import COLUMNS, Column, Record, columns_of, count, is_in, minute, table
@@ -60,7 +59,6 @@ def register(
     the server sets, such as id and next_action, are ignored. Without a signature, the reservation waits for the
     customer's.
     """
-    from ..rules import placements_of
     from ._order import Order
 
     if wait and dry_run:
@@ -90,7 +88,7 @@ def register(
     if earlier:
         reason = "--once avoids a second order" if is_new else "nothing new is registered"
         session.note(f"The same was ordered before, as reservation {earlier}: {reason}.")
-    node_ids = {place.node_id for place in placements_of(registered.data_reservation)}
+    node_ids = {place.node_id for place in rules.placements_of(registered.data_reservation)}
     for remark in () if session.as_json else silences(manager, node_ids):
         session.note(remark)
     if not dry_run:
@@ -199,17 +197,13 @@ def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", ye
     if session.server:
         reply = session.manager.sign_delete(reservation_id=reservation)
     else:
-        from ..actors import Caller, Request, Role
-
-        request = Request({"reservation_id": reservation}, Caller(Role.operator))  # as they can open the store
-        reply = session.manager.actors["sign_delete"].ask(request)
+        operator = actors.Caller(actors.Role.operator)  # as they can open the store
+        reply = session.manager.actors["sign_delete"].ask(actors.Request({"reservation_id": reservation}, operator))
     session.said(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
 
 
 def _preview(session: Session, reservation: Record, prices: list[dict[str, Any]]) -> str:
     """Return a table of what each node would get, and sentences with the costs and the signers."""
-    from .. import rules  # slow to load
-
     directory, phonebook = session.manager.directory, session.manager.phonebook
     data, rows, owners = reservation.data_reservation, list[tuple[str, str, str]](), dict[str, int]()
     for found in rules.workloads_of(data):
@@ -238,9 +232,7 @@ def _preview(session: Session, reservation: Record, prices: list[dict[str, Any]]
 
 
 def _capacity(container: Record) -> str:
-    from ..rules import container_room
-
-    room = container_room({"cpu": container.capacity.cpu, "memory": container.capacity.memory})
+    room = rules.container_room({"cpu": container.capacity.cpu, "memory": container.capacity.memory})
     return f"{count(room.cpu, 'core')}, {room.memory} MiB of memory"
 
 
@@ -276,9 +268,7 @@ def _refuse_other_key(session: Session, tid: object, public_key: str) -> None:
 
 
 def _with_status(reservation: Record, status: Record) -> dict[str, Any]:
-    from ..schema import to_dict
-
-    return {**to_dict(reservation), "status": status}
+    return {**schema.to_dict(reservation), "status": status}
 
 
 def _read_again(session: Session, reservation_id: int) -> Record:

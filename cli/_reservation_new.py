@@ -9,7 +9,7 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Annotated, TypeAlias
+from typing import Annotated, TypeAlias
 
 import typer
 from typer import Argument, Option
@@ -20,11 +20,9 @@ from ._amounts import duration_in, size_in
 from ._command import command
 from ._entries import silences, user_of
 from ._files import STANDARD, open_output, read_text, refuse_existing
+from ._lazy import drafts
 from ._session import Session
-
-if TYPE_CHECKING:
-    from ..directory import UserEntry
-    from ..drafts import Container, Draft, Wish
+from ._text import Record
 
 DURATION = "30 days"
 LARGEST_DISK = 1024 * 1024  # in GiB; more is refused by the registration
@@ -70,7 +68,6 @@ def new(
 
     At a terminal, you are asked for what the options leave out. Nodes, keys and addresses are chosen for you.
     """
-    from ..drafts import Wish, image_address
     from ._order_text import format_of, write_order_text
 
     refuse_existing(file)
@@ -80,9 +77,9 @@ def new(
         raise InputError("is for kubernetes machines; a container can get a key with --env", path="--ssh-key")
     questions = Questions(defaults=yes)
     disks = [_volume(text) for text in volume or ()]
-    images = [image_address(text, path="--container") for text in container or ()]
+    images = [drafts.image_address(text, path="--container") for text in container or ()]
     one = _container(cpu, memory, env or [], secret or [], [(size, place) for size, place in disks if place])
-    wish = Wish(
+    wish = drafts.Wish(
         containers=[replace(one, image=image) for image in images],
         disks=[size for size, place in disks if not place],
         zdbs=[_disk(text, "--zdb") for text in zdb or ()],
@@ -106,7 +103,7 @@ def new(
         session.next_step(f"reservation register {quote(file)} --sign-with {quote(key)}")
 
 
-def _customer(session: Session, text: str, questions: Questions) -> UserEntry:
+def _customer(session: Session, text: str, questions: Questions) -> Record:
     """Return the customer: from the option, the login, the only user, or the answer."""
     manager = session.manager
     role, _, own = (session.option("role") or "").partition(":")
@@ -122,17 +119,15 @@ def _customer(session: Session, text: str, questions: Questions) -> UserEntry:
     return manager.phonebook.get(user_of(manager, text))
 
 
-def _draft(session: Session, customer_tid: int, wish: Wish, access: str) -> Draft:
+def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) -> drafts.Draft:
     """Make the reservation, as files have it: with the names of nodes, and sizes with their units.
 
     Without a place for its key, the customer's own computer stays out of the network.
     """
-    from ..drafts import draft_of
-
     problem = place_problem(session) if wish.has_network and wish.with_access and not access else ""
     wish.with_access = wish.with_access and not problem
     try:
-        draft = draft_of(session.manager, customer_tid, wish)
+        draft = drafts.draft_of(session.manager, customer_tid, wish)
     except WorkloadManagerError as error:
         error.path = "--node" if error.path == "nodes" else error.path
         raise
@@ -170,7 +165,7 @@ def _require_duration(text: str) -> None:
         raise InputError(f'"{text}" is not a duration; example: "{DURATION}"', path="--for")
 
 
-def _write(session: Session, file: str, text: str, access: str, draft: Draft) -> None:
+def _write(session: Session, file: str, text: str, access: str, draft: drafts.Draft) -> None:
     """Write the file, and the one for wg-quick if there is one; both or none."""
     if access and "networks" not in draft.data:
         raise InputError(
@@ -200,15 +195,13 @@ def _write(session: Session, file: str, text: str, access: str, draft: Draft) ->
         session.note(remark)
 
 
-def _complete(session: Session, wish: Wish, one: Container, ssh_key: str, questions: Questions) -> None:
+def _complete(session: Session, wish: drafts.Wish, one: drafts.Container, ssh_key: str, questions: Questions) -> None:
     """Ask for what the options leave out of the workloads. ``one`` is a container without its image."""
-    from ..drafts import default_image, image_address
-
     for_containers = one.environment or one.secret_environment or one.mounts
     if not wish.containers and (for_containers or not wish.parts()):
         wish.containers = [one]
-        default = default_image(session.manager, wish)
-        one.image = image_address(questions.answer("--container", "Image to run", default, image_address))
+        default = drafts.default_image(session.manager, wish)
+        one.image = drafts.image_address(questions.answer("--container", "Image to run", default, drafts.image_address))
     if wish.machines and not ssh_key:
         own = (Path.home() / ".ssh" / name for name in SSH_KEYS)
         default = next((str(path) for path in own if path.is_file()), "")
@@ -218,12 +211,10 @@ def _complete(session: Session, wish: Wish, one: Container, ssh_key: str, questi
 
 def _container(
     cpu: int, memory: str, environment: Sequence[str], secrets: Sequence[str], mounts: Sequence[tuple[int, str]]
-) -> Container:
-    from ..drafts import Container, variables_of
-
+) -> drafts.Container:
     names = [("--secret", f"{name}=") for name in secrets]  # a secret may have to be typed, so it is asked for last
-    variables = variables_of([*(("--env", text) for text in environment), *names])
-    return Container(
+    variables = drafts.variables_of([*(("--env", text) for text in environment), *names])
+    return drafts.Container(
         cpu=cpu,
         memory=size_in(memory, "MiB", path="--memory"),
         environment={name: value for name, value in variables.items() if name not in secrets},
@@ -259,9 +250,7 @@ def _secret(name: str) -> str:
 
 
 def _ssh_keys(file: str) -> list[str]:
-    from ..drafts import ssh_keys_of
-
-    return ssh_keys_of(read_text(str(Path(file).expanduser())), file, path="--ssh-key")
+    return drafts.ssh_keys_of(read_text(str(Path(file).expanduser())), file, path="--ssh-key")
 
 
 class Questions:

@@ -1,7 +1,5 @@
 """``workloadmanager reservation watch``, ``extend``, ``decline`` and ``returned``: what happens after an order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from enum import StrEnum
 from time import monotonic, sleep
@@ -11,8 +9,10 @@ from typer import Option
 
 from ..errors import Conflict, InputError, Unavailable, printable
 from ._access import say_how_to_reach
+from ._amounts import duration_in, moment_in
 from ._command import Key, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, sign_reservation, signer_of, user_of
+from ._lazy import rules
 from ._session import Session
 from ._text import Look, Record, is_in, moment, paint
 
@@ -112,8 +112,6 @@ def extend(
 
 def _wanted_end(until: str, added: str, status: Record) -> int:
     """Return the end that the options ask for, in seconds since 1970; 0 without options."""
-    from ._amounts import duration_in, moment_in
-
     if until and added:
         raise InputError("use --until or --for, but not both")
     end = (moment_in(until) if until else duration_in(added)) if until or added else 0
@@ -183,8 +181,6 @@ def _follow(
     session: Session, reservation_id: int, wanted: frozenset[str], *, timeout: float, every: float = 1
 ) -> Iterator[Record]:
     """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
-    from ..rules import LIVE, OPEN
-
     deadline = monotonic() + timeout if timeout else float("inf")
     look = f"reservation get {reservation_id}"
     status = {"status": True} if RUNNING in wanted else {}  # which version 0.1.0 does not know
@@ -200,7 +196,7 @@ def _follow(
         runs = status and state == State.deploy and all(each.status == "ok" for each in reply.status.workloads)
         if runs or state in wanted:
             return
-        if reservation.next_action not in (LIVE if wanted == {RUNNING} else OPEN):
+        if reservation.next_action not in (rules.LIVE if wanted == {RUNNING} else rules.OPEN):
             ways = " or ".join(sorted(wanted))
             raise Conflict(f"reservation {reservation_id} ended as {state} and cannot reach {ways}", next_step=look)
         if monotonic() + every > deadline:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Callable
 from dataclasses import replace
 from enum import StrEnum
 from inspect import Parameter, signature
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 from typer import Option
@@ -15,13 +16,9 @@ from typer import Option
 from ..configuration import OPTIONS, Configuration
 from ..errors import WorkloadManagerError, printable
 from ._command import REFUSED, Misuse, command
+from ._lazy import address, server
 from ._session import Session
 from ._text import Look, paint
-
-if TYPE_CHECKING:
-    from ..address import Address
-    from ..server import Ready
-
 
 TRY = "tfgrid.workloads.workload_manager.reservation_list '{}'"
 ANYWHERE = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - a client on this machine uses the second
@@ -45,9 +42,8 @@ def _take_configuration(function: Callable[..., None]) -> Callable[..., None]:
             words = StrEnum(name, [*option.words]) if option.words else str
             kind: Any = bool if option.takes == "flag" else list[str] if option.has_several else words
             help_text = f"{option.help}{'; can be repeated' * option.has_several}."
-            typed = Annotated[
-                kind, _option(name, help_text, METAVARS.get(option.takes, name.rpartition("_")[2].upper()))
-            ]
+            metavar = METAVARS.get(option.takes, name.rpartition("_")[2].upper())
+            typed = Annotated[kind, _option(name, help_text, metavar)]
             default = False if kind is bool else None
             parameters.append(Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=typed))
     function.__signature__ = own.replace(parameters=parameters)  # type: ignore[attr-defined]
@@ -82,10 +78,7 @@ def serve(
     """
     import logging
 
-    from ..server import check, logging_to, read_configuration, send_trial
-    from ..server import serve as run_service
-
-    configuration, problems = (Configuration(), []) if config is None else read_configuration(config)
+    configuration, problems = (Configuration(), []) if config is None else server.read_configuration(config)
     sources = {flag: session.get_parameter_source(flag) for flag in ("insecure", "closed")}
     typed = {flag: source is not None and source.name == "COMMANDLINE" for flag, source in sources.items()}
     if any(typed.values()):  # a flag on the command line wins over a variable for the other
@@ -93,16 +86,16 @@ def serve(
     given |= {"store": session.option("store"), "settings": session.settings()}
     configuration = configuration.with_options(given)
     if check_config:
-        checked = check(configuration, problems)
+        checked = server.check(configuration, problems)
         if notify:
-            send_trial(checked.http, notify)
+            server.send_trial(checked.http, notify)
         session.said({"fine": True}, f"The configuration is valid{', and a trial was sent' if notify else ''}.")
         return
     if notify:
         raise Misuse("--notify needs --check-config")
-    with logging_to(form=configuration.log_format, level=configuration.log_level):
+    with server.logging_to(form=configuration.log_format, level=configuration.log_level):
         try:
-            run_service(check(configuration, problems), lambda ready: _announce(session, ready))
+            server.serve(server.check(configuration, problems), lambda ready: _announce(session, ready))
         except WorkloadManagerError as error:
             if configuration.log_format != "json":
                 raise
@@ -110,7 +103,7 @@ def serve(
             raise typer.Exit(REFUSED) from error
 
 
-def _announce(session: Session, ready: Ready) -> None:
+def _announce(session: Session, ready: server.Ready) -> None:
     """Print the addresses of the service, and what to type next."""
     gedis, http = (
         [{"address": str(address), "open": is_open} for address, is_open in found]
@@ -130,15 +123,13 @@ def _announce(session: Session, ready: Ready) -> None:
     session.result(document, "\n".join(lines))
 
 
-def _reached(address: Address) -> Address:
+def _reached(address: address.Address) -> address.Address:
     """Return the local address of a server that listens on all addresses."""
     return replace(address, host=ANYWHERE.get(address.host, address.host))
 
 
-def _redis_cli(address: Address) -> str:
+def _redis_cli(address: address.Address) -> str:
     if address.scheme == "unix":
-        import shlex
-
         return f"-s {shlex.quote(address.path)}"
     named = "" if address.host == "127.0.0.1" else f"-h {address.host} "
     return f"{'--tls ' if address.scheme == 'tls' else ''}{named}-p {address.port}"

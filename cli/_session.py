@@ -16,13 +16,10 @@ import typer
 
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
 from ._files import read_logins, read_private
-from ._text import Column, Look, Record, csv_text, help_page, is_terminal, json_text, on_screen, paint, repeated, table
+from ._lazy import address, bcdb, client, host, launcher, signing
+from ._text import Column, Look, Record, csv_text, is_terminal, json_text, on_screen, paint, repeated, table
 
 if TYPE_CHECKING:
-    from ..bcdb import Progress, Store
-    from ..client import Client
-    from ..host import WorkloadManager
-    from ..signing import Key
     from ._key_files import KeyFile, Keyring
 
 READING = frozenset({"list", "get", "show", "find", "watch", "logs", "attention"})
@@ -45,10 +42,6 @@ class Session(typer.Context):
         """Return False for typer's own flags. To check their default, None, it would load pydantic."""
         is_own = name in ("help", "install_completion", "show_completion")
         return False if is_own else super().lookup_default(name, call)
-
-    def get_help(self) -> str:
-        """Return the help page of the command."""
-        return help_page(self)
 
     @property
     def as_json(self) -> bool:
@@ -123,66 +116,50 @@ class Session(typer.Context):
         return settings
 
     @cached_property
-    def manager(self) -> WorkloadManager:
+    def manager(self) -> host.WorkloadManager:
         """The workload manager on the store, or a client of the server, which has the same methods.
 
         It is opened at the first use, and closed when the command ends.
         """
         if self.server is not None:
-            return cast("WorkloadManager", self.client)
-        from ..launcher import start
-
+            return cast("host.WorkloadManager", self.client)
         given = self.option("store")
         place = self._existing_place() if given is not None and self.info_name in READING else given
-        return self.with_resource(start(path=place, packages=None, **self.settings()))
+        return self.with_resource(launcher.start(path=place, packages=None, **self.settings()))
 
     @cached_property
-    def client(self) -> Client:
+    def client(self) -> client.Client:
         """The client of the server, logged in according to the options, the address or the environment."""
-        from ..address import parse_address
-        from ..client import connect
-
-        named, role, login = (
-            parse_address(str(self.server), path="--connect"),
-            self.option("role"),
-            self.option("login"),
-        )
+        named = address.parse_address(str(self.server), path="--connect")
+        role, login = self.option("role"), self.option("login")
         if login and not (role or named.role):
             raise InputError("name the owner of the key: operator, node:NODE_ID or user:TID", path="--role")
         key = self.key(login) if login else None
         secret = None if key is not None or named.secret else os.environ.get("WORKLOADMANAGER_SECRET") or None
-        return self.with_resource(connect(str(self.server), secret=secret, role=role, key=key))
+        return self.with_resource(client.connect(str(self.server), secret=secret, role=role, key=key))
 
-    def store(self, place: str | Path | None = None, *, new: bool = False) -> Store:
+    def store(self, place: str | Path | None = None, *, new: bool = False) -> bcdb.Store:
         """Open the store of this session, or one at a place, without any actors. Only a `new` one may be missing."""
-        from ..bcdb import open_store, store_exists
-
         if place is None:
             place = self.place() if new else self._existing_place()
-        elif not store_exists(place):
+        elif not bcdb.store_exists(place):
             raise NotFound(f"there is no folder {place}; check the path of the store")
-        return open_store(place, allow_read_only=not new)
+        return bcdb.open_store(place, allow_read_only=not new)
 
     def _existing_place(self) -> str | Path:
         """Return where the store is, for a command that creates none. The path may be mistyped."""
-        from ..bcdb import store_exists
-
         place = self.place()
-        if not store_exists(place):
+        if not bcdb.store_exists(place):
             message = f"there is no store at {place}; name another one with --store"
             raise NotFound(message, next_step="user add NAME")
         return place
 
     def place(self) -> str | Path:
         """Return the folder of the store, or the text that was given if the store is in memory or a database."""
-        from ..bcdb import is_folder
-
         given = self.option("store")
         if given is None:
-            from ..host import default_path
-
-            return default_path()
-        return Path(given).expanduser() if given and is_folder(given) else given
+            return host.default_path()
+        return Path(given).expanduser() if given and bcdb.is_folder(given) else given
 
     def folder(self) -> Path:
         """Return the folder of the store. A store in memory or a database is refused."""
@@ -220,7 +197,7 @@ class Session(typer.Context):
                     return name
         return ""
 
-    def key(self, name: str) -> Key:
+    def key(self, name: str) -> signing.Key:
         """Return a key, by name or path. If it is encrypted, ask for the passphrase."""
         return self.key_file(name).open(name)
 
@@ -300,7 +277,7 @@ class Session(typer.Context):
         sys.stdout.flush()
 
     @contextmanager
-    def progress(self, what: str) -> Iterator[Progress]:
+    def progress(self, what: str) -> Iterator[bcdb.Progress]:
         """Show a progress bar on a terminal; yields the function that updates it."""
         if self.as_json or not sys.stderr.isatty():
             yield lambda _done, _total: None

@@ -1,7 +1,5 @@
 """The shell: a Python prompt, or code from ``-c`` or stdin. At the end everything is stopped."""
 
-from __future__ import annotations
-
 import ast
 import sys
 import time

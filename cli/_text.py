@@ -1,23 +1,20 @@
-"""Text for people: tables, dates, durations, sizes, errors, help pages. It imports nothing that is slow to load."""
-
-from __future__ import annotations
+"""Text for people: tables, dates, durations, sizes and errors. It imports nothing that is slow to load."""
 
 import io
 import json
 import os
 import re
 import shlex
-import shutil
 import sys
 import unicodedata
-from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import zip_longest
-from textwrap import fill, indent, wrap
+from textwrap import wrap
 from typing import Any, NamedTuple, TextIO, TypeAlias
 
 from ..errors import WorkloadManagerError, printable
+from ._lazy import schema
 
 Record: TypeAlias = Any
 """An object of a type that is generated from the models."""
@@ -64,9 +61,7 @@ def json_text(document: object, stream: TextIO) -> str:
 
 
 def _plain_data(value: object) -> object:
-    from ..schema import to_dict  # slow to load
-
-    return to_dict(value)
+    return schema.to_dict(value)
 
 
 def on_screen(text: str) -> str:
@@ -244,38 +239,3 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
 def columns_of(value: Record) -> tuple[Column, ...]:
     """Return the columns of a table of such objects; empty if they have none."""
     return COLUMNS.get(type(value).__schema__.url, ())
-
-
-FLAG = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")
-HELP_COLUMNS = (
-    Column("", lambda row: ", ".join(reversed(row[0].split(", ")))),  # long names of options come first
-    Column("", lambda row: " ".join(row[1].partition("\n\n")[0].replace("\\[", "[").split()), folds=True),
-)
-"""The columns of a box. Older versions of typer escape brackets for rich."""
-
-
-def help_page(session: Any) -> str:  # noqa: ANN401 - a `Session`, which needs this module
-    """Return the help of a command, of a noun, or of the program.
-
-    It looks like typer's own, but does not load rich, which takes longer than most commands.
-    """
-    command, width = session.command, shutil.get_terminal_size().columns
-    boxes = defaultdict[str, list[tuple[str, str]]](list, Arguments=[], Options=[])
-    for each in command.get_params(session):
-        title = "Arguments" if each.param_type_name == "argument" else "Options"
-        boxes[getattr(each, "rich_help_panel", None) or title].append(each.get_help_record(session))
-    for name in getattr(command, "commands", ()):
-        boxes["Commands"].append((name, command.get_command(session, name).help))
-    paragraphs = (session.get_usage(), *command.help.split("\n\n"))
-    page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
-    page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]
-    if command.epilog:
-        page += ["", f" {paint(Look.HEADING, 'Example')}", "", indent(command.epilog, " ")]
-    return on_screen("\n".join(page))
-
-
-def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
-    _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
-    inside = (FLAG.sub(lambda flag: paint(Look.NAME, flag[0]), f"{line:{width - 4}}") for line in lines)
-    top, bottom = f"╭─ {title} {'─' * (width - len(title) - 5)}╮", f"╰{'─' * (width - 2)}╯"
-    return "\n".join((top, *(f"│ {line} │" for line in inside), bottom))

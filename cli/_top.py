@@ -1,7 +1,5 @@
 """``workloadmanager clock``, and the commands without a noun: attention, completion, demo, doctor, metrics, shell."""
 
-from __future__ import annotations
-
 import os
 import sys
 from enum import StrEnum

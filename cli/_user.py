@@ -1,7 +1,5 @@
 """``workloadmanager user``: the users in the phonebook."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
@@ -13,6 +11,7 @@ from typer import Argument, Option
 from ..errors import Conflict, InputError, PermissionDenied
 from ._command import NoPassphrase, User, command
 from ._entries import refuse_nothing, user_of
+from ._lazy import signing
 from ._session import Session
 from ._text import COLUMNS
 
@@ -150,8 +149,6 @@ def _proof(session: Session, tid: int, text: str, purpose: Literal["edit", "remo
     """Return the counter and signature of a change that the user signs; empty without a key."""
     if not key:
         return {}
-    from ..signing import sign_user
-
     counter = session.manager.users_counter(tid=tid).counter + 1
-    signature = sign_user(session.key(key), text, tid=tid, counter=counter, purpose=purpose)
+    signature = signing.sign_user(session.key(key), text, tid=tid, counter=counter, purpose=purpose)
     return {"counter": counter, "signature": signature}

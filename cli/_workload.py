@@ -1,7 +1,5 @@
 """``workloadmanager workload``: what nodes have to run, what they report, and the output of containers."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys
@@ -21,6 +19,7 @@ from ._access import is_connected, way_into
 from ._command import SHARED, Cursor, Epoch, Limit, command
 from ._entries import node_of, when
 from ._files import read_text
+from ._lazy import rules, signing
 from ._session import Session
 from ._text import COLUMNS, Column, Record, is_in
 
@@ -60,9 +59,7 @@ def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines =
 
 def _place_of(session: Session, gwid: str) -> tuple[str, Record]:
     """Return the address of a workload's node in its network, and the data of the reservation with the network."""
-    from ..rules import node_address, parse_gwid
-
-    manager, reservation_id = session.manager, parse_gwid(gwid).reservation_id
+    manager, reservation_id = session.manager, rules.parse_gwid(gwid).reservation_id
     reply = manager.reservation_get(reservation_id=reservation_id, status=True)
     found = next((each for each in reply.status.workloads if each.workload_id == gwid), None)
     if found is None:
@@ -81,7 +78,7 @@ def _place_of(session: Session, gwid: str) -> tuple[str, Record]:
     for each in (data, *(other.data_reservation for other in others)):  # another reservation can have its network
         for resource in (resource for network in each.networks for resource in network.network_resources):
             if resource.node_id == found.node_id and ip_address(own) in ip_network(resource.iprange, strict=False):
-                return node_address(resource.iprange), each
+                return rules.node_address(resource.iprange), each
     raise NotFound(f"the network of {gwid} is not there any more")
 
 
@@ -192,9 +189,7 @@ def result(
     said = {"state": list(Outcome).index(state), "message": message, "data_json": text}
     report: dict[str, Any] = {**said}
     if key:
-        from ..signing import sign_result
-
-        report["signature"] = sign_result(session.key(key), **said)  # type: ignore[arg-type]
+        report["signature"] = signing.sign_result(session.key(key), **said)  # type: ignore[arg-type]
     node_id = node_of(session.manager, node) if node else ""
     reply = session.manager.set_workload_result(global_workload_id=gwid, result=report, node_id=node_id)
     session.said(reply, f"Stored the result of {gwid}; the reservation {is_in(reply.next_action)}.")

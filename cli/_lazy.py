@@ -1,0 +1,35 @@
+"""The other folders of the package, each imported at the first use of a name in it.
+
+Imports are most of what a short command costs, and help and completion need none of these. So modules that declare
+commands write ``from ._lazy import rules``, and use it inside their functions.
+"""
+
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .. import actors as actors
+    from .. import address as address
+    from .. import bcdb as bcdb
+    from .. import client as client
+    from .. import drafts as drafts
+    from .. import host as host
+    from .. import launcher as launcher
+    from .. import models as models
+    from .. import rules as rules
+    from .. import schema as schema
+    from .. import server as server
+    from .. import signing as signing
+else:
+
+    class _Folder:
+        def __init__(self, name: str) -> None:
+            self._name = name
+
+        def __getattr__(self, name: str) -> object:
+            return getattr(import_module(f"..{self._name}", __package__), name)
+
+    def __getattr__(name: str) -> _Folder:
+        if name.startswith("_"):  # as __path__, which Python asks for
+            raise AttributeError(name)
+        return _Folder(name)
