@@ -16,6 +16,7 @@ from ._files import STANDARD, open_input, open_output
 from ._lazy import actors, bcdb, rules
 from ._session import Session
 from ._text import count as counted
+from ._text import describe_mapping
 
 Archive = Annotated[str, Argument(metavar="FILE", help="An archive; - is stdin.")]
 Source = Annotated[str, Argument(metavar="FROM", help="The source.")]
@@ -178,8 +179,6 @@ def upgrade(session: Session, *, keep: Keep = None) -> None:
 @command("bcdb stats", "--json")
 def stats(session: Session) -> None:
     """Show statistics of the store."""
-    from ._printing import describe_mapping
-
     with session.store() as store:
         figures = store.statistics()
     states = {rules.NextAction(state).name: count for state, count in sorted(figures.reservations.items())}

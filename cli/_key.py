@@ -13,7 +13,7 @@ from ._files import STANDARD, open_input, open_output
 from ._key_files import KeyFile, choose_passphrase, encode, key_of
 from ._lazy import server, signing
 from ._session import Session
-from ._text import Column, moment, paint
+from ._text import Column, describe_mapping, moment, paint
 
 Name = Annotated[str, Argument(metavar="NAME", help="A name for the key.")]
 Known = Annotated[str, Argument(metavar="KEY", help="The name of one of your keys.")]
@@ -62,8 +62,6 @@ def show(
     web: Annotated[str, Option(metavar="ADDRESS", help="The dashboard that the phone opens with the code.")] = "",
 ) -> None:
     """Show a key: its public key, and the id that a node with this key has."""
-    from ._printing import describe_mapping
-
     if qr:
         # The fragment of a link is not sent to the server. Without an address, only the dashboard's camera takes it.
         place = f"{web.rstrip('/')}/login" if web else "workloadmanager:"

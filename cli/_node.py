@@ -20,7 +20,7 @@ from ._entries import KEPT, farm_of, node_of, refuse_nothing
 from ._lazy import client, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
 from ._session import Session
-from ._text import Column, Record, duration, size
+from ._text import Column, Record, describe, duration, size
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 """The kinds of workloads, as in `workloadmanager.rules`, which is slow to load."""
@@ -235,8 +235,6 @@ def _report_uptime(manager: host.WorkloadManager, node_id: str) -> None:
 def _show(session: Session, node: Record) -> None:
     """Write a node as the result, with its name and what it offers."""
     from msgspec.structs import replace
-
-    from ._printing import describe
 
     manager = session.manager
     in_farm = manager.nodes_find(farm_id=node.farm_id).nodes

@@ -18,7 +18,7 @@ from ._entries import counted_signatures, farm_of, node_of, sign_reservation, si
 from ._lazy import actors, rules, schema
 from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, wait_until_running
 from ._session import Session
-from ._text import COLUMNS, Column, Record, columns_of, count, is_in, minute, table
+from ._text import COLUMNS, Column, Record, count, is_in, minute, table
 
 Purpose = StrEnum("Purpose", ["customer", "provision", "delete", "farmer", "extend", "extend-paid", "decline"])
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
@@ -107,7 +107,7 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
         return
     session.result(reply.reservation)
     if history:
-        session.show(table(columns_of(reply.history[0]), reply.history))
+        session.show(table(COLUMNS["tfgrid.workloads.reservation.history.entry.1"], reply.history))
     session.show(table(WORKLOADS, reply.status.workloads))
     session.note(_state_of(reply.reservation, reply))
     say_warnings(session, reply)

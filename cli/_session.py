@@ -17,7 +17,7 @@ import typer
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
 from ._files import read_logins, read_private
 from ._lazy import address, bcdb, client, host, launcher, signing
-from ._text import Column, Look, Record, csv_text, is_terminal, json_text, on_screen, paint, repeated, table
+from ._text import Column, Look, Record, csv_text, describe, is_terminal, json_text, on_screen, paint, repeated, table
 
 if TYPE_CHECKING:
     from ._key_files import KeyFile, Keyring
@@ -208,8 +208,6 @@ class Session(typer.Context):
         elif text:
             self.show(text if isinstance(text, str) else text())
         else:
-            from ._printing import describe
-
             self.show(describe(document) or "")
 
     def said(self, document: object, sentence: str) -> None:

@@ -1,23 +1,72 @@
 """The shell: a Python prompt, or code from ``-c`` or stdin. At the end everything is stopped."""
 
 import ast
+import inspect
+import os
 import sys
 import time
 import traceback
 from contextlib import ExitStack
-from typing import Any
+from pathlib import Path
+from typing import Any, get_args, get_type_hints
+
+import platformdirs
 
 from .. import errors, signing
-from ..errors import WorkloadManagerError
+from ..errors import InputError, WorkloadManagerError
 from ..launcher import j, package
 from ..models import FOLDER
-from ..schema import Registry
+from ..schema import Property, Registry
 from ._command import REFUSED, Misuse
-from ._printing import describe, fields
 from ._session import Session
-from ._text import mistakes, plain
+from ._text import Column, Look, describe, mistakes, model_of, on_screen, paint, plain, table
 
+WELCOME = """workloadmanager {version}
+{begin}; fields(Reservation) explains a model; exit leaves and stops everything.
+"""
 INSTALL = "pip install 'workloadmanager[shell]'"
+
+
+class Shown(str):
+    """A text that a prompt shows as it is, in colours."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return plain(self)
+
+    def __str__(self) -> str:  # for `print`
+        return on_screen(self)
+
+    def __pt_repr__(self) -> Any:  # noqa: ANN401 - ptpython calls it
+        from prompt_toolkit.formatted_text import ANSI
+
+        return ANSI(self)
+
+
+def fields(model: object) -> Shown:
+    """Explain the fields of a model, which is a class or an object of one: ``fields(Reservation)``."""
+    schema = model_of(model)
+    if schema is None:
+        raise InputError("fields explains a class of the models or an object of one, as fields(Reservation)")
+    hints = get_type_hints(schema.type, localns=dict(vars(schema.type)))
+    columns = (
+        Column("field", lambda field: field.name),
+        Column("type", lambda field: _type_name(hints[field.name])),
+        Column("what it is", _help_of),
+    )
+    heading = f"{paint(Look.HEADING, schema.type.__name__)}  {paint(Look.DIM, schema.url)}"
+    return Shown("\n".join(part for part in (heading, schema.help, table(columns, schema.properties)) if part))
+
+
+def _type_name(annotation: Any) -> str:  # noqa: ANN401 - whatever a field is annotated with
+    name = getattr(annotation, "__name__", str(annotation))
+    inner = ", ".join(map(_type_name, get_args(annotation)))
+    return f"{name}[{inner}]" if inner else name
+
+
+def _help_of(field: Property) -> str:
+    return "; ".join(part for part in (field.help, field.choices and f"one of {', '.join(field.choices)}") if part)
 
 
 def names_at_hand() -> dict[str, Any]:
@@ -51,17 +100,6 @@ def run(session: Session, code: str) -> int:
         return 0
 
 
-def _open_prompt(names: dict[str, Any]) -> None:
-    try:
-        from ._prompt import open_prompt
-    except ModuleNotFoundError as error:
-        missing = (error.name or "").partition(".")[0]
-        if missing not in ("prompt_toolkit", "ptpython"):
-            raise
-        raise Misuse(f"the prompt needs {missing}, which is not installed: {INSTALL}") from error
-    open_prompt(names)
-
-
 def _run(code: str, names: dict[str, Any], source: str, *, show_last: bool) -> int:
     """Run code, optionally print the value of its last expression, and return the exit status."""
     try:
@@ -90,3 +128,68 @@ def _run(code: str, names: dict[str, Any], source: str, *, show_last: bool) -> i
         traceback.print_exception(type(error), error, place)  # from the user's code on
         return REFUSED
     return 0
+
+
+def _open_prompt(names: dict[str, Any]) -> None:
+    """Run a prompt at the terminal until its user leaves."""
+    from importlib.metadata import version  # slow to load
+
+    try:
+        prompt = make_prompt(names, history=history_file())
+    except ModuleNotFoundError as error:
+        library = (error.name or "").partition(".")[0]
+        if library not in ("prompt_toolkit", "ptpython"):
+            raise
+        raise Misuse(f"the prompt needs {library}, which is not installed: {INSTALL}") from error
+    begin = "wm is running" if "wm" in names else "start with wm = package.workloadmanager.start()"
+    prompt.app.output.write(WELCOME.format(version=version("workloadmanager"), begin=begin))
+    prompt.run()
+
+
+def make_prompt(names: dict[str, Any], *, history: Path | None = None, **terminal: Any) -> Any:  # noqa: ANN401 - of an extra
+    """Return a prompt of ptpython with these globals. ``input`` and ``output`` replace those of the terminal."""
+    import asyncio  # slow to load
+
+    from ptpython.completer import CompletePrivateAttributes
+    from ptpython.repl import PythonRepl
+
+    class Repl(PythonRepl):
+        def eval(self, line: str) -> object:
+            """Run a line. `_` keeps the value itself; the return value is what is shown, as commands show it."""
+            awaits = _awaits(line, self.get_compiler_flags())
+            try:
+                value = asyncio.run(self.eval_async(line)) if awaits else super().eval(line)
+            except WorkloadManagerError as error:
+                name = paint(Look.ERROR, type(error).__name__)
+                return Shown("\n".join(f"{name}: {mistake}" for mistake in mistakes(error)))
+            text = describe(value)
+            return value if text is None else Shown(text)
+
+    repl = Repl(get_globals=lambda: names, history_filename=None if history is None else str(history), **terminal)
+    repl.title, repl.terminal_title = "workloadmanager ", "workloadmanager"
+    repl.show_signature = repl.show_docstring = repl.complete_while_typing = True
+    repl.complete_private_attributes = CompletePrivateAttributes.IF_NO_PUBLIC
+    repl.confirm_exit = False
+    return repl
+
+
+def _awaits(line: str, flags: int) -> bool:
+    """Tell whether a line awaits something, and so needs an event loop."""
+    try:
+        code = compile(line, "<stdin>", "exec", flags=flags, dont_inherit=True)
+    except (SyntaxError, ValueError):
+        return False
+    return bool(code.co_flags & inspect.CO_COROUTINE)
+
+
+def history_file() -> Path | None:
+    """Return the private file for the history; None if it cannot be created."""
+    try:
+        folder = platformdirs.user_state_path("workloadmanager", appauthor=False, ensure_exists=True)
+        file = folder / "shell-history"
+        descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+        os.fchmod(descriptor, 0o600)
+        os.close(descriptor)
+    except OSError:
+        return None
+    return file

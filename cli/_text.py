@@ -1,4 +1,8 @@
-"""Text for people: tables, dates, durations, sizes and errors. It imports nothing that is slow to load."""
+"""Text for people: styles, tables, dates, sizes, errors, and objects of the models without unset fields and secrets.
+
+``docs/shell.md`` lists what is masked. Only the text is masked: the attributes of an object and the JSON of the
+command line have the full values.
+"""
 
 import io
 import json
@@ -7,7 +11,7 @@ import re
 import shlex
 import sys
 import unicodedata
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import zip_longest
 from textwrap import wrap
@@ -27,6 +31,11 @@ FORMULA = re.compile(r"^(?=[=+@-])")
 ASCII = str.maketrans("╭╮╰╯─│✓✗→", "++++-|+x>")
 FOREVER = 10 * 365 * 86400  # a node gets this duration, as it is not told when a workload ends
 UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
+UNSET: tuple[object, ...] = (None, "", [], {}, b"", NOT_SET)
+SIGNATURES = frozenset({"customer_signature", "signature"})
+SIGNATURE_SHOWN = 16
+INDENT = "  "
+LONGEST_LABEL = 24  # longer names do not widen the column
 
 
 class Look:
@@ -57,11 +66,7 @@ def is_unicode(stream: TextIO) -> bool:
 
 def json_text(document: object, stream: TextIO) -> str:
     """Return plain data, with objects of a schema in it, as one line of JSON that a stream takes."""
-    return json.dumps(document, ensure_ascii=not is_unicode(stream), default=_plain_data)
-
-
-def _plain_data(value: object) -> object:
-    return schema.to_dict(value)
+    return json.dumps(document, ensure_ascii=not is_unicode(stream), default=lambda each: schema.to_dict(each))
 
 
 def on_screen(text: str) -> str:
@@ -236,6 +241,92 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
 """The columns of tables by the url of the objects' schema."""
 
 
-def columns_of(value: Record) -> tuple[Column, ...]:
-    """Return the columns of a table of such objects; empty if they have none."""
-    return COLUMNS.get(type(value).__schema__.url, ())
+def describe(value: Record) -> str | None:
+    """Return an object of a schema, or a list of them, as text; None for anything else.
+
+    A reply whose only field is a list is shown as that list.
+    """
+    model, rows = model_of(type(value)), value
+    if model is not None:
+        held = [getattr(value, name) for name in model.type.__struct_fields__]
+        rows = held[0] if len(held) == 1 else None
+        if rows == []:
+            return paint(Look.DIM, "nothing there")
+    if isinstance(rows, list) and len(models := {model_of(type(row)) for row in rows}) == 1 and None not in models:
+        columns = COLUMNS.get(models.pop().url)
+        return table(columns, rows) if columns else "\n".join(map(_one, rows))
+    return None if model is None else _one(value if type(value) is model.type else model.convert(value))
+
+
+def describe_mapping(document: Mapping[str, Any]) -> str:
+    """Return plain data as text, by the same rules."""
+    return "\n".join(_mapping(document, ""))
+
+
+def model_of(kind: object) -> Record:
+    """Return the schema of a class of the models, or of its object; None for anything else."""
+    model = getattr(kind, "__schema__", None)
+    return model if isinstance(model, schema.Schema) else None
+
+
+def _one(value: Record) -> str:
+    document = _without_blanks(value)
+    identity = document.pop("id", None)
+    parts = [part for part in model_of(value).url.split(".") if not part.isdigit()]
+    noun = " ".join(parts[-2:] if parts[-1] in {"data", "request", "signature"} else parts[-1:])
+    heading = paint(Look.HEADING, noun if identity is None else f"{noun} {identity}")
+    return "\n".join((heading, *_mapping(document, INDENT)))
+
+
+def _without_blanks(value: Record) -> dict[str, Any]:
+    """Return the human form of an object, without inner objects that only have defaults."""
+    document = dict(schema.to_human(value))
+    for name in list(document):
+        held = getattr(value, name)
+        if model := model_of(held):
+            document[name] = None if held == model.new() else _without_blanks(held)
+        elif isinstance(held, list) and held and model_of(held[0]):
+            document[name] = [_without_blanks(item) for item in held]
+    return document
+
+
+def _mapping(document: Mapping[str, Any], indent: str) -> Iterator[str]:
+    """Yield a line for each field that is set: first the short ones, their values in one column, then the blocks."""
+    given = {printable(name): value for name, value in document.items() if value not in UNSET}
+    if not given:
+        yield indent + paint(Look.DIM, "nothing set")
+    parts = {name: value if isinstance(value, list) else [value] for name, value in given.items()}
+    blocks = [name for name, values in parts.items() if any(isinstance(value, Mapping) for value in values)]
+    short = [name for name in given if name not in blocks]
+    width = max((len(name) for name in short if len(name) <= LONGEST_LABEL), default=0)
+    for name in short:
+        yield f"{indent}{paint(Look.NAME, f'{name:{width}}')}  {_short(name, given[name])}"
+    for name in blocks:
+        yield indent + paint(Look.NAME, name)
+        if isinstance(given[name], Mapping):
+            yield from _mapping(
+                dict.fromkeys(given[name], schema.MASK) if schema.is_secret(name) else given[name], indent + INDENT
+            )
+            continue
+        for item in given[name]:
+            first, *rest = _mapping(item, "") if isinstance(item, Mapping) else [_short(name, item)]
+            yield f"{indent}{INDENT}{paint(Look.DIM, '-')} {first}"
+            yield from (f"{indent}{INDENT * 2}{line}" for line in rest)
+
+
+def _short(name: str, value: object) -> str:
+    """Return one or several values as text, masked or shortened if necessary."""
+    if isinstance(value, list):
+        return ", ".join(_short(name, item) for item in value)
+    if value == schema.MASK or schema.is_secret(name):
+        return paint(Look.SECRET, schema.MASK)
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    if name == "duration" and isinstance(value, int):
+        return f"{duration(value)} ({value} s)"
+    text = str(value)
+    if name == "json":
+        return paint(Look.DIM, f"{len(text)} characters")
+    if name in SIGNATURES and len(text) > SIGNATURE_SHOWN:
+        return paint(Look.DIM, f"{printable(text[:SIGNATURE_SHOWN])}… ({len(text)} characters)")
+    return printable(text)

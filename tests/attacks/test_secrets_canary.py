@@ -7,8 +7,7 @@ import pytest
 
 import workloadmanager
 from workloadmanager.actors import Caller, Request, Role
-from workloadmanager.cli._printing import describe
-from workloadmanager.cli._text import plain
+from workloadmanager.cli._text import describe, plain
 from workloadmanager.errors import InputError, WorkloadManagerError
 from workloadmanager.schema import schema_of, to_dict, to_json
 from workloadmanager.server import Gedis, logging_to

@@ -10,10 +10,8 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output.vt100 import Vt100_Output
 
-from workloadmanager.cli._printing import describe, describe_mapping  # no doorway: all this is the command line's own
-from workloadmanager.cli._prompt import history_file, make_prompt
-from workloadmanager.cli._shell import names_at_hand
-from workloadmanager.cli._text import duration, plain
+from workloadmanager.cli._shell import history_file, make_prompt, names_at_hand  # no doorway: the command line's own
+from workloadmanager.cli._text import describe, describe_mapping, duration, plain
 from workloadmanager.schema import NOT_SET
 from workloadmanager.threebot import package
 
@@ -169,7 +167,7 @@ def screen():
 @pytest.fixture
 def prompt(names, keyboard, screen):
     output = Vt100_Output(screen, lambda: Size(rows=40, columns=100), enable_cpr=False)
-    return make_prompt(names, source=keyboard, target=output)
+    return make_prompt(names, input=keyboard, output=output)
 
 
 @pytest.mark.slow
