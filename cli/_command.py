@@ -15,7 +15,7 @@ from typer.core import TyperCommand, TyperGroup
 from typer.main import get_command
 
 from ..errors import WorkloadManagerError
-from ._session import Session
+from ._session import REMOTE, Session
 from ._text import Column, Look, on_screen, paint, table
 
 PROGRAM = "workloadmanager"
@@ -95,6 +95,8 @@ for _name, _option in SHARED.items():  # typer would load pydantic to check text
 
 TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": ("store", "as_json")}
 """The shared options of nouns that do not take all of them."""
+NO_JSON = ("store", "settings", "keys", *REMOTE)
+NO_SETTINGS = ("store", "keys", "as_json", *REMOTE)
 
 LISTS = frozenset({"list", "find", "attention"})
 """The verbs of commands that take ``--csv``."""
@@ -137,17 +139,50 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
     return declare
 
 
-class Group(TyperGroup):
+FLAG = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")
+HELP_COLUMNS = (
+    Column("", lambda row: ", ".join(reversed(row[0].split(", ")))),  # long names of options come first
+    Column("", lambda row: " ".join(row[1].partition("\n\n")[0].replace("\\[", "[").split()), folds=True),
+)
+"""The columns of a box. Older versions of typer escape brackets for rich."""
+
+
+class _Common:
+    """What nouns and verbs have in common: their context is a session, and they have a help page."""
+
+    context_class: Any = Session
+
+    def get_help(self, ctx: Any) -> str:  # noqa: ANN401 - a session; typer's type has no public name
+        """Return the help of a command, of a noun, or of the program.
+
+        It looks like typer's own, but does not load rich, which takes longer than most commands.
+        """
+        command, width = ctx.command, shutil.get_terminal_size().columns
+        boxes: dict[str, list[tuple[str, str]]] = {"Arguments": [], "Options": [], "Shared options": []}
+        for each in command.get_params(ctx):
+            title = "Arguments" if each.param_type_name == "argument" else "Options"
+            boxes[getattr(each, "rich_help_panel", None) or title].append(each.get_help_record(ctx))
+        boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
+        paragraphs = (ctx.get_usage(), *command.help.split("\n\n"))
+        page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
+        page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]
+        if command.epilog:
+            page += ["", f" {paint(Look.HEADING, 'Example')}", "", indent(command.epilog, " ")]
+        return on_screen("\n".join(page))
+
+
+def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
+    _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
+    inside = (FLAG.sub(lambda flag: paint(Look.NAME, flag[0]), f"{line:{width - 4}}") for line in lines)
+    top, bottom = f"╭─ {title} {'─' * (width - len(title) - 5)}╮", f"╰{'─' * (width - 2)}╯"
+    return "\n".join((top, *(f"│ {line} │" for line in inside), bottom))
+
+
+class Group(_Common, TyperGroup):
     """A noun, or the program itself. Without a command it shows its help and fails.
 
     Its commands are functions that create typer's commands: creating all of them takes longer than most commands run.
     """
-
-    context_class = Session
-
-    def get_help(self, ctx: Any) -> str:  # noqa: ANN401 - a session
-        """Return the help page."""
-        return _help_page(self, ctx)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # noqa: ANN401, ARG002 - as typer calls it
         """Return typer's command; None if there is none."""
@@ -164,7 +199,7 @@ class Group(TyperGroup):
             ctx.obj["unknown"] = args[0]
         return super().resolve_command(ctx, args)
 
-    def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - a session; typer's type has no public name
+    def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
         """Run the command that follows."""
         super().invoke(ctx)
         if ctx.invoked_subcommand is None:
@@ -172,14 +207,8 @@ class Group(TyperGroup):
             raise typer.Exit(USAGE)
 
 
-class Command(TyperCommand):
+class Command(_Common, TyperCommand):
     """A verb. Its function gets the session, which is typer's context."""
-
-    context_class = Session
-
-    def get_help(self, ctx: Any) -> str:  # noqa: ANN401 - a session
-        """Return the help page."""
-        return _help_page(self, ctx)
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # noqa: ANN401 - as above
         """Read the arguments and options. Two usual mistakes get plain words, the same in all versions of typer."""
@@ -198,7 +227,8 @@ class Command(TyperCommand):
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
         """Run the function, unless the shared options contradict each other."""
         try:
-            ctx.refuse_contradictions()
+            if problem := _wrong_form(ctx) or _wrong_place(ctx):
+                ctx.fail(problem)
             super().invoke(ctx)
         except WorkloadManagerError as error:
             if error.advice:
@@ -208,44 +238,32 @@ class Command(TyperCommand):
             raise
 
 
-FLAG = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")
-HELP_COLUMNS = (
-    Column("", lambda row: ", ".join(reversed(row[0].split(", ")))),  # long names of options come first
-    Column("", lambda row: " ".join(row[1].partition("\n\n")[0].replace("\\[", "[").split()), folds=True),
-)
-"""The columns of a box. Older versions of typer escape brackets for rich."""
+def _wrong_form(session: Session) -> str:
+    """Return what is wrong with --json and --csv; empty if nothing is."""
+    forms = {"as_json", "as_csv"} & session.obj.keys()
+    if unknown := forms - {option.name for option in session.command.params}:
+        return f"{session.command_path} does not take --{unknown.pop().removeprefix('as_')}"
+    return "--json and --csv are different forms; give only one of them" if len(forms) > 1 else ""
 
 
-def _help_page(command: Any, session: Any) -> str:  # noqa: ANN401 - typer's types have no public names
-    """Return the help of a command, of a noun, or of the program.
-
-    It looks like typer's own, but does not load rich, which takes longer than most commands.
-    """
-    width = shutil.get_terminal_size().columns
-    boxes: dict[str, list[tuple[str, str]]] = {"Arguments": [], "Options": [], "Shared options": []}
-    for each in command.get_params(session):
-        title = "Arguments" if each.param_type_name == "argument" else "Options"
-        boxes[getattr(each, "rich_help_panel", None) or title].append(each.get_help_record(session))
-    boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
-    paragraphs = (session.get_usage(), *command.help.split("\n\n"))
-    page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
-    page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]
-    if command.epilog:
-        page += ["", f" {paint(Look.HEADING, 'Example')}", "", indent(command.epilog, " ")]
-    return on_screen("\n".join(page))
+def _wrong_place(session: Session) -> str:
+    """Return what is wrong with the options that choose a store or a server; empty if nothing is."""
+    taken = {option.name for option in session.command.params}
+    places, remote = {"store", "connect"} & session.obj.keys(), sorted({*REMOTE} & session.obj.keys())
+    if remote and "store" in taken and "connect" not in taken:
+        return f"{session.command_path} works on the store itself, and does not take --{remote[0]}"
+    if "connect" not in taken:
+        return ""
+    if len(places) > 1:
+        return "--store opens a store here, --connect uses a server; give only one of them"
+    if not places and session.option("store") and session.option("connect"):
+        return "WORKLOADMANAGER_STORE and WORKLOADMANAGER_CONNECT are both set; choose with --store or --connect"
+    if session.server and "settings" in session.obj:
+        return "--set has no effect on a server, which has its own settings; leave it out"
+    return f"--{remote[0]} needs a server; give its address with --connect" if remote and not session.server else ""
 
 
-def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
-    _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
-    inside = (FLAG.sub(lambda flag: paint(Look.NAME, flag[0]), f"{line:{width - 4}}") for line in lines)
-    top, bottom = f"╭─ {title} {'─' * (width - len(title) - 5)}╮", f"╰{'─' * (width - 2)}╯"
-    return "\n".join((top, *(f"│ {line} │" for line in inside), bottom))
-
-
-User = Annotated[str, Argument(metavar="TID|NAME", help="The user's id or name.")]
-Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
 InFarm = Annotated[str, Option(metavar="ID|NAME", help="The farm it is in.")]
-Node = Annotated[str, Argument(metavar="NODE", help="The node's id, its name, or the beginning of its id.")]
 Key = Annotated[str, Option(metavar="KEY", help="Your key to sign with.")]
 Signer = Annotated[str, Option(metavar="TID|NAME", help="Who signs; by default the user with the key.")]
 UNLOCKED = "Store the key unencrypted, in a file that only you can read."

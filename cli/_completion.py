@@ -75,33 +75,39 @@ def _bash_line() -> Line:
     return _split(" ".join(words))._replace(kept=kept)
 
 
-def _following(program: Any, line: Line) -> Items | None:  # noqa: ANN401 - typer's types have no public names
+def _following(program: Group, line: Line) -> Items | None:
     """Return the completions of the last word; None for files."""
-    here, said, arguments, option = program, dict[str, str](), 0, None
     parts = (word.split("=", 1) if word.startswith("--") else [word] for word in (*line.words, line.last))
     *words, last = chain.from_iterable(parts)
-    for word in words:
-        if option is not None:
-            said[option.name], option = word, None
-        elif word.startswith("-") and word != "-":
-            valued = (each for each in here.params if not getattr(each, "is_flag", True))
-            option = next((each for each in valued if word in each.opts), None)
-        elif isinstance(here, Group):
-            here = here.get_command(None, word)
-        else:
-            arguments += 1
-    if option is not None:
-        values, flag = _values(option, last, said), line.last.removesuffix(last)
+    here, given, parameter = _walk(program, words)
+    if parameter and parameter.param_type_name == "option":
+        values, flag = _values(parameter, last, given), line.last.removesuffix(last)
         return values and ((f"{flag}{value}", about) for value, about in values)
     if last.startswith("-"):
         return [(each.opts[0], each.help) for each in here.params if each.param_type_name == "option"]
     if isinstance(here, Group):
         return [(name, about.partition(".")[0]) for name, about in here.summaries()]
-    wanted = [each for each in here.params if each.param_type_name == "argument"][arguments:]
-    return _values(wanted[0], last, said) if wanted else []
+    return _values(parameter, last, given) if parameter else []
 
 
-def _values(parameter: Any, typed: str, said: Mapping[str, str]) -> Items | None:  # noqa: ANN401 - as above
+def _walk(command: Any, words: list[str]) -> tuple[Any, dict[str, str], Any]:  # noqa: ANN401 - typer's type has no public name
+    """Return the command that words lead to, its options by name, and the option or argument that is next, if any."""
+    given, arguments, option = dict[str, str](), 0, None
+    for word in words:
+        if option is not None:
+            given[option.name], option = word, None
+        elif word.startswith("-") and word != "-":
+            valued = (each for each in command.params if not getattr(each, "is_flag", True))
+            option = next((each for each in valued if word in each.opts), None)
+        elif isinstance(command, Group):
+            command = command.get_command(None, word)
+        else:
+            arguments += 1
+    left = [each for each in command.params if each.param_type_name == "argument"][arguments:]
+    return command, given, option or next(iter(left), None)
+
+
+def _values(parameter: Any, typed: str, given: Mapping[str, str]) -> Items | None:  # noqa: ANN401 - as above
     """Return the possible values of a parameter; None for files."""
     is_new = hasattr(parameter, "type_descriptor")  # since typer 0.29
     kind = parameter.type_descriptor.annotation if is_new else parameter.type
@@ -112,7 +118,7 @@ def _values(parameter: Any, typed: str, said: Mapping[str, str]) -> Items | None
     metavar = parameter.name.upper() if metavar == "ID" else metavar
     if metavar in FILES or (metavar == "KEY" and "/" in typed):
         return None
-    return _live(metavar, Session(Group(name=PROGRAM), obj={**said, "settings": ()}))
+    return _live(metavar, Session(Group(name=PROGRAM), obj={**given, "settings": ()}))
 
 
 def _live(metavar: str, session: Session) -> Items:

@@ -10,7 +10,7 @@ from shlex import quote
 from typing import BinaryIO, TypedDict
 
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
-from ..private_files import is_open_to_others, new_private_file
+from ..private_files import is_open_to_others, new_private_file, replace_private_file
 from ..text_files import text_of
 from ._lazy import bcdb
 
@@ -117,6 +117,19 @@ def read_logins(path: Path) -> Logins:
         message = f"{path} is damaged: {error}; correct it, or remove it and log in again"
         raise InputError(message, next_step="logout --all") from error
     return logins
+
+
+def write_logins(path: Path, logins: Logins) -> None:
+    """Store the logins."""
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    replace_private_file(path, json_file(logins))
+
+
+def json_file(content: object) -> bytes:
+    """Return the text of a file of keys or logins."""
+    import msgspec  # slow to load
+
+    return msgspec.json.format(msgspec.json.encode(content), indent=2) + b"\n"
 
 
 def _translated(error: OSError, file: str, verb: str) -> WorkloadManagerError:

@@ -9,8 +9,8 @@ from typer import Argument, Option
 
 from ..errors import InputError, WorkloadManagerError
 from ._command import NewFile, NoPassphrase, command
-from ._files import STANDARD, open_input, open_output
-from ._key_files import KeyFile, choose_passphrase, encode, key_of
+from ._files import STANDARD, json_file, open_input, open_output
+from ._key_files import KeyFile, choose_passphrase, key_of
 from ._lazy import server, signing
 from ._session import Session
 from ._text import Column, describe_mapping, moment, paint
@@ -90,7 +90,7 @@ def import_key(session: Session, name: Name, file: Exported, *, no_passphrase: N
 @command("key export", "alice alice.key", "node-1 - --plain")
 def export_key(session: Session, name: Known, file: NewFile, *, plain: Plain = False) -> None:
     """Export a key as it is stored, to use it on another machine."""
-    text = f"{session.key(name).seed_hex()}\n".encode() if plain else encode(session.keyring().get(name))
+    text = f"{session.key(name).seed_hex()}\n".encode() if plain else json_file(session.keyring().get(name))
     with open_output(file) as stream:
         stream.write(text)
     if file != STANDARD:

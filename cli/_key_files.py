@@ -12,7 +12,7 @@ import os
 import re
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Annotated
@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 from nacl.exceptions import CryptoError
 
-from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
+from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
 from ..private_files import is_open_to_writers, replace_private_file, write_private_file
 from ..text_files import text_of
-from ._files import read_private
+from ._files import json_file, read_private
 from ._lazy import schema, signing
 
 if TYPE_CHECKING:
@@ -63,8 +63,7 @@ class Lock(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         try:
             return _box_of(passphrase, self.salt, self.operations, self.memory).decrypt(self.box)
         except CryptoError as error:
-            message = "wrong passphrase, or the key file was changed; try again"
-            raise PermissionDenied(message) from error
+            raise PermissionDenied("wrong passphrase, or the key file was changed; try again") from error
 
 
 class KeyFile(
@@ -136,6 +135,14 @@ class Keyring:
             self._refuse_open_folder()
             return parse(read_private(path))
 
+    def name_of(self, public_key: str) -> str:
+        """Return the name of the key with this public key; empty if there is none."""
+        for name in self.names():
+            with suppress(WorkloadManagerError):  # one bad file hides no other
+                if self.get(name).public_key == public_key:
+                    return name
+        return ""
+
     def require_free(self, name: str) -> None:
         """Refuse a name that is taken, before a secret is asked for."""
         with self._accessing(name) as path:
@@ -146,7 +153,7 @@ class Keyring:
         """Store a new key file, or replace an existing one atomically."""
         with self._accessing(key.name) as path:
             self.make_folder()
-            (replace_private_file if replace else write_private_file)(path, encode(key))
+            (replace_private_file if replace else write_private_file)(path, json_file(key))
 
     def add_new(self, name: str, key: signing.Key, *, no_passphrase: bool) -> None:
         """Store a new key pair. Its owner chooses a passphrase, unless `no_passphrase` is set."""
@@ -184,8 +191,7 @@ class Keyring:
         try:
             yield path
         except FileExistsError as error:
-            message = f"the key {name!r} already exists; choose another name, or move {path} away"
-            raise Conflict(message) from error
+            raise Conflict(f"the key {name!r} already exists; choose another name, or move {path} away") from error
         except (FileNotFoundError, NotFound) as error:
             names = self.names()
             similar = schema.near_miss(name, names)
@@ -217,11 +223,6 @@ def parse(text: bytes) -> KeyFile:
         return msgspec.json.decode(text, type=KeyFile)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise InputError(f"this is not a key file, or it is damaged: {error}") from error
-
-
-def encode(key: KeyFile) -> bytes:
-    """Return the text of a key file."""
-    return msgspec.json.format(msgspec.json.encode(key), indent=2) + b"\n"
 
 
 def _box_of(passphrase: str, salt: bytes, operations: int, memory: int) -> SecretBox:

@@ -10,11 +10,10 @@ import typer
 from typer import Argument, Option
 
 from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
-from ..private_files import replace_private_file
-from ._command import REFUSED, command
-from ._files import Grid, Logins, read_logins
+from ._command import NO_SETTINGS, REFUSED, command
+from ._files import Grid, Logins, read_logins, write_logins
 from ._lazy import address, bcdb, schema
-from ._session import REMOTE, Session
+from ._session import Session
 from ._text import Column
 
 WEBSITE = re.compile(r"http(s?)://([^/@]+?)(:[0-9]+)?(/.*)?\Z", re.IGNORECASE)
@@ -28,13 +27,6 @@ COLUMNS = (
     Column("role", lambda grid: grid["role"]),
     Column("key", lambda grid: grid["login"]),
 )
-
-
-def _write(path: Path, logins: Logins) -> None:
-    import msgspec
-
-    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    replace_private_file(path, msgspec.json.format(msgspec.json.encode(logins), indent=2) + b"\n")
 
 
 def _require(name: str, logins: Logins) -> None:
@@ -90,7 +82,7 @@ def log_in(
         grid = name or re.sub(r"^\w+://|:8901$", "", login["connect"])
         grids[grid] = login
     logins["current"] = grid
-    _write(session.logins, logins)
+    write_logins(session.logins, logins)
     session.said({"name": grid, **grids[grid]}, f"Commands now use {_described(grid, grids[grid])}.")
     for variable in ("WORKLOADMANAGER_STORE", "WORKLOADMANAGER_CONNECT"):
         if os.environ.get(variable):
@@ -125,7 +117,7 @@ def _described(name: str, login: Grid) -> str:
     return f"{name} ({login['connect']})" + (f", as {login['role']}" if login["role"] else "")
 
 
-@command("whoami", "", "--connect tcp://127.0.0.1:8901", shared=("store", "keys", "as_json", *REMOTE))
+@command("whoami", "", "--connect tcp://127.0.0.1:8901", shared=NO_SETTINGS)
 def who_am_i(session: Session) -> None:
     """Say which server commands use, who logs in there, and whether the server agrees."""
     if session.server is None:
@@ -162,5 +154,5 @@ def log_out(session: Session, name: Name = "", *, every: Every = False) -> None:
     _require(name, logins)
     del logins["grids"][name]
     logins["current"] = "" if name == logins["current"] else logins["current"]
-    _write(session.logins, logins)
+    write_logins(session.logins, logins)
     session.said({"forgotten": name}, f"The login {name} is forgotten.")

@@ -15,7 +15,7 @@ from typer import Argument, Option
 
 from ..errors import InputError, NotFound, WorkloadManagerError
 from ._amounts import address_in, size_in
-from ._command import Every, InFarm, Node, command
+from ._command import Every, InFarm, command
 from ._entries import KEPT, farm_of, node_of, refuse_nothing
 from ._lazy import client, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
@@ -29,6 +29,7 @@ UPTIME_INTERVAL = 600.0  # seconds between two reports of the uptime; a node tha
 PUBLIC = "The address, as 192.0.2.7/24, where others reach it from the internet; none removes it."
 LOST = "The machine is gone for good: give up what runs, or should run, on it."
 FAIL = "Report these workloads as failed: zdb, container, volume, network or kubernetes."
+Node = Annotated[str, Argument(metavar="NODE", help="The node's id, its name, or the beginning of its id.")]
 OfFarm = Annotated[str, Option(metavar="ID|NAME", help="Only nodes of this farm.")]
 Revoke = Annotated[bool, Option("--revoke", help="No longer: it gets no new orders, and what runs goes on.")]
 Lost = Annotated[bool, Option("--lost", help=LOST)]

@@ -21,7 +21,7 @@ from typer import Option
 from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError
 from ._access import address_towards
 from ._amounts import address_in, size_in
-from ._command import Every, InFarm, command
+from ._command import NO_SETTINGS, Every, InFarm, command
 from ._entries import farm_of
 from ._lazy import client, host, server, signing
 from ._session import Session
@@ -44,12 +44,7 @@ PUBLIC = "Give containers that ask for it a public address of this IPv6 range, a
 ZDB = "Offer 0-db, with this image."
 
 
-@command(
-    "node doctor",
-    "",
-    "--connect tcp://grid.example.org:8901 --json",
-    shared=("store", "keys", "as_json", "connect", "role", "login"),
-)
+@command("node doctor", "", "--connect tcp://grid.example.org:8901 --json", shared=NO_SETTINGS)
 def diagnose(session: Session, *, folder: NodeFolder = NODE_FOLDER) -> None:
     """Find what this machine lacks to be a node, and how to get it.
 
@@ -160,14 +155,14 @@ def _refuse_problems(farm: str) -> None:
         raise error
 
 
-def _offered(folder: Path, *, cpu: int, **sizes: str) -> dict[str, int]:
+def _offered(folder: Path, *, cpu: int, memory: str, hdd: str, ssd: str) -> dict[str, int]:
+    """Return the capacity of this machine, but no more than the options allow."""
     from ._node_checks import capacity_of
 
-    offered = capacity_of(folder)
-    limits = {name: size_in(text, "GiB", path=f"--{name}") for name, text in sizes.items() if text}
-    for resource, limit in zip(offered, (cpu or None, *map(limits.get, ("memory", "hdd", "ssd"))), strict=True):
-        offered[resource] = offered[resource] if limit is None else min(offered[resource], limit)
-    return offered
+    sizes = (("mru", "--memory", memory), ("hru", "--hdd", hdd), ("sru", "--ssd", ssd))
+    limits = {name: size_in(text, "GiB", path=option) for name, option, text in sizes if text}
+    limits |= {"cru": cpu} if cpu else {}
+    return {name: min(amount, limits.get(name, amount)) for name, amount in capacity_of(folder).items()}
 
 
 def _range(text: str) -> IPv6Network:

@@ -254,7 +254,7 @@ def _next_signature(session: Session, reply: Record) -> str:
     own = ""
     for tid in sorted(int(each.who) for each in tasks):
         with suppress(WorkloadManagerError):
-            own = own or session.key_name(session.manager.phonebook.get(tid).pubkey)
+            own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
     purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")
     return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own or 'KEY')}"
 

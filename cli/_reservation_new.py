@@ -9,7 +9,7 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from shlex import quote
-from typing import Annotated, TypeAlias
+from typing import Annotated, NamedTuple, TypeAlias
 
 import typer
 from typer import Argument, Option
@@ -68,14 +68,9 @@ def new(
 
     At a terminal, you are asked for what the options leave out. Nodes, keys and addresses are chosen for you.
     """
-    from ._order_text import format_of, write_order_text
-
-    refuse_existing(file)
-    _check_access(access, no_access=no_access)
-    form = "json" if session.as_json and file == STANDARD else format_of(file)
+    files = _new_files(session, file, access, no_access=no_access)
     if ssh_key and not kubernetes:
         raise InputError("is for kubernetes machines; a container can get a key with --env", path="--ssh-key")
-    questions = Questions(defaults=yes)
     disks = [_volume(text) for text in volume or ()]
     images = [drafts.image_address(text, path="--container") for text in container or ()]
     one = _container(cpu, memory, env or [], secret or [], [(size, place) for size, place in disks if place])
@@ -89,18 +84,12 @@ def new(
         network="network" if file == STANDARD else Path(file).stem,
         with_access=not no_access,
     )
+    questions = Questions(defaults=yes)
     user = _customer(session, customer, questions)
     _complete(session, wish, one, ssh_key, questions)
-    duration = duration or questions.answer("--for", "Duration", DURATION, _require_duration)
-    _require_duration(duration)
+    duration = _duration(duration or questions.answer("--for", "Duration", DURATION, _duration))
     questions.refuse_unanswered()
-    draft = _draft(session, user.id, wish, access)
-    who = user.id if user.name.isdecimal() else user.name  # as old names can be numbers
-    text = write_order_text({"customer_tid": who, "expiration_reservation": duration, **draft.data}, form)
-    _write(session, file, text, access, draft)
-    if file != STANDARD:
-        key = session.key_name(user.pubkey) or "KEY"
-        session.next_step(f"reservation register {quote(file)} --sign-with {quote(key)}")
+    _write(session, files, user, duration, _draft(session, user.id, wish, access))
 
 
 def _customer(session: Session, text: str, questions: Questions) -> Record:
@@ -114,7 +103,7 @@ def _customer(session: Session, text: str, questions: Questions) -> Record:
             raise NotFound("there are no users yet", next_step="user add NAME")
         if len(users) == 1:
             return users[0]
-        default = next((user for user in users if session.key_name(user.pubkey)), users[0]).name
+        default = next((user for user in users if session.keyring().name_of(user.pubkey)), users[0]).name
         text = questions.answer("--customer", "Customer", default, lambda answer: user_of(manager, answer))
     return manager.phonebook.get(user_of(manager, text))
 
@@ -148,34 +137,47 @@ def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) 
     return draft
 
 
-def _check_access(file: str, *, no_access: bool) -> None:
-    """Refuse a file name that wg-quick cannot use as the name of a network interface."""
-    if not file:
-        return
-    if no_access:
-        raise InputError("contradicts --no-access; leave out one of them", path="--access")
-    path = Path(file)
-    if path.suffix != ENDING or not NAME.fullmatch(path.stem):
-        raise InputError("wg-quick needs a name of at most 15 letters before .conf, as in laptop.conf", path="--access")
+class Files(NamedTuple):
+    """The new files."""
+
+    order: str
+    form: str  # the format of the order
+    access: str  # the file for wg-quick; empty to keep it with the keys
+
+
+def _new_files(session: Session, file: str, access: str, *, no_access: bool) -> Files:
+    """Return the files to write. Their names are checked before any question is asked."""
+    from ._order_text import format_of  # slow to load
+
     refuse_existing(file)
+    if access and no_access:
+        raise InputError("contradicts --no-access; leave out one of them", path="--access")
+    if access and (Path(access).suffix != ENDING or not NAME.fullmatch(Path(access).stem)):
+        raise InputError("wg-quick needs a name of at most 15 letters before .conf, as in laptop.conf", path="--access")
+    refuse_existing(access)
+    return Files(file, "json" if session.as_json and file == STANDARD else format_of(file), access)
 
 
-def _require_duration(text: str) -> None:
+def _duration(text: str) -> str:
     if not duration_in(text):
         raise InputError(f'"{text}" is not a duration; example: "{DURATION}"', path="--for")
+    return text
 
 
-def _write(session: Session, file: str, text: str, access: str, draft: drafts.Draft) -> None:
+def _write(session: Session, files: Files, user: Record, duration: str, draft: drafts.Draft) -> None:
     """Write the file, and the one for wg-quick if there is one; both or none."""
+    from ._order_text import write_order_text  # slow to load
+
+    file, form, access = files
     if access and "networks" not in draft.data:
-        raise InputError(
-            "is for containers, databases and kubernetes machines, which are in a network", path="--access"
-        )
+        message = "is for containers, databases and kubernetes machines, which are in a network"
+        raise InputError(message, path="--access")
     if access and not draft.access:
         message = "your computer cannot connect to the network: none of its nodes has a public address"
         raise Unavailable(message, path="--access")
+    who = user.id if user.name.isdecimal() else user.name  # as old names can be numbers
     try:
-        data = text.encode()
+        data = write_order_text({"customer_tid": who, "expiration_reservation": duration, **draft.data}, form).encode()
     except UnicodeEncodeError as error:
         raise InputError("an option is not valid UTF-8") from error
     remarks = list(draft.remarks)
@@ -193,6 +195,8 @@ def _write(session: Session, file: str, text: str, access: str, draft: drafts.Dr
     session.said({"file": file, "remarks": remarks}, f"Wrote {file}. Check it, and edit what you like.")
     for remark in remarks:
         session.note(remark)
+    key = session.keyring().name_of(user.pubkey) or "KEY"
+    session.next_step(f"reservation register {quote(file)} --sign-with {quote(key)}")
 
 
 def _complete(session: Session, wish: drafts.Wish, one: drafts.Container, ssh_key: str, questions: Questions) -> None:
@@ -244,7 +248,7 @@ def _secret(name: str) -> str:
         return given
     if "=" in name:
         raise InputError("give only its NAME, and the secret in an environment variable of this name", path="--secret")
-    from ._key_files import ask_secret
+    from ._key_files import ask_secret  # slow to load
 
     return ask_secret(f"The secret {name}: ", name)
 

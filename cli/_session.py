@@ -54,8 +54,7 @@ class Session(typer.Context):
         return self.grid.get(name) if value is None and name in REMOTE else value
 
     def _given(self, name: str) -> str | None:
-        value = self.obj.get(name, os.environ.get(f"WORKLOADMANAGER_{name.upper()}") or None)
-        return cast("str | None", value)
+        return cast("str | None", self.obj.get(name, os.environ.get(f"WORKLOADMANAGER_{name.upper()}") or None))
 
     @property
     def logins(self) -> Path:
@@ -79,27 +78,6 @@ class Session(typer.Context):
     def server(self) -> str | None:
         """The address of the server; None if the store is opened here."""
         return None if "store" in self.obj and "connect" not in self.obj else self.option("connect")
-
-    def refuse_contradictions(self) -> None:
-        """Refuse shared options that contradict each other, or are not for this command."""
-        taken, said = {option.name for option in self.command.params}, self.obj.keys()
-        remote = sorted({*REMOTE} & said)
-        if unknown := {"as_json", "as_csv"} & said - taken:
-            self.fail(f"{self.command_path} does not take --{unknown.pop().removeprefix('as_')}")
-        if {"as_json", "as_csv"} <= said:
-            self.fail("--json and --csv are different forms; give only one of them")
-        if "connect" not in taken:
-            if "store" in taken and remote:
-                self.fail(f"{self.command_path} works on the store itself, and does not take --{remote[0]}")
-        elif {"store", "connect"} <= said:
-            self.fail("--store opens a store here, --connect uses a server; give only one of them")
-        elif self.option("store") and self.option("connect") and not {"store", "connect"} & said:
-            both = "WORKLOADMANAGER_STORE and WORKLOADMANAGER_CONNECT"
-            self.fail(f"{both} are both set; choose with --store or --connect")
-        elif self.server and "settings" in said:
-            self.fail("--set has no effect on a server, which has its own settings; leave it out")
-        elif remote and not self.server:
-            self.fail(f"--{remote[0]} needs a server; give its address with --connect")
 
     def settings(self) -> dict[str, Any]:
         """Return the settings by their names, as `workloadmanager.start` takes them, or refuse all that are wrong."""
@@ -188,15 +166,6 @@ class Session(typer.Context):
         path = Path(name).expanduser()
         return key_of(read_private(path), str(path)) if "/" in name else self.keyring().get(name)
 
-    def key_name(self, public_key: str) -> str:
-        """Return the name of the local key with this public key; empty if there is none."""
-        keyring = self.keyring()
-        for name in keyring.names():
-            with suppress(WorkloadManagerError):  # one bad file hides no other
-                if keyring.get(name).public_key == public_key:
-                    return name
-        return ""
-
     def key(self, name: str) -> signing.Key:
         """Return a key, by name or path. If it is encrypted, ask for the passphrase."""
         return self.key_file(name).open(name)
@@ -218,7 +187,7 @@ class Session(typer.Context):
         self, document: object, rows: Sequence[Any], *, columns: Sequence[Column], empty: str, next_step: str = ""
     ) -> None:
         """Print a list as the result. People get a table, or a sentence and the next command if it is ``empty``."""
-        columns = columns if self.as_json else [self._with_names(each, rows) for each in columns]
+        columns = [self._with_names(each, rows) if each.ids_of and not self.as_json else each for each in columns]
         if "as_csv" in self.obj:
             self._write(csv_text(columns, rows))
             return
@@ -229,8 +198,6 @@ class Session(typer.Context):
     def _with_names(self, column: Column, rows: Sequence[Any]) -> Column:
         """Return a column with names instead of ids, as far as the manager tells them: one query for all rows."""
         names = dict[str, str]()
-        if not column.ids_of:
-            return column
         with suppress(WorkloadManagerError):  # a server may hide them from strangers
             if column.ids_of == "node":
                 ids = {part for row in rows for part in column.text(row).split(", ")}
@@ -264,10 +231,8 @@ class Session(typer.Context):
         program: Any = self.find_root().command
         noun = program.get_command(self, words.partition(" ")[0])  # None if only the server's version has it
         taken = {option.name for option in getattr(noun, "params", ())}
-        places = ("store", "keys", *REMOTE)
-        typed = {name: self.obj[name] for name in places if name in taken & self.obj.keys()}
-        options = [f"--{name} {repeated(value)}" for name, value in typed.items()]
-        return " ".join(("workloadmanager", words, *options))
+        names = [name for name in ("store", "keys", *REMOTE) if name in taken and name in self.obj]
+        return " ".join(("workloadmanager", words, *(f"--{name} {repeated(self.obj[name])}" for name in names)))
 
     def _write(self, text: str) -> None:
         """Print and flush, so that a closed pipe is noticed here."""

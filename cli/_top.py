@@ -8,12 +8,9 @@ from typing import Annotated
 import typer
 from typer import Argument, Option
 
-from ._command import COMPLETE, PROGRAM, command
+from ._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
 from ._session import Session
 from ._text import Column, Record, duration, moment
-
-NO_DOCUMENT = ("store", "settings", "keys", "connect", "role", "login")
-
 
 DOES = {
     "sign_customer": "sign as the customer",
@@ -109,7 +106,7 @@ def demo(
     "--store /var/lib/workloadmanager/bcdb --full",
     "--store postgresql://grid@db1,db2,db3/grid",
     "--connect tcp://127.0.0.1:8901 --json",
-    shared=("store", "keys", "as_json", "connect", "role", "login"),
+    shared=NO_SETTINGS,
 )
 def doctor(session: Session, *, full: Full = False) -> None:
     """Find the problems of a store or a server, and how to fix them.
@@ -127,7 +124,7 @@ def doctor(session: Session, *, full: Full = False) -> None:
     "--store shop -c 'wm.reservation_list()'",
     "--connect tcp://127.0.0.1:8901",
     "< script.py",
-    shared=NO_DOCUMENT,
+    shared=NO_JSON,
 )
 def shell(session: Session, *, code: Code = "") -> None:
     """Open a Python prompt with package, j, errors, signing and the models.
@@ -162,7 +159,7 @@ def completion(session: Session, shell: ShellName) -> None:
     "metrics",
     "--connect tcp://127.0.0.1:8901",
     "--connect unix:///run/workloadmanager/gedis.sock > /var/lib/node_exporter/grid.prom",
-    shared=NO_DOCUMENT,
+    shared=NO_JSON,
 )
 def metrics(session: Session) -> None:
     """Print metrics in the text format of Prometheus.

@@ -3,19 +3,19 @@
 import json
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
 from shlex import quote
 from typing import Annotated, Any, Literal, TypeAlias
 
 from typer import Argument, Option
 
 from ..errors import Conflict, InputError, PermissionDenied, printable
-from ._command import Farm, NoPassphrase, User, command
+from ._command import NoPassphrase, command
 from ._entries import KEPT, farm_of, refuse_nothing, user_of
 from ._lazy import signing
 from ._session import Session
-from ._text import COLUMNS
+from ._text import COLUMNS, Record
 
+User = Annotated[str, Argument(metavar="TID|NAME", help="The user's id or name.")]
 SIGNER = "The user's current key, which signs the change; the operator needs none."
 SignWith = Annotated[str, Option(metavar="KEY", help=SIGNER)]
 
@@ -34,6 +34,7 @@ _RESOURCES = {
 """The fields of a price, with the names that people use."""
 _PRICE = re.compile(r"\s*([a-z]+)\s*[:,;\s]\s*(.+)", re.IGNORECASE | re.DOTALL)
 _PART = re.compile(r"([a-z]+)\s*[=:]\s*([0-9]+)(?:[.,]([0-9]+))?(?:\s*[,;]\s*|\s+|$)", re.IGNORECASE)
+Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
 Name = Annotated[str, Argument(metavar="NAME", help="The farm's name.")]
 Farmer = Annotated[str, Option(metavar="TID|NAME", help="The user who owns the farm.")]
 
@@ -55,40 +56,42 @@ def add_user(
     """
     if key and public_key:
         raise InputError("use --key for one of your keys, or --public-key, but not both")
-    is_own = not (key or public_key)
-    key = name if is_own else key
-    with _own_key(session, name, no_passphrase=no_passphrase) if is_own else nullcontext():
-        public_key = public_key or session.key_file(key).public_key
-        try:
-            user = session.manager.phonebook.add(name=name, public_key=public_key, tid=tid)
-        except PermissionDenied:
-            if not key or session.server is None:
-                raise
-            user = session.client.phonebook.add(name=name, tid=tid, key=session.key(key))
-    session.result(user)
+    if key or public_key:
+        session.result(_add(session, name, tid, key, public_key))
+    else:
+        session.result(_add_with_own_key(session, name, tid, no_passphrase=no_passphrase))
     session.next_step(f"farm add {quote(f'{name}-farm')} --farmer {quote(name)}")
 
 
-@contextmanager
-def _own_key(session: Session, name: str, *, no_passphrase: bool) -> Iterator[None]:
-    """Create the key of a new user unless there is one. It is removed if the ``with`` block refuses the user."""
+def _add(session: Session, name: str, tid: int | None, key: str, public_key: str = "") -> Record:
+    """Add a user as the operator. If a server refuses that, users add themselves with their key."""
+    public_key = public_key or session.key_file(key).public_key
+    try:
+        return session.manager.phonebook.add(name=name, public_key=public_key, tid=tid)
+    except PermissionDenied:
+        if not key or session.server is None:
+            raise
+        return session.client.phonebook.add(name=name, tid=tid, key=session.key(key))
+
+
+def _add_with_own_key(session: Session, name: str, tid: int | None, *, no_passphrase: bool) -> Record:
+    """Add a user with the key of the same name. A new key is removed again if the user is refused."""
     keyring = session.keyring()
     try:
         path = keyring.path(name)
     except InputError as error:
         raise InputError(f"{error.message}; create one with another name, and name it with --key") from error
-    is_new = keyring.ensure(name, no_passphrase=no_passphrase)
+    if not keyring.ensure(name, no_passphrase=no_passphrase):
+        return _add(session, name, tid, name)
     try:
-        yield
+        return _add(session, name, tid, name)
     except (Conflict, InputError, PermissionDenied) as error:
-        if is_new:
-            keyring.remove(name)
-            is_new = False
-            if isinstance(error, Conflict):  # the user is there, and the key was probably lost
-                error.next_step = f"user edit {quote(name)} --key NEW"
+        keyring.remove(name)
+        if isinstance(error, Conflict):  # the user is there, and the key was probably lost
+            error.next_step = f"user edit {quote(name)} --key NEW"
         raise
     finally:
-        if is_new:
+        if path.exists():  # also after an error that leaves open whether the user was added
             session.note(f"The new key {name} is in {path}; keep a copy of it.")
 
 

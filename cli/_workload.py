@@ -16,7 +16,7 @@ from typer import Argument, Option
 
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, in_words, printable
 from ._access import is_connected, way_into
-from ._command import SHARED, Cursor, Epoch, Limit, command
+from ._command import NO_JSON, Cursor, Epoch, Limit, command
 from ._entries import node_of, when
 from ._files import read_text
 from ._lazy import rules, signing
@@ -35,7 +35,7 @@ Lines = Annotated[int, Option(metavar="N", min=0, max=999_999, help="Only the la
 DeleteData = Annotated[bool, Option("--delete-data", help="Confirm that a disk or zdb loses its data.")]
 
 
-@command("workload logs", "7-2", "7-2 --follow --lines 20", shared=tuple(name for name in SHARED if name != "as_json"))
+@command("workload logs", "7-2", "7-2 --follow --lines 20", shared=NO_JSON)
 def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines = 0) -> None:
     """Print the output of a container.
 
@@ -186,10 +186,9 @@ def result(
         json.loads(text or "{}")
     except ValueError as error:
         raise InputError(f"this is not JSON: {error}", path="--data-file" if data_file else "--data") from error
-    said = {"state": list(Outcome).index(state), "message": message, "data_json": text}
-    report: dict[str, Any] = {**said}
+    report: dict[str, Any] = {"state": list(Outcome).index(state), "message": message, "data_json": text}
     if key:
-        report["signature"] = signing.sign_result(session.key(key), **said)  # type: ignore[arg-type]
+        report["signature"] = signing.sign_result(session.key(key), **report)
     node_id = node_of(session.manager, node) if node else ""
     reply = session.manager.set_workload_result(global_workload_id=gwid, result=report, node_id=node_id)
     session.said(reply, f"Stored the result of {gwid}; the reservation {is_in(reply.next_action)}.")
