@@ -107,6 +107,16 @@ def test_a_repeated_request_adds_nothing(own, running):
     assert (own.status(running).requests, len(own.get(running).history)) == (1, 9)
 
 
+def test_a_farmer_who_answers_twice_has_answered_once(own, running):
+    until = end_of(running) + DAY
+    own.extend(running, until, own.frank)
+    own.answer("decline", running, own.grace)
+    before = own.content()
+    own.answer("extend-paid", running, own.frank, until=until)
+    own.answer("decline", running, own.grace)
+    assert own.content() == before
+
+
 def test_the_signature_of_a_withdrawn_request_never_counts_again(own, running):
     end = end_of(running)
     own.answer("extend", running, own.alice, until=end + DAY)

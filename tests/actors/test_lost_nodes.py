@@ -65,6 +65,16 @@ def test_what_a_lost_node_ran_is_over_at_its_end_though_nobody_reports_it(own):
     assert own.polled(own.north, running) == []
 
 
+def test_the_payment_of_added_time_at_a_lost_node_is_named_too(own):
+    """That of the order is not, if its time is over."""
+    running = own.bring("deploy")
+    end = running.data_reservation.expiration_reservation
+    own.extend(running, end + DAY, own.frank)
+    own.clock.now = end + 1
+    lose(own, own.north)
+    assert lost(own, running) == (["lost"], [(own.frank.tid, 1)])
+
+
 def test_a_reservation_that_waits_only_for_a_lost_node_is_deleted(own):
     deleting = own.bring("delete")
     lose(own, own.north, OPERATOR)
