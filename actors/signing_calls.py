@@ -173,7 +173,7 @@ signature = (S)        # made with the signer's private key, 128 hex digits""",
 
     def _answer(
         self,
-        event: type[rules.ExtensionSigned | rules.ExtensionPaid | rules.Declined],
+        purpose: rules.Purpose,
         reservation_id: int,
         tid: int,
         signature: str,
@@ -182,13 +182,13 @@ signature = (S)        # made with the signer's private key, 128 hex digits""",
         reason: str = "",
     ) -> Future[object]:
         """Find the request that a signature names, and count the signature in one transaction."""
-        context, purpose = self._context, rules.PURPOSE_OF[event.name]
+        context = self._context
         case, cause, key = context.documents.case(self._record(reservation_id)), self._by(tid), context.key_of(tid)
         verify = partial(rules.verify, key, signature, json=case.reservation.json, purpose=purpose, tid=tid)
         for number in _requests(case, purpose, tid, until):
             found = verify(reservation_id=reservation_id, forms=("bound",), number=number, until=until)
             if found:
-                signed = event(rules.Answer(tid, number, signature, cause.now, reason), until)
+                signed = rules.Answered(purpose, rules.Answer(tid, number, signature, cause.now, reason), until)
                 owners = missing_owners(context, case)
                 return self._change(reservation_id, signed, cause, self._progress(purpose), owners=owners)
         raise PermissionDenied(f"the signature is refused: {found.reason}", path="signature")
@@ -222,7 +222,7 @@ class SignExtend(_AnsweringCall):
     """
 
     def sign_extend(self, *, reservation_id: int, until: int, tid: int, signature: str) -> Future[object]:
-        return self._answer(rules.ExtensionSigned, reservation_id, tid, signature, until=until)
+        return self._answer(rules.Purpose.extend, reservation_id, tid, signature, until=until)
 
 
 class SignExtendPaid(_AnsweringCall):
@@ -237,7 +237,7 @@ class SignExtendPaid(_AnsweringCall):
     """
 
     def sign_extend_paid(self, *, reservation_id: int, until: int, tid: int, signature: str) -> Future[object]:
-        return self._answer(rules.ExtensionPaid, reservation_id, tid, signature, until=until)
+        return self._answer(rules.Purpose.extend_paid, reservation_id, tid, signature, until=until)
 
 
 class SignDecline(_AnsweringCall):
@@ -257,7 +257,7 @@ class SignDecline(_AnsweringCall):
     """
 
     def sign_decline(self, *, reservation_id: int, tid: int, signature: str, reason: str = "") -> Future[object]:
-        return self._answer(rules.Declined, reservation_id, tid, signature, reason=in_a_line(reason))
+        return self._answer(rules.Purpose.decline, reservation_id, tid, signature, reason=in_a_line(reason))
 
 
 class _CustomerCall(StateCall):

@@ -27,32 +27,16 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
-from ._case import (
-    Answer,
-    Case,
-    Found,
-    Placement,
-    Price,
-    Progress,
-    QueueRow,
-    Request,
-    Step,
-    Tariff,
-    Terms,
-    placements_of,
-    workloads_of,
-)
+from ._case import Answer, Case, Found, Placement, Price, Progress, QueueRow, Step, Terms, placements_of, workloads_of
 from ._case import with_fields as with_fields  # for the directory alone
 from ._engine import apply, can_sign, open_case, still_needed, with_signature
-from ._enums import CATEGORY_OF, LIVE, OPEN, NextAction, Purpose, ResultState, Trigger, WorkloadKind
+from ._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ._events import (
+    Answered,
     CustomerSigned,
     DeadlinePassed,
-    Declined,
     DeleteSigned,
     Event,
-    ExtensionPaid,
-    ExtensionSigned,
     FarmerSigned,
     NodeFound,
     NodeLost,
@@ -63,16 +47,16 @@ from ._events import (
     Retried,
     WorkloadDeleted,
 )
-from ._forms import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alone
-from ._forms import IMAGE_NAME as IMAGE_NAME
-from ._forms import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
+from ._formats import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alone
+from ._formats import IMAGE_NAME as IMAGE_NAME
+from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from ._networks import guests_of, node_address
-from ._prices import Refund, added_prices, check_prices, prices_of, refunds_of
+from ._prices import Tariff, added_prices, check_prices, prices_of, refunds_of
 from ._prices import unpaid as unpaid
 from ._quorum import Quorum, quorum, signers_of
 from ._registration import check_document_size, check_json, check_registration, same_data
-from ._room import NOTHING, Room, check_room, container_room, reserved_by, rooms_of, total_of
+from ._room import NOTHING, Hardware, Room, check_room, container_room, reserved_by, rooms_of, total_of
 from ._settings import Settings
 from ._signatures import (
     FORMS,
@@ -92,11 +76,9 @@ from ._signatures import (
     verify,
     verify_result,
 )
-from ._states import TABLE, Row, next_deadline
+from ._states import TABLE, Row, Trigger, next_deadline
 from ._status import (
-    PURPOSE_OF,
     SIGNING,
-    Answers,
     Task,
     WorkloadStatus,
     answers_at,
@@ -113,7 +95,6 @@ from ._surroundings import (
     AVAILABLE,
     IMAGES,
     Availability,
-    Hardware,
     KnownEntries,
     Lookups,
     check_other_reservations,
@@ -126,8 +107,8 @@ from ._surroundings import (
 )
 
 # States and events:
-__all__ = ["LIVE", "OPEN", "TABLE", "Case", "CustomerSigned", "DeadlinePassed", "Declined", "DeleteSigned", "Event"]
-__all__ += ["ExtensionPaid", "ExtensionSigned", "FarmerSigned", "NextAction", "NodeFound", "NodeLost"]
+__all__ = ["LIVE", "OPEN", "TABLE", "Answered", "Case", "CustomerSigned", "DeadlinePassed", "DeleteSigned", "Event"]
+__all__ += ["FarmerSigned", "NextAction", "NodeFound", "NodeLost"]
 __all__ += ["OperatorDeleted", "PaymentReturned", "Placement", "ProvisionSigned", "QueueRow", "ResultReported"]
 __all__ += ["Retried", "Row", "Step", "Trigger", "WorkloadDeleted", "apply", "next_deadline", "open_case"]
 # Signatures and reports:
@@ -136,7 +117,7 @@ __all__ += ["Verification", "accepted_forms", "can_sign", "embedded_text", "logi
 __all__ += ["reporter_of", "result_bytes", "signature_bytes", "signed_bytes", "signers_of", "still_needed"]
 __all__ += ["user_bytes", "verifies", "verify", "verify_result", "with_signature"]
 # Registration:
-__all__ += ["Answer", "Found", "KnownEntries", "Lookups", "Price", "Refund", "Request", "Settings", "Tariff", "Terms"]
+__all__ += ["Answer", "Found", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms"]
 __all__ += ["added_prices", "check_document_size", "check_json", "check_other_reservations", "check_prices"]
 __all__ += ["check_private_keys", "check_registration", "continued_networks", "farmers_of", "guests_of", "node_address"]
 __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "refunds_of", "same_data"]
@@ -146,7 +127,7 @@ __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware"
 __all__ += ["container_room", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]
 __all__ += ["rooms_of", "total_of", "turn_of"]
 # The status for people:
-__all__ += ["SECRET_FIELDS", "Answers", "Progress", "Task", "WorkloadStatus", "answers_at", "ends_soon"]
+__all__ += ["SECRET_FIELDS", "Progress", "Task", "WorkloadStatus", "answers_at", "ends_soon"]
 __all__ += ["statuses_of", "summary_of", "tasks_of", "waits_for", "who_signs", "why_invalid", "with_progress"]
 __all__ += ["without_secrets"]
 # The types of documents:

@@ -1,33 +1,17 @@
 """A reservation with what the server knows about it, and where its workloads run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from decimal import Decimal
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, Self, TypeVar
 
 import msgspec
 
 from ..errors import PermissionDenied
 from ..models.documents import Data, Reservation, Result
 from ._enums import NextAction, ResultState, WorkloadKind
-from ._forms import format_gwid
+from ._formats import format_gwid
 
 GRACE = 3 * 86400
 """The seconds for which workloads run on after their end while their farmer has not answered a request."""
-
-
-class Tariff(NamedTuple):
-    """What a farm asks for 30 days of each resource."""
-
-    farm_id: int
-    farmer_tid: int
-    currency: str
-    account: str  # where to pay, in the farmer's words
-    cru: Decimal  # a core
-    mru: Decimal  # a GiB of memory
-    hru: Decimal  # a GiB of hard disk
-    sru: Decimal  # a GiB of solid-state disk
 
 
 class Price(msgspec.Struct, frozen=True, array_like=True):
@@ -90,6 +74,9 @@ _FAMILIES = {
 
 _STATES = tuple(NextAction)  # the states by their numbers, as calling `NextAction` is much slower
 
+QueueRow = tuple[str, int]
+"""A row of a node's pending queue: ``(node_id, workload_id)`` of the case's reservation."""
+
 
 class Placement(NamedTuple):
     """One workload on one node; a network has one placement per network resource."""
@@ -97,6 +84,11 @@ class Placement(NamedTuple):
     workload_id: int  # the id within the reservation, 1 or more
     kind: int  # the number of its `WorkloadKind`
     node_id: str
+
+    @property
+    def row(self) -> QueueRow:
+        """Its row in the queue of its node."""
+        return self.node_id, self.workload_id
 
 
 class Progress(NamedTuple):
@@ -147,22 +139,22 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         """Whether the reservation is invalid or deleted."""
         return self.state in (NextAction.invalid, NextAction.deleted)
 
-    def holding(self, reservation: Reservation) -> Case:
+    def holding(self, reservation: Reservation) -> Self:
         """Return the same case with another reservation in it."""
         return with_fields(self, reservation=reservation)
 
-    def agreed_on(self, **terms: object) -> Case:
+    def agreed_on(self, **terms: object) -> Self:
         """Return the same case with some of its terms changed."""
         return with_fields(self, terms=with_fields(self.terms, **terms))
 
-    def with_results(self, results: Mapping[tuple[str, str], Result]) -> Case:
+    def with_results(self, results: Mapping[tuple[str, str], Result]) -> Self:
         """Return the same case with other results, as `results` returns them."""
         reservation = with_fields(self.reservation, results=list(results.values()))
         return with_fields(self, reservation=reservation, reporters=tuple([node_id for _, node_id in results]))
 
     def check_placed(self, workload_id: int, node_id: str, *, path: str) -> None:
         """Raise `PermissionDenied`, with the given path, if a workload does not run on a node."""
-        if not any((each.workload_id, each.node_id) == (workload_id, node_id) for each in self.placements):
+        if not any(each.row == (node_id, workload_id) for each in self.placements):
             gwid = format_gwid(self.reservation.id, workload_id)
             raise PermissionDenied(f"workload {gwid} does not run on node {node_id!r}", path=path)
 
@@ -180,16 +172,12 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         """Return whether a node still has to run or delete a workload, given its last report on it."""
         if self.state not in (NextAction.deploy, NextAction.delete):
             return False
-        return not is_deletion(result) if self.is_ending(placement) else result is None
+        return not is_deletion(result) if self.is_ending(*placement.row) else result is None
 
-    def is_ending(self, placement: Placement) -> bool:
+    def is_ending(self, node_id: str, workload_id: int) -> bool:
         """Return whether a node has to delete a workload, if it has not done so yet."""
-        return (
-            self.state not in (NextAction.create, NextAction.sign, NextAction.pay, NextAction.deploy)
-            or self.owner_of(placement.node_id) in self.terms.stopped
-            or (placement.node_id, placement.workload_id) in self.terms.retries
-            or placement.node_id in self.terms.dropped
-        )
+        is_dropped = self.owner_of(node_id) in self.terms.stopped or node_id in self.terms.dropped
+        return self.state > NextAction.deploy or is_dropped or (node_id, workload_id) in self.terms.retries
 
     def not_yet_deleted(self) -> list[Placement]:
         """Return the placements that their nodes have not reported as deleted."""
@@ -197,14 +185,8 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def failed(self) -> list[Placement]:
         """Return the placements that failed, and can be tried again."""
-        return [
-            each
-            for each, result in self.reports()
-            if result is not None
-            and result.state == ResultState.error
-            and not self.is_ending(each)
-            and each.node_id not in self.terms.lost
-        ]
+        errors = [each for each, result in self.reports() if result is not None and result.state == ResultState.error]
+        return [each for each in errors if not self.is_ending(*each.row) and each.node_id not in self.terms.lost]
 
     # What counts for each farmer
 
@@ -238,10 +220,6 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def end_of(self, farmer: int) -> int:
         """Return until when the workloads at a farmer's nodes are paid, in seconds since 1970."""
         return self.terms.ends.get(farmer, self.reservation.data_reservation.expiration_reservation)
-
-
-QueueRow = tuple[str, int]
-"""A row of a node's pending queue: ``(node_id, workload_id)`` of the case's reservation."""
 
 
 class Step(msgspec.Struct, frozen=True):
@@ -278,9 +256,7 @@ def workloads_of(data: Data) -> list[Found]:
 def placements_of(data: Data) -> tuple[Placement, ...]:
     """Return where the workloads of a reservation run: each pair of workload and node, in the order of the model."""
     return tuple(
-        [
-            Placement(found.workload.workload_id, int(found.kind), node_id)
-            for found in workloads_of(data)
-            for node_id in found.node_ids
-        ]
+        Placement(found.workload.workload_id, int(found.kind), node_id)
+        for found in workloads_of(data)
+        for node_id in found.node_ids
     )

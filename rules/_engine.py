@@ -1,7 +1,5 @@
 """Applies events to a reservation by the table of states, also to show what a signature would change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Any
@@ -11,12 +9,12 @@ from ..models.documents import Reservation
 from . import _events as events
 from ._case import Answer, Case, Placement, QueueRow, Step, Terms, is_deletion, with_fields
 from ._enums import NextAction, Purpose
-from ._forms import format_gwid, moment
+from ._formats import format_gwid, moment
 from ._quorum import Quorum, quorum, signers_of
 from ._running import is_known, refusal
 from ._settings import Settings
 from ._states import TABLE, Row, keep_result, next_deadline
-from ._status import PURPOSE_OF, waits_for
+from ._status import waits_for
 
 
 def open_case(
@@ -67,7 +65,8 @@ def apply(case: Case, event: events.Event, now: int, settings: Settings = Settin
         raise refusal(case, _impossible(case, event))
     if isinstance(event, events.ResultReported):
         event = _fitting(case, event, settings.maximum_results_bytes)
-    if isinstance(event, events.ExtensionSigned) and event.until > (latest := now + settings.maximum_duration):
+    latest = now + settings.maximum_duration
+    if isinstance(event, events.Answered) and event.purpose is Purpose.extend and event.until > latest:
         raise InputError(f"{moment(event.until)} is too far away: the latest is {moment(latest)}", path="until")
     return _follow(case, row, event, now)
 
@@ -153,8 +152,7 @@ def _impossible(case: Case, event: events.Event) -> str:
     return f"is in {case.state.name}, where {what} is not possible; it waits for {waits_for(case)}"
 
 
-_SIGNED: tuple[Any, ...] = (events.CustomerSigned, *events.Signed.__subclasses__(), *events.Answered.__subclasses__())
-_EVENTS = {PURPOSE_OF[event.name]: event for event in _SIGNED}
+_SIGNED: dict[Purpose, Any] = {event.purpose: event for event in events.Signed.__subclasses__()}
 _STEPS = (
     (Purpose.customer, Purpose.provision, Purpose.farmer),
     (Purpose.extend, Purpose.extend_paid),
@@ -174,9 +172,9 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
         PermissionDenied: this person cannot sign this.
         InputError: ``until`` is too far away.
     """
-    requests, event, signature = case.terms.requests, _EVENTS[purpose], "?"
+    requests, signature = case.terms.requests, "?"
     if purpose is Purpose.customer and tid == case.reservation.customer_tid:
-        return apply(case, event(signature), now).case
+        return apply(case, events.CustomerSigned(signature), now).case
     number = len(requests)
     if purpose is Purpose.extend and tid == case.reservation.customer_tid:
         if until == (requests[-1].until if quorum(case, Purpose.extend_paid).missing else case.ends):
@@ -185,7 +183,8 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
     elif purpose is Purpose.customer or (purpose in _STEPS[1] and not requests):
         raise PermissionDenied(f"threebot {tid} cannot sign this for reservation {case.reservation.id}", path="as")
     answer = Answer(tid, number, signature, now)
-    return apply(case, event(answer, until) if issubclass(event, events.Answered) else event(tid, answer), now).case
+    event = _SIGNED[purpose](tid, answer) if purpose in _SIGNED else events.Answered(purpose, answer, until)
+    return apply(case, event, now).case
 
 
 def can_sign(case: Case, purpose: Purpose, now: int) -> tuple[int, ...]:

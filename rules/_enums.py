@@ -1,30 +1,6 @@
 """Enumerations. Their numbers are stored and sent, so their order never changes."""
 
-from __future__ import annotations
-
 from enum import IntEnum, StrEnum
-
-
-class Trigger(StrEnum):
-    """The name of an event in the table of states; ``at once`` for rows that need none."""
-
-    register = "register"
-    sign_customer = "sign_customer"
-    sign_provision = "sign_provision"
-    sign_farmer = "sign_farmer"
-    sign_delete = "sign_delete"
-    sign_extend = "sign_extend"
-    sign_extend_paid = "sign_extend_paid"
-    sign_decline = "sign_decline"
-    workload_retry = "workload_retry"
-    payment_returned = "payment_returned"
-    node_lost = "node_lost"
-    node_found = "node_found"
-    operator_delete = "operator_delete"
-    set_workload_result = "set_workload_result"
-    workload_deleted = "workload_deleted"
-    deadline = "deadline"
-    at_once = "at once"
 
 
 class NextAction(IntEnum):
@@ -75,6 +51,9 @@ class Purpose(StrEnum):
     extend_paid = "extend-paid"
     decline = "decline"
 
+
+PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}
+"""The purposes of signatures by the calls that take them, which are also tasks of people."""
 
 _CATEGORIES = ("zdb", "container", "network", "volume", "kubernetes")
 CATEGORY_OF = {WorkloadKind[name]: number for number, name in enumerate(_CATEGORIES)}

@@ -1,7 +1,5 @@
 """The events of a reservation. Signatures and reports are verified before they become events."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 import msgspec
@@ -38,6 +36,11 @@ class Signed(Event, frozen=True):
     tid: int
     entry: Signature
 
+    @property
+    def answer(self) -> Answer:
+        """The same signature as an answer to the order itself, which has number 0."""
+        return Answer(self.tid, 0, self.entry.signature, self.entry.epoch)
+
 
 class ProvisionSigned(Signed, frozen=True):
     """A co-signer signed for provisioning."""
@@ -61,28 +64,16 @@ class DeleteSigned(Signed, frozen=True):
 
 
 class Answered(Event, frozen=True):
-    """A user signed something about a request for a later end, or about the order, which has number 0."""
+    """A user asked for a later end, agreed to it, confirmed its payment, or declined it or the order (number 0)."""
 
+    purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``
     answer: Answer
     until: int = 0  # the end that is asked for, in seconds since 1970
 
-
-class ExtensionSigned(Answered, frozen=True):
-    """The customer asked for a later end, or a co-signer agreed to it."""
-
-    name = "sign_extend"
-
-
-class ExtensionPaid(Answered, frozen=True):
-    """A farmer confirmed the payment of a later end."""
-
-    name = "sign_extend_paid"
-
-
-class Declined(Answered, frozen=True):
-    """A farmer does not take an order, or a later end."""
-
-    name = "sign_decline"
+    @property
+    def name(self) -> str:  # type: ignore[override]
+        """The call that takes this signature."""
+        return f"sign_{self.purpose.name}"
 
 
 class Retried(Event, frozen=True):

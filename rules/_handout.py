@@ -1,8 +1,6 @@
 """The workloads that a node gets (``docs/lists.md``), and what others may see (``docs/access.md``)."""
 
-from __future__ import annotations
-
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -10,9 +8,9 @@ from ..errors import NotFound
 from ..models.documents import Workload
 from ..schema import NOT_SET, Schema, to_dict
 from ..schema import SECRET_FIELDS as SECRETS
-from ._case import Case, Found, with_fields, workloads_of
+from ._case import Case, Document, Found, with_fields, workloads_of
 from ._enums import NextAction, WorkloadKind
-from ._forms import format_gwid, local_workload_id
+from ._formats import format_gwid, local_workload_id
 from ._room import container_room
 
 _ORDER = ("network", "zdb", "volume", "container", "kubernetes")
@@ -59,7 +57,7 @@ def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: 
 def _envelope(case: Case, found: Found, node_id: str, workload_schema: Schema, *, is_polled: bool = False) -> Workload:
     reservation, number = case.reservation, found.workload.workload_id
     places = [each for each in case.placements if each.workload_id == number and node_id in ("", each.node_id)]
-    to_delete, duration = all(map(case.is_ending, places)), _NO_END
+    to_delete, duration = all(case.is_ending(*each.row) for each in places), _NO_END
     if not is_polled:
         duration = max([case.end_of(case.owner_of(each.node_id)) for each in places], default=0) - reservation.epoch
     empty = cast("Workload", workload_schema.type())
@@ -77,26 +75,23 @@ def _envelope(case: Case, found: Found, node_id: str, workload_schema: Schema, *
 
 
 def _content(case: Case, found: Found, node_id: str) -> dict[str, Any]:
-    """Return the workload as plain data, with global ids for volumes of the same reservation."""
+    """Return the workload as plain data. Nodes know neither ids such as ``-3``, nor the number that means unset."""
     reservation_id = case.reservation.id
     content: dict[str, Any] = to_dict(found.workload)
     content["reservation_id"] = reservation_id
     if found.kind is WorkloadKind.network:
         content["node_id"] = node_id or (found.node_ids[0] if len(found.node_ids) == 1 else "")
-    if found.kind is WorkloadKind.container:  # nodes do not know the number that means unset
+    if found.kind is WorkloadKind.container:
         capacity, defaults = content["capacity"], container_room(content["capacity"])._asdict()
         capacity |= {name: defaults[name] for name, amount in capacity.items() if amount == NOT_SET}
-    for mount in content["volumes"] if found.kind is WorkloadKind.container else ():
-        local = local_workload_id(mount["volume_id"])
-        if local is not None:
-            mount["volume_id"] = format_gwid(reservation_id, local)
+        for mount in content["volumes"]:
+            if local := local_workload_id(mount["volume_id"]):
+                mount["volume_id"] = format_gwid(reservation_id, local)
     return content
 
 
 SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature"}  # ``json`` has all of the data
 """The fields that only the parties of a reservation see; for others they are empty."""
-
-Document = TypeVar("Document")
 
 
 def without_secrets(document: Document) -> Document:

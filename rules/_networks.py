@@ -1,26 +1,13 @@
 """Checks networks and their addresses at registration (``docs/registration.md``, "Networks")."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_network
 from typing import NamedTuple
 
 from ..errors import Problem
 from ..models.documents import Data, Network, NetworkResource, Peer
-from ._forms import (
-    PORTS,
-    Address,
-    Range,
-    describe_number,
-    is_endpoint,
-    is_inside,
-    is_port,
-    is_private,
-    is_wireguard_key,
-    read_address,
-    read_range,
-)
+from . import _formats as formats
+from ._formats import Address, Range, read_address, read_range
 
 _NO_KEY = "is not a WireGuard key, which is 32 bytes as base64 text"
 
@@ -83,7 +70,7 @@ def _network(network: Network, path: str) -> Iterator[Problem]:
     reach = read_range(network.iprange)
     if reach is None:
         yield Problem(f"{network.iprange!r} is not a range, such as 10.10.0.0/16", f"{path}.iprange")
-    elif not is_private(reach):
+    elif not formats.is_private(reach):
         yield Problem(f"{reach} is neither a private nor a unique-local range", f"{path}.iprange")
     if not network.network_resources:
         yield Problem("is empty; a network is on at least one node", f"{path}.network_resources")
@@ -95,7 +82,7 @@ def _network(network: Network, path: str) -> Iterator[Problem]:
             yield Problem(f"node {resource.node_id!r} is in this network already, as {earlier}", f"{where}.node_id")
         if subnet is None:
             yield Problem(f"{resource.iprange!r} is not a range, such as 10.10.1.0/24", f"{where}.iprange")
-        elif reach is not None and not is_inside(subnet, reach):
+        elif reach is not None and not formats.is_inside(subnet, reach):
             yield Problem(f"{subnet} is not inside the range of its network, {reach}", f"{where}.iprange")
         else:
             subnets.append((subnet, place))
@@ -110,7 +97,7 @@ def _overlaps(subnets: Sequence[tuple[Range, int]], path: str) -> Iterator[Probl
             (first, earlier), (second, later) = sorted((widest, each), key=lambda found: found[1])
             message = f"{second} overlaps {first} of {path}.network_resources[{earlier}]"
             yield Problem(message, f"{path}.network_resources[{later}].iprange")
-            if is_inside(each[0], widest[0]):
+            if formats.is_inside(each[0], widest[0]):
                 continue
         widest = each
 
@@ -118,22 +105,22 @@ def _overlaps(subnets: Sequence[tuple[Range, int]], path: str) -> Iterator[Probl
 def _wireguard(resource: NetworkResource, path: str, ports: dict[tuple[str, int], str]) -> Iterator[Problem]:
     """Check a node's end of the tunnels, and its peers. ``ports`` collects the ports of all nodes."""
     port, own = resource.wireguard_listen_port, f"{path}.wireguard_listen_port"
-    if not is_port(port):
-        yield Problem(f"{describe_number(port)}; {PORTS}", own)
+    if not formats.is_port(port):
+        yield formats.wrong_port(port, own)
     elif (earlier := ports.setdefault((resource.node_id, port), own)) != own:
         yield Problem(f"is {port}, which {earlier} has on the same node", own)
-    if resource.wireguard_public_key and not is_wireguard_key(resource.wireguard_public_key):  # a node can derive it
+    if (key := resource.wireguard_public_key) and not formats.is_wireguard_key(key):  # a node can derive it
         yield Problem(_NO_KEY, f"{path}.wireguard_public_key")
     for number, peer in enumerate(resource.peers):
         where = f"{path}.peers[{number}]"
-        if not is_wireguard_key(peer.public_key):
+        if not formats.is_wireguard_key(peer.public_key):
             yield Problem(_NO_KEY, f"{where}.public_key")
         if peer.iprange and read_range(peer.iprange) is None:
             yield Problem(f"{peer.iprange!r} is not a range, such as 10.10.1.0/24", f"{where}.iprange")
         for place, text in enumerate(peer.allowed_iprange):
             if read_range(text) is None:
                 yield Problem(f"{text!r} is not a range, such as 10.10.1.0/24", f"{where}.allowed_iprange[{place}]")
-        if peer.endpoint and not is_endpoint(peer.endpoint):
+        if peer.endpoint and not formats.is_endpoint(peer.endpoint):
             message = f"{peer.endpoint!r} is neither empty nor host:port, as in 192.0.2.1:6001 or [2001:db8::1]:6001"
             yield Problem(message, f"{where}.endpoint")
 

@@ -3,18 +3,16 @@
 Farms have prices for 30 days and one core, or one GiB of memory or disk. Amounts are rounded up to cents.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import ROUND_CEILING, Context, Decimal, InvalidOperation
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
 from ..errors import Problem
 from ..schema import brief
-from ._case import Case, Price, Tariff
+from ._case import Case, Price, with_fields
 from ._enums import NextAction, Purpose
 from ._quorum import quorum
 from ._room import Room
@@ -22,6 +20,19 @@ from ._room import Room
 MONTH = 30 * 86400  # the seconds that the prices of a farm are for
 _CENT = Decimal("0.01")
 _LONG = Context(prec=400)  # enough digits for the largest price that a farm can have
+
+
+class Tariff(NamedTuple):
+    """What a farm asks for 30 days of each resource."""
+
+    farm_id: int
+    farmer_tid: int
+    currency: str
+    account: str  # where to pay, in the farmer's words
+    cru: Decimal  # a core
+    mru: Decimal  # a GiB of memory
+    hru: Decimal  # a GiB of hard disk
+    sru: Decimal  # a GiB of solid-state disk
 
 
 def prices_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], seconds: int) -> tuple[Price, ...]:
@@ -34,11 +45,9 @@ def prices_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], 
                 tariff.cru * room.cpu + tariff.mru * memory + tariff.hru * room.hdd + tariff.sru * room.ssd
             )
     return tuple(
-        [
-            Price(each.farm_id, each.farmer_tid, _for(month, seconds), each.currency, each.account, f"{month:f}")
-            for each, month in sorted(monthly.items())
-            if month
-        ]
+        Price(each.farm_id, each.farmer_tid, _for(month, seconds), each.currency, each.account, f"{month:f}")
+        for each, month in sorted(monthly.items())
+        if month
     )
 
 
@@ -50,11 +59,9 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
     farmers = case.running_farmers() if until else quorum(case, Purpose.extend_paid).missing
     end = until or (case.terms.requests[-1].until if case.terms.requests else 0)
     return tuple(
-        [
-            msgspec.structs.replace(each, amount=_for(Decimal(each.monthly), added))
-            for each in case.terms.prices
-            if each.farmer_tid in farmers and (added := end - case.end_of(each.farmer_tid)) > 0
-        ]
+        with_fields(each, amount=_for(Decimal(each.monthly), added))
+        for each in case.terms.prices
+        if each.farmer_tid in farmers and (added := end - case.end_of(each.farmer_tid)) > 0
     )
 
 
@@ -66,7 +73,7 @@ def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
     return quorum(case, Purpose.extend_paid).missing, added_prices(case)
 
 
-def paid_amount(case: Case, farmer: int, added: int | None = None) -> str:
+def _paid_amount(case: Case, farmer: int, added: int | None = None) -> str:
     """Return what a farmer was paid, as ``12.50 EUR``: for the order, or for some added seconds. Empty for nothing."""
     own = [each for each in case.terms.prices if each.farmer_tid == farmer]
     amounts = [each.amount if added is None else _for(Decimal(each.monthly), max(added, 0)) for each in own]
@@ -115,24 +122,23 @@ class Refund(msgspec.Struct, frozen=True):
 
 def refunds_of(case: Case) -> tuple[Refund, ...]:
     """Return the confirmed payments whose time never began, or was cut short by somebody other than the customer."""
-    return tuple([each for each in _refunds(case) if (each.farmer_tid, each.number) not in case.terms.returned])
+    found = _refunds(case) if case.state >= NextAction.deploy else ()
+    return tuple([each for each in found if (each.farmer_tid, each.number) not in case.terms.returned])
 
 
 def _refunds(case: Case) -> Iterator[Refund]:
-    terms, state = case.terms, case.state
-    if state in (NextAction.create, NextAction.sign, NextAction.pay):
-        return
+    terms, first_end = case.terms, case.reservation.data_reservation.expiration_reservation
     paid = quorum(case, Purpose.farmer)
     for farmer in paid.signed:
         if not paid.reached:
-            yield Refund(farmer, 0, "it was never deployed", paid_amount(case, farmer))
-        elif case.is_cut_short(farmer, case.reservation.data_reservation.expiration_reservation):
-            yield Refund(farmer, 0, "a node was given up", paid_amount(case, farmer))
+            yield Refund(farmer, 0, "it was never deployed", _paid_amount(case, farmer))
+        elif case.is_cut_short(farmer, first_end):
+            yield Refund(farmer, 0, "a node was given up", _paid_amount(case, farmer))
     before: dict[int, int] = {}  # the end before each payment, by farmer
     for place, each in enumerate(terms.paid):
-        begins = before.get(each.tid, case.reservation.data_reservation.expiration_reservation)
+        begins = before.get(each.tid, first_end)
         until = terms.requests[each.number - 1].until if each.number else begins
-        amount = paid_amount(case, each.tid, until - begins if each.number else None)
+        amount = _paid_amount(case, each.tid, until - begins if each.number else None)
         if each.is_late:
             yield Refund(each.tid, each.number, "it was paid too late", amount)
             continue

@@ -1,7 +1,5 @@
 """Who can sign, who has signed and who is missing (``docs/states.md``, "Quorum")."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

@@ -4,8 +4,6 @@
 fields and wrong types before.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import zip_longest
 from typing import Any
@@ -15,8 +13,8 @@ import msgspec
 from ..errors import Problem
 from ..models.documents import Capacity, Container, Data, Reservation, SigningRequest
 from ..schema import NOT_SET, brief
-from . import _forms as forms
-from ._case import Found
+from . import _formats as formats
+from ._case import Found, workloads_of
 from ._enums import WorkloadKind
 from ._networks import check_networks
 from ._room import check_room, total_of
@@ -44,7 +42,7 @@ def check_registration(
     directory that it `needs`.
     """
     data, known = reservation.data_reservation, surroundings.keys.keys()
-    found = surroundings.needs_of(data).workloads
+    found = surroundings.needs.workloads or workloads_of(data)
     by_id = {each.workload.workload_id: each for each in found}
     return [
         *_user(reservation.customer_tid, known, "customer_tid"),
@@ -95,8 +93,7 @@ def _signing_request(
         yield from _user(tid, known, f"{path}.signers[{position}]")
     most = len(set(signers))
     if most and not lowest <= needed <= most:
-        shown = "not set" if needed == NOT_SET else str(needed)
-        message = f"the quorum of {most} signers is {lowest} to {most}, but it is {shown}"
+        message = f"the quorum of {most} signers is {lowest} to {most}, but it {formats.describe_number(needed)}"
         yield Problem(message, f"{path}.quorum_min")
     elif not most and needed not in _UNSET:
         message = (
@@ -117,7 +114,7 @@ def _workload_ids(workloads: Sequence[Found], most: int) -> Iterator[Problem]:
     for found in workloads:
         workload_id = found.workload.workload_id
         if not 1 <= workload_id <= amount:
-            yield Problem(f"{forms.describe_number(workload_id)}; {wanted}", f"{found.path}.workload_id")
+            yield Problem(f"{formats.describe_number(workload_id)}; {wanted}", f"{found.path}.workload_id")
         elif (earlier := taken.setdefault(workload_id, found)) is not found:
             yield Problem(f"is {workload_id}, which {earlier.path} has already", f"{found.path}.workload_id")
 
@@ -130,17 +127,15 @@ def _workload(
     yield from _nodes(found, surroundings, settings)
     yield from check_availability(found, surroundings.availability)
     for position, aggregator in enumerate(workload.stats_aggregator):
-        if not forms.is_port(aggregator.port):
-            yield Problem(
-                f"{forms.describe_number(aggregator.port)}; {forms.PORTS}", f"{path}.stats_aggregator[{position}].port"
-            )
+        if not formats.is_port(aggregator.port):
+            yield formats.wrong_port(aggregator.port, f"{path}.stats_aggregator[{position}].port")
     if found.kind is WorkloadKind.container:
         yield from _container(workload, path, by_id, settings)
         yield from _capacity(workload.capacity, f"{path}.capacity")
     elif found.kind in _LARGEST and (reason := _size_problem(workload.size, _LARGEST[found.kind])):
         yield Problem(reason, f"{path}.size")
     if found.kind is WorkloadKind.kubernetes:
-        yield from forms.check_ssh_keys(workload.ssh_keys, f"{path}.ssh_keys")
+        yield from formats.check_ssh_keys(workload.ssh_keys, f"{path}.ssh_keys")
 
 
 def _nodes(found: Found, surroundings: KnownEntries, settings: Settings) -> Iterator[Problem]:
@@ -165,14 +160,14 @@ def _container(container: Container, path: str, by_id: Mapping[int, Found], sett
     """Check that a container has what its node needs to start it."""
     if not container.flist:
         yield Problem("is empty; a node cannot start the container without it", f"{path}.flist")
-    yield from forms.check_image(container, path)
+    yield from formats.check_image(container, path)
     if not container.network_connection:
         yield Problem("is empty; a container is in at least one network", f"{path}.network_connection")
     yield from _environment(container.environment, f"{path}.environment", settings)
     yield from _environment(container.secret_environment, f"{path}.secret_environment", settings)
     taken: dict[str, str] = {}
     for place, mount in enumerate(container.volumes):
-        where, point = f"{path}.volumes[{place}]", forms.read_path(mount.mountpoint)
+        where, point = f"{path}.volumes[{place}]", formats.read_path(mount.mountpoint)
         if point is None:
             message = f"{mount.mountpoint!r} is not an absolute path in the container, such as /data"
             yield Problem(message, f"{where}.mountpoint")
@@ -203,9 +198,9 @@ def _variable_problem(name: str, value: object, most: int) -> str:
 
 def _volume_problem(volume_id: str, container: Container, by_id: Mapping[int, Found]) -> str:
     """Return why a container cannot mount a volume; empty if it can, or if the volume is in another reservation."""
-    local = forms.local_workload_id(volume_id)
+    local = formats.local_workload_id(volume_id)
     if local is None:
-        return "" if forms.read_gwid(volume_id) else _NO_VOLUME_ID
+        return "" if formats.read_gwid(volume_id) else _NO_VOLUME_ID
     found = by_id.get(local)
     if found is None:
         return f"there is no workload {local} in this reservation"
@@ -242,23 +237,23 @@ def _expirations(data: Data, now: int, settings: Settings) -> Iterator[Problem]:
     if provisioning in _UNSET:
         yield Problem("is not set", "data_reservation.expiration_provisioning")
     elif provisioning <= now:
-        message = f"{forms.moment(provisioning)} has passed: it is {forms.moment(now)}"
+        message = f"{formats.moment(provisioning)} has passed: it is {formats.moment(now)}"
         yield Problem(message, "data_reservation.expiration_provisioning")
     if reservation in _UNSET:
         yield Problem("is not set", "data_reservation.expiration_reservation")
         return
     if reservation < provisioning and provisioning not in _UNSET:
-        message = f"{forms.moment(reservation)} is before expiration_provisioning, {forms.moment(provisioning)}"
+        message = f"{formats.moment(reservation)} is before expiration_provisioning, {formats.moment(provisioning)}"
         yield Problem(message, "data_reservation.expiration_reservation")
     if reservation > latest:
-        message = f"{forms.moment(reservation)} is too far away: the latest is {forms.moment(latest)}"
+        message = f"{formats.moment(reservation)} is too far away: the latest is {formats.moment(latest)}"
         yield Problem(message, "data_reservation.expiration_reservation")
 
 
 def _private_keys(reservation: Reservation) -> list[Problem]:
     """Find private keys that others could read, also in signed fields that the model does not have."""
-    signed = list(forms.check_private_keys(reservation.json, "json"))
-    return signed and (list(forms.check_private_keys(reservation.data_reservation, "data_reservation")) or signed)
+    signed = list(formats.check_private_keys(reservation.json, "json"))
+    return signed and (list(formats.check_private_keys(reservation.data_reservation, "data_reservation")) or signed)
 
 
 _ABSENT = object()

@@ -3,18 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from ..errors import Problem
 from ..schema import NOT_SET
 from ._case import Case, Found, workloads_of
 from ._enums import ResultState, WorkloadKind
-from ._forms import format_gwid
-from ._surroundings import Hardware
+from ._formats import format_gwid
 
 _MEMORY_OF_SIZE, _DISK_OF_SIZE = 2048, 50
 _CORES_BY_DEFAULT, _MEMORY_BY_DEFAULT = 1, 1024
 _UNITS = {"cpu": "cores", "memory": "MiB of memory", "hdd": "GiB of hard disk", "ssd": "GiB of solid-state disk"}
+
+
+class Hardware(Protocol):
+    """What a node has (``tfgrid.directory.node.resource.amount.1``): cores, and GiB of memory and disks."""
+
+    cru: int
+    mru: int
+    hru: int
+    sru: int
 
 
 class Room(NamedTuple):

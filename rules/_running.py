@@ -3,24 +3,22 @@
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
-from __future__ import annotations
-
 from ..errors import Conflict, PermissionDenied
 from . import _events as events
 from ._case import Answer, Case, Placement, Request, Step, with_fields
 from ._enums import NextAction, Purpose, WorkloadKind
-from ._forms import format_gwid, local_workload_id, moment
+from ._formats import format_gwid, moment
 from ._prices import refunds_of
 from ._quorum import quorum, signers_of
 
 # Conditions
 
 
-def asks_for_later(case: Case, event: events.ExtensionSigned, now: int) -> bool:
-    """Its customer asks for a later end."""
+def asks_for_later(case: Case, event: events.Answered, now: int) -> bool:
+    """Its customer asks for a later end, and has not signed the deletion."""
     if event.answer.number != len(case.terms.requests) + 1:
         return False
-    _check_signer(case, event, (case.reservation.customer_tid,))
+    check_signer(case, event, (case.reservation.customer_tid,))
     earliest = min(map(case.end_of, case.running_farmers()))
     if event.until < earliest:
         raise refusal(case, f"runs until {moment(earliest)}, and cannot end earlier; delete it instead")
@@ -29,23 +27,21 @@ def asks_for_later(case: Case, event: events.ExtensionSigned, now: int) -> bool:
     return True
 
 
-def agrees_to_later(case: Case, event: events.ExtensionSigned, _now: int) -> bool:
-    """A co-signer agrees to the latest request."""
-    if event.answer.number != len(case.terms.requests):
-        latest = case.terms.requests[-1:]
-        reason = "ends as ordered: its customer has not asked for a later end"
-        raise refusal(
-            case, f"has a newer request of its customer: to run until {moment(latest[0].until)}" if latest else reason
-        )
-    _check_signer(case, event, signers_of(case, Purpose.extend))
+def agrees_to_later(case: Case, event: events.Answered, _now: int) -> bool:
+    """A co-signer agrees to the latest request, and has not signed the deletion."""
+    requests = case.terms.requests
+    if event.answer.number != len(requests):
+        if not requests:
+            raise refusal(case, "ends as ordered: its customer has not asked for a later end")
+        raise refusal(case, f"has a newer request of its customer: to run until {moment(requests[-1].until)}")
+    check_signer(case, event)
     return True
 
 
 def pays_for_later(case: Case, event: events.Answered, _now: int) -> bool:
     """Enough co-signers agreed, and a farmer confirms the payment."""
-    _check_signer(case, event, case.farmers)
-    is_latest = event.answer.number == len(case.terms.requests)
-    if not is_latest or event.answer.tid not in _asked(case):
+    check_signer(case, event)
+    if not _is_asked(case, event.answer):
         return False
     if not (counted := quorum(case, Purpose.extend)).reached:
         raise refusal(case, f"waits for co-signers before the payment of its later end ({counted})")
@@ -54,20 +50,20 @@ def pays_for_later(case: Case, event: events.Answered, _now: int) -> bool:
 
 def pays_too_late(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
     """A farmer confirms a payment that no longer counts."""
-    _check_signer(case, event, case.farmers)
+    check_signer(case, event)
     return True
 
 
 def declines_order(case: Case, event: events.Answered, _now: int) -> bool:
     """A farmer does not take the order."""
-    _check_signer(case, event, case.farmers)
+    check_signer(case, event)
     return event.answer.number == 0
 
 
 def declines_later(case: Case, event: events.Answered, _now: int) -> bool:
     """A farmer does not take the latest request, and has not confirmed its payment."""
-    _check_signer(case, event, case.farmers)
-    return event.answer.number == len(case.terms.requests) and event.answer.tid in _asked(case)
+    check_signer(case, event)
+    return _is_asked(case, event.answer)
 
 
 def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
@@ -87,7 +83,7 @@ def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
 
 def has_payments(case: Case, event: events.PaymentReturned, _now: int) -> bool:
     """The farmer was paid for time that did not run."""
-    if not any(each.farmer_tid == event.farmer_tid for each in refunds_of(case)):
+    if not _owed(case, event.farmer_tid):
         raise refusal(case, f"has no payment that threebot {event.farmer_tid} has to return")
     return True
 
@@ -100,13 +96,13 @@ def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) 
 # Effects
 
 
-def request_later(case: Case, event: events.ExtensionSigned, _now: int) -> Step:
+def request_later(case: Case, event: events.Answered, _now: int) -> Step:
     """Keep the request; answers to earlier ones go."""
     requests = (*case.terms.requests, Request(event.until, event.answer.signature, event.answer.epoch))
     return Step(case.agreed_on(requests=requests, agreed=(), declined=()))
 
 
-def count_agreement(case: Case, event: events.ExtensionSigned, _now: int) -> Step:
+def count_agreement(case: Case, event: events.Answered, _now: int) -> Step:
     """Count the signature."""
     return Step(case.agreed_on(agreed=(*case.terms.agreed, event.answer)))
 
@@ -120,12 +116,7 @@ def move_end(case: Case, event: events.Answered, _now: int) -> Step:
 
 def keep_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
     """Keep the payment, which has to be returned."""
-    answer = (
-        event.answer
-        if isinstance(event, events.Answered)
-        else Answer(event.tid, 0, event.entry.signature, event.entry.epoch)
-    )
-    return Step(case.agreed_on(paid=(*case.terms.paid, with_fields(answer, is_late=True))))
+    return Step(case.agreed_on(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
 
 
 def keep_reason(case: Case, event: events.Answered, _now: int) -> Step:
@@ -136,7 +127,7 @@ def keep_reason(case: Case, event: events.Answered, _now: int) -> Step:
 def delete_first(case: Case, event: events.Retried, _now: int) -> Step:
     """Queue its deletion, with that of the containers that use it."""
     failed = _failed(case, event.workload_id)
-    rows = tuple([(each.node_id, each.workload_id) for each in (*failed, *_users_of(case, failed))])
+    rows = tuple([each.row for each in (*failed, *_users_of(case, failed))])
     return Step(case.agreed_on(retries=tuple(dict.fromkeys((*case.terms.retries, *rows)))), enqueue=rows)
 
 
@@ -150,19 +141,14 @@ def run_again(case: Case, event: events.Reported, _now: int) -> Step:
 
 def note_return(case: Case, event: events.PaymentReturned, now: int) -> Step:
     """Forget the payment; what was paid with it at a lost node is deleted."""
-    refunds = [each for each in refunds_of(case) if each.farmer_tid == event.farmer_tid]
-    returned = (*case.terms.returned, *[(each.farmer_tid, each.number) for each in refunds])
-    after = case.agreed_on(returned=returned)
+    after = case.agreed_on(returned=(*case.terms.returned, *_owed(case, event.farmer_tid)))
     nodes = case.nodes_of(event.farmer_tid)
-    dropped = tuple(sorted(nodes & {*case.terms.lost, *case.terms.dropped}))
+    dropped = nodes & {*case.terms.lost, *case.terms.dropped}
     if not dropped or case.state is not NextAction.deploy:
         return Step(after)
-    if len(dropped) == len(nodes):
+    if dropped == nodes:
         return stop(after, [event.farmer_tid], now)
-    rows = tuple([(each.node_id, each.workload_id) for each in case.not_yet_deleted() if each.node_id in dropped])
-    retries = tuple([each for each in case.terms.retries if each not in rows])
-    every = tuple(sorted({*case.terms.dropped, *dropped}))
-    return Step(after.agreed_on(dropped=every, retries=retries), enqueue=rows)
+    return _delete_at(after.agreed_on(dropped=tuple(sorted({*case.terms.dropped, *dropped}))), dropped)
 
 
 def give_up(case: Case, event: events.NodeLost, now: int) -> Step:
@@ -179,30 +165,31 @@ def take_back(case: Case, event: events.NodeFound, _now: int) -> Step:
 def stop(case: Case, farmers: list[int], now: int) -> Step:
     """Return the step that deletes everything at the nodes of some farmers."""
     stopping = [farmer for farmer in farmers if farmer not in case.terms.stopped]
-    rows = [
-        (each.node_id, each.workload_id) for each in case.not_yet_deleted() if case.owner_of(each.node_id) in stopping
-    ]
-    stopped = {**case.terms.stopped, **dict.fromkeys(stopping, now)}
-    retries = tuple([each for each in case.terms.retries if case.owner_of(each[0]) not in stopping])
-    return Step(with_fields(case.agreed_on(stopped=stopped, retries=retries), progress=()), enqueue=tuple(rows))
+    after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)})
+    return _delete_at(with_fields(after, progress=()), set[str]().union(*map(case.nodes_of, stopping)))
+
+
+def _delete_at(case: Case, nodes: set[str]) -> Step:
+    """Return the step that queues the deletion of everything at some nodes, where nothing is tried again."""
+    rows = tuple([each.row for each in case.not_yet_deleted() if each.node_id in nodes])
+    return Step(case.agreed_on(retries=tuple([row for row in case.terms.retries if row[0] not in nodes])), enqueue=rows)
 
 
 def is_known(case: Case, event: events.Event) -> bool:
     """Return whether an event is a repetition, which changes nothing."""
     terms = case.terms
     match event:
-        case events.ExtensionSigned(answer=answer):
+        case events.Answered(Purpose.extend, answer):
             is_latest = answer.number == len(terms.requests) > 0 and event.until == terms.requests[-1].until
             return is_latest and answer.tid in (case.reservation.customer_tid, *quorum(case, Purpose.extend).signed)
-        case events.Answered(answer=answer):
-            answers = terms.paid if isinstance(event, events.ExtensionPaid) else terms.declined
+        case events.Answered(purpose, answer):
+            answers = terms.paid if purpose is Purpose.extend_paid else terms.declined
             return (answer.tid, answer.number) in [(each.tid, each.number) for each in answers]
         case events.Retried():
             is_tried = any(workload_id == event.workload_id for _, workload_id in terms.retries)
             return is_tried and not _failed(case, event.workload_id)
-        case events.PaymentReturned():
-            is_open = any(each.farmer_tid == event.farmer_tid for each in refunds_of(case))
-            return not is_open and any(farmer == event.farmer_tid for farmer, _ in terms.returned)
+        case events.PaymentReturned(farmer):
+            return not _owed(case, farmer) and any(tid == farmer for tid, _ in terms.returned)
         case events.NodeLost() | events.NodeFound():
             return (event.node_id in terms.lost) == isinstance(event, events.NodeLost)
     return False
@@ -211,26 +198,30 @@ def is_known(case: Case, event: events.Event) -> bool:
 # What they have in common
 
 
-def _asked(case: Case) -> tuple[int, ...]:
-    """Return the farmers whose payment of the latest request would count, or who declined it."""
-    if not case.terms.requests:
-        return ()
-    running = case.running_farmers()
-    declined = [each.tid for each in case.terms.declined if each.tid in running]
-    return (*quorum(case, Purpose.extend_paid).missing, *declined)
+def _is_asked(case: Case, answer: Answer) -> bool:
+    """Return whether a farmer answers the latest request, and has not paid it yet. One who declined can still do so."""
+    if not 0 < answer.number == len(case.terms.requests):
+        return False
+    has_declined = answer.tid in quorum(case, Purpose.decline).signed and answer.tid in case.running_farmers()
+    return has_declined or answer.tid in quorum(case, Purpose.extend_paid).missing
 
 
-def _check_signer(case: Case, event: events.Answered | events.FarmerSigned, allowed: tuple[int, ...]) -> None:
-    """Refuse a signer who is not allowed, or who wants a running reservation to be deleted."""
-    tid, number = event.answer.tid if isinstance(event, events.Answered) else event.tid, case.reservation.id
+def check_signer(case: Case, event: events.Signed | events.Answered, allowed: tuple[int, ...] = ()) -> None:
+    """Refuse a signer who is not allowed, by default not listed; and a later end of who has signed the deletion."""
+    tid, allowed = event.answer.tid, allowed or signers_of(case, event.purpose)
     if tid not in allowed:
         raise PermissionDenied(
-            f"threebot {tid} may not sign this for reservation {number}; those who may: "
-            f"{', '.join(map(str, allowed)) or 'nobody'}",
+            f"threebot {tid} may not sign reservation {case.reservation.id} for {event.purpose}; "
+            f"those who may: {', '.join(map(str, allowed)) or 'nobody'}",
             path="tid",
         )
-    if isinstance(event, events.ExtensionSigned) and tid in quorum(case, Purpose.delete).signed:
+    if event.purpose is Purpose.extend and tid in quorum(case, Purpose.delete).signed:
         raise refusal(case, f"is to be deleted, as threebot {tid} signed, who cannot ask for a later end as well")
+
+
+def _owed(case: Case, farmer: int) -> list[tuple[int, int]]:
+    """Return the payments that a farmer has to return, as in `Terms.returned`."""
+    return [(farmer, each.number) for each in refunds_of(case) if each.farmer_tid == farmer]
 
 
 def _failed(case: Case, workload_id: int) -> list[Placement]:
@@ -240,17 +231,13 @@ def _failed(case: Case, workload_id: int) -> list[Placement]:
 def _users_of(case: Case, failed: list[Placement]) -> list[Placement]:
     """Return the containers that mount a failed disk, or are in a failed network, on the same node."""
     data, nodes = case.reservation.data_reservation, {each.node_id for each in failed}
-    number, kind = failed[0].workload_id, failed[0].kind
+    number = failed[0].workload_id
     names = {each.name for each in data.networks if each.workload_id == number}
-    own = {number, format_gwid(case.reservation.id, number)}
     users = {
         each.workload_id
         for each in data.containers
         if any(connection.network_id in names for connection in each.network_connection)
-        or (
-            kind == WorkloadKind.volume
-            and any({local_workload_id(mount.volume_id), mount.volume_id} & own for mount in each.volumes)
-        )
+        or any(mount.volume_id in (f"-{number}", format_gwid(case.reservation.id, number)) for mount in each.volumes)
     }
     return [each for each in case.placements if each.workload_id in users and each.node_id in nodes]
 

@@ -1,7 +1,5 @@
 """The bytes that are signed by people and by nodes, and whether a signature verifies (``docs/signatures.md``)."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
@@ -17,7 +15,7 @@ from ..errors import InputError, PermissionDenied
 from ..schema import check_size
 from ._case import Case
 from ._enums import Purpose, ResultState
-from ._forms import format_gwid
+from ._formats import format_gwid
 from ._settings import Settings
 
 Form: TypeAlias = Literal["bound", "id-bound", "plain"]

@@ -1,7 +1,5 @@
 """What a reservation waits for, who has to act next, and how its workloads are doing."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from ipaddress import ip_network
@@ -12,16 +10,14 @@ import msgspec
 from ..errors import Conflict
 from ..models.documents import Data, Result
 from ._case import Case, Progress, is_deletion, with_fields
-from ._enums import NextAction, Purpose, ResultState
-from ._forms import format_gwid, is_port, is_private, parse_gwid, read_address
+from ._enums import PURPOSE_OF, NextAction, Purpose, ResultState
+from ._formats import format_gwid, is_port, is_private, parse_gwid, read_address
 from ._prices import refunds_of
 from ._quorum import quorum
 from ._states import next_deadline
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
 """The states that wait for signatures, with the purpose of the signatures."""
-PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}
-"""The purposes of signatures by the calls that take them, which are also tasks of people."""
 
 _SOON = 3 * 3600  # a reservation is urgent if it becomes invalid within this number of seconds
 _LATE = 600  # it is also urgent if a node takes more seconds than this to report
@@ -93,13 +89,11 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     ``since`` returns when the reservation entered its state, in seconds since 1970. It is called only if needed, and
     only for `Task.urgent_from`.
     """
-    if purpose := SIGNING.get(case.state):
-        counted, until = quorum(case, purpose), next_deadline(case)
-        does, done = f"sign_{purpose}", len(counted.signed)
-        return tuple([Task(str(tid), does, until, until - _SOON, done, counted.needed) for tid in counted.missing])
+    if case.state in SIGNING:
+        return tuple(_signing_tasks(case))
     customer, total = str(case.reservation.customer_tid), len(case.placements)
     pending = [
-        (each.node_id, "workload_deleted" if case.is_ending(each) else "set_workload_result")
+        (each.node_id, "workload_deleted" if case.is_ending(*each.row) else "set_workload_result")
         for each, result in case.reports()
         if case.is_pending(each, result) and each.node_id not in case.terms.lost
     ]
@@ -108,7 +102,7 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     if case.state is NextAction.deploy:
         if case.failed():
             tasks.append(Task(customer, "look", 0, 0))
-        tasks += _tasks_of_request(case)
+        tasks += _signing_tasks(case)
         ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_deadline(case))
         tasks += [ending] * (ending.begins <= now)
     for refund in refunds_of(case):
@@ -116,13 +110,15 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     return tuple(dict.fromkeys(tasks))
 
 
-def _tasks_of_request(case: Case) -> list[Task]:
-    payments, until = quorum(case, Purpose.extend_paid), next_deadline(case)
-    if not case.terms.requests or not payments.missing:
-        return []
-    agreement = quorum(case, Purpose.extend)
-    does, counted = ("sign_extend_paid", payments) if agreement.reached else ("sign_extend", agreement)
-    done = len(counted.signed)
+def _signing_tasks(case: Case) -> list[Task]:
+    """Return the tasks of those whose signatures a reservation waits for, or its request for a later end."""
+    purpose = SIGNING.get(case.state)
+    if purpose is None:
+        if not case.terms.requests or not quorum(case, Purpose.extend_paid).missing:
+            return []
+        purpose = Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend
+    counted, until = quorum(case, purpose), next_deadline(case)
+    does, done = f"sign_{purpose.name}", len(counted.signed)
     return [Task(str(tid), does, until, until - _SOON, done, counted.needed) for tid in counted.missing]
 
 
@@ -167,12 +163,10 @@ def with_progress(case: Case, progress: Progress) -> Case:
     if progress in case.progress:
         return case
     place, gwid = progress[:2], format_gwid(case.reservation.id, progress.workload_id)
-    if not any(
-        (each.workload_id, each.node_id) == place and case.is_pending(each, result) for each, result in case.reports()
-    ):
-        raise Conflict(
-            f"workload {gwid} is not pending on node {progress.node_id!r}, so there is no progress to report"
-        )
+    pending = [each.row for each, result in case.reports() if case.is_pending(each, result)]
+    if (progress.node_id, progress.workload_id) not in pending:
+        message = f"workload {gwid} is not pending on node {progress.node_id!r}, so there is no progress to report"
+        raise Conflict(message)
     others = [each for each in case.progress if each[:2] != place]
     return with_fields(case, progress=(*others, progress))
 

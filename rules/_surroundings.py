@@ -1,10 +1,7 @@
 """The things that a reservation refers to: users, nodes with their offers, and volumes and networks of others."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from shlex import quote
-from typing import Protocol
 
 import msgspec
 
@@ -12,10 +9,12 @@ from ..errors import InputError, Problem
 from ..models.documents import Container, Data, Reservation
 from ..released import warn
 from ..schema import NOT_SET
-from ._case import Case, Found, Tariff, workloads_of
+from ._case import Case, Found, placements_of, workloads_of
 from ._enums import NextAction, WorkloadKind
-from ._forms import Address, Gwid, Range, format_gwid, moment, read_address, read_gwid, read_range
+from ._formats import Address, Gwid, Range, format_gwid, moment, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
+from ._prices import Tariff
+from ._room import Hardware
 from ._settings import Settings
 
 IMAGES = ("docker", "flist")
@@ -81,15 +80,6 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
             yield Problem(message, f"{path}.network_connection[{place}].public_ip6")
 
 
-class Hardware(Protocol):
-    """What a node has (``tfgrid.directory.node.resource.amount.1``): cores, and GiB of memory and disks."""
-
-    cru: int
-    mru: int
-    hru: int
-    sru: int
-
-
 class Lookups(msgspec.Struct, frozen=True):
     """The workloads of a registration, and the users, nodes and reservations that it refers to."""
 
@@ -119,21 +109,12 @@ class KnownEntries(msgspec.Struct, frozen=True):
             warn("Surroundings(known_tids=…, volumes=…)", "needs and keys", 3)
             msgspec.structs.force_setattr(self, "keys", {**dict.fromkeys(self.known_tids, b""), **self.keys})
 
-    def needs_of(self, data: Data) -> Lookups:
-        """Return what was looked up, or what an order needs if nobody said it."""
-        return self.needs if self.needs.workloads else _needs(data)
-
 
 def needs(reservation: Reservation) -> Lookups:
     """Return what has to be looked up to check a reservation."""
-    needed = _needs(reservation.data_reservation)
-    return msgspec.structs.replace(needed, tids=needed.tids | ({reservation.customer_tid} - {NOT_SET}))
-
-
-def _needs(data: Data) -> Lookups:
-    """Return the same without the customer."""
+    data = reservation.data_reservation
     found = workloads_of(data)
-    tids = {*data.signing_request_provision.signers, *data.signing_request_delete.signers}
+    tids = {reservation.customer_tid, *data.signing_request_provision.signers, *data.signing_request_delete.signers}
     tids.update([each.workload.farmer_tid for each in found])
     node_ids = {node_id for each in found for node_id in each.node_ids}
     return Lookups(
@@ -151,7 +132,8 @@ def farmers_of(data: Data, surroundings: KnownEntries, settings: Settings) -> tu
     With ``unknown_nodes = "declared"``, the ``farmer_tid`` of a workload counts for nodes that the directory does not
     know. A node without a farmer is an `InputError`; `check_registration` finds it before.
     """
-    wanted, known = surroundings.needs_of(data).node_ids, surroundings.farmers
+    known = surroundings.farmers
+    wanted = surroundings.needs.node_ids or {each.node_id for each in placements_of(data)}
     farmers = {known[node_id] for node_id in wanted if node_id in known}
     if unknown := wanted - known.keys():
         if settings.unknown_nodes != "declared":

@@ -1,7 +1,5 @@
 """Reads and checks the texts of an order as nodes do: addresses, ranges, keys, paths, images, global workload ids."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator
@@ -19,7 +17,6 @@ from ..schema import NOT_SET, brief
 Address: TypeAlias = IPv4Address | IPv6Address
 Range: TypeAlias = IPv4Network | IPv6Network
 
-PORTS = "a port is 1 to 65535"  # the message for an invalid port
 _PRIVATE = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")))
 _HOST_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9.])?")
 _LONGEST_HOST = 253
@@ -68,6 +65,11 @@ def moment(epoch: int) -> str:
 def is_port(number: int) -> bool:
     """Return whether a number is a port, 1 to 65535."""
     return 1 <= number <= 65535
+
+
+def wrong_port(number: int, path: str) -> Problem:
+    """Return the mistake of a number that is no port."""
+    return Problem(f"{describe_number(number)}; a port is 1 to 65535", path)
 
 
 def is_endpoint(text: str) -> bool:
