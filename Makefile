@@ -83,9 +83,9 @@ lint: install  ## ruff on all code: rules and format
 types: install  ## mypy strict on the source
 	$(BIN)/mypy -p workloadmanager
 
-lowest: install $(VENV)/lowest/bin/pytest  ## run the tests of the core with the lowest versions that setup.cfg allows
+lowest: install $(VENV)/lowest/bin/pytest  ## run some tests of each library with the lowest version that setup.cfg allows
 	rm -rf build *.egg-info && $(VENV)/lowest/bin/python $(PIP) --no-deps --no-build-isolation . && rm -rf build *.egg-info
-	$(VENV)/lowest/bin/pytest -m "not slow" tests/schema tests/rules tests/actors $(ARGUMENTS)
+	$(VENV)/lowest/bin/pytest -m "not slow" $(LIBRARY_TESTS) $(ARGUMENTS)
 
 # This does not build the package, so it can run in parallel with `install`.
 $(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
@@ -95,10 +95,10 @@ $(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
 	$(VENV)/lowest/bin/python $(PIP) --requirement $(VENV)/lowest.txt
 	touch $@
 
-newest: $(BIN)/python  ## run the tests of the core and the command line with the newest versions of all libraries
+newest: $(BIN)/python  ## the same, and all tests of the command line, with the newest versions
 	$(BIN)/python -m venv --clear $(VENV)/newest
 	$(VENV)/newest/bin/python $(PIP) --upgrade --upgrade-strategy eager '.[all,test]' && rm -rf build *.egg-info
-	$(VENV)/newest/bin/pytest -m "not slow" tests/schema tests/rules tests/actors tests/cli $(ARGUMENTS)
+	$(VENV)/newest/bin/pytest -m "not slow" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
 
 format: install  ## format the code, and fix what ruff can fix
 	$(BIN)/ruff check --fix .
@@ -126,6 +126,10 @@ endef
 
 comma := ,
 TESTS := all$(comma)test$(comma)lint
+# The tests of the core, and for each library that the core does not use, a file of tests that does.
+LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_archive.py tests/bcdb/test_bcdb_contract.py \
+	tests/cli/test_cli_keys.py tests/cli/test_cli_order_files.py tests/cli/test_cli_shell.py \
+	tests/client/test_client_calls.py tests/server/test_notifications.py tests/web/test_web_person.py
 # A requirement from setup.cfg, for a library that few targets need.
 wanted = '$(shell sed -n 's/^    \($(1) .*\)/\1/p' setup.cfg)'
 # Each worker gets tests of the same files, which share their fixtures; an idle worker takes tests from another one.
