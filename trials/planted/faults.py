@@ -61,9 +61,9 @@ FAULTS = {
             "bcdb/_transaction.py", "self._view.delete(INDEX, row)\n", "pass\n", IN_ORDER
         ),
         "epochs fall with the clock": Fault(
-            "bcdb/_transaction.py",
-            "return self._set_number(name, value) if value > stands else stands",
-            "return self._set_number(name, value) if value > stands else value",
+            "actors/_changes.py",
+            'max(transaction.number("epoch"), cause.now)',
+            "cause.now",
             "test_ids_rise_and_epochs_never_fall",
         ),
         "a page leaves out its first reservation": Fault(
