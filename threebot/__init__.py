@@ -1,6 +1,7 @@
-"""The 3Bot-style host: manifest and loader, phonebook and directory, supervision, health and metrics.
+"""What programs use to embed a workload manager, as in a 3Bot: its start, its handle, packages and health.
 
-``docs/embedding.md`` shows how a program uses it, ``docs/operating.md`` how it is run.
+``docs/embedding.md`` shows how a program uses it, ``docs/operating.md`` how it is run. The code is in ``host/`` and
+``launcher.py``. The other modules of this folder are old import paths.
 """
 
 from ..directory import Directory, Phonebook
