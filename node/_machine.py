@@ -41,7 +41,7 @@ class Machine:
     """The workloads on this machine. Each step can be repeated, so that a node can go on after a crash."""
 
     def __init__(self, node_id: str, unseal: Callable[[str], str], options: Options) -> None:
-        folder = options.folder.absolute()  # programs have another working folder
+        folder = options.folder.resolve()  # programs have another working folder, and podman compares paths as texts
         self._node_id, self._options, self._folder = node_id, options, folder / "workloads"
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o711)  # users of containers have to pass through
         self._jobs, podman = Jobs(), Podman()
