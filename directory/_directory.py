@@ -57,7 +57,6 @@ class Directory:
         self._store = store
         self._phonebook = phonebook
         self._clock = clock
-        self._blank = self.nodes.new()
         self._farm_ids: dict[str, int] = {}  # farm ids of nodes that were looked up
 
     def __repr__(self) -> str:
@@ -147,7 +146,8 @@ class Directory:
         it is approved.
         """
         entry = without_unset_values(node)
-        reported = {name: value for name in _OWN if (value := getattr(entry, name)) != getattr(self._blank, name)}
+        blank = self.nodes.new()
+        reported = {name: value for name in _OWN if (value := getattr(entry, name)) != getattr(blank, name)}
         parts = (value_problems(name, value, f"node.{name}") for name, value in reported.items())
         refuse(chain(identity_problems(entry), *parts))
         own_key = node_key(entry.node_id)

@@ -176,11 +176,12 @@ class Full(Actor):
 def test_everything_of_a_stopped_manager_is_freed():
     """Programs start and stop it many times, for example in their own tests."""
     manager = workloadmanager.start(":memory:")
-    parts = [ref(part) for part in (manager, manager.store, manager.registry, manager.directory)]
+    node_type = manager.registry.get("tfgrid.directory.node.2").type
+    parts = [ref(part) for part in (manager, manager.store, manager.registry, manager.directory, node_type)]
+    del node_type
     manager.stop()
     del manager
-    for _ in range(2):  # finalizers run in the first round
-        gc.collect()
+    gc.collect()
     assert [part() for part in parts] == [None] * len(parts)
 
 
