@@ -4,6 +4,8 @@ Each documented call is an actor in a module without an underscore; `CALLS` list
 describes the calls for users, ``docs/embedding.md`` how a host runs and asks them.
 """
 
+import sys
+
 from ..models.documents import Farm, Node, User
 from ..released import Letter, Stored, Together, answer_here, once_together, renamed
 from . import clock_confirm, reading_calls, reporting_calls, reservation_register, reservations_attention, signing_calls
@@ -58,3 +60,8 @@ CALLS = calls_in(
     reservation_register, reading_calls, signing_calls, reporting_calls, reservations_attention, clock_confirm
 )
 """The actor of each documented call, by its name."""
+
+# Released names: the class of each call, here and in a module with the name of the call.
+for _name, _actor in CALLS.items():
+    globals()[_actor.__name__] = _actor
+    globals()[_name] = sys.modules.setdefault(f"{__name__}.{_name}", sys.modules[_actor.__module__])

@@ -184,6 +184,13 @@ def test_programs_with_a_context_of_their_own_hear_of_deadlines(world):
     assert heard == [world.clock.now + EXPIRED["expiration_provisioning"]]
 
 
+def test_the_actor_of_each_call_is_found_by_its_class_and_by_the_module_of_its_name():
+    for name in ("reservation_register", "reservation_get", "sign_farmer", "workloads_list", "workload_deleted"):
+        title = name.title().replace("_", "")
+        module = importlib.import_module(f"workloadmanager.actors.{name}")
+        assert getattr(actors, title) is getattr(module, title) is actors.CALLS[name]
+
+
 if __name__ == "__main__":
     for name, arguments in sorted([*names(), *commands(), *calls()]):
         print(f"{name}: {arguments}".removesuffix(": "))  # noqa: T201
