@@ -10,7 +10,7 @@ from typing import Any
 import h11
 import uvicorn
 from starlette.applications import Starlette
-from starlette.datastructures import URL, MutableHeaders
+from starlette.datastructures import URL, Headers, MutableHeaders
 from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
@@ -217,18 +217,20 @@ def _application(front: Front, served: Sequence[BaseRoute], handlers: Mapping[An
         expose_headers=["etag"],
     )
     middleware = [Middleware(Guard, front), *([origins] if front.http.origins else [])]
-    if front.http.root_path:
+    if front.http.root_path or front.http.proxies:
         middleware.insert(0, Middleware(Below, front.http.root_path))
     handlers = {**dict.fromkeys(EXPECTED, on_error), **handlers}
     return Starlette(routes=served, middleware=middleware, exception_handlers=handlers)
 
 
+_PATH = re.compile(r"(/[A-Za-z0-9._~-]+)+")
 _LINK = re.compile(rb'((?:href|src|action|hx-get|spec-url|data-next)=")(?=/(?!/))')
 
 
 class Below:
     """Middleware for a server below a path of another one (``url``), which may have removed it from requests.
 
+    Without a path in ``url``, a proxy can name it in ``X-Forwarded-Prefix``.
     Routes are found without the path. It is added to redirects, and to the links of pages; `Request.base_url` has it.
     """
 
@@ -238,7 +240,10 @@ class Below:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request."""
-        root = self._root
+        root = self._root or Headers(scope=scope).get("x-forwarded-prefix", "").rstrip("/")
+        if not _PATH.fullmatch(root):
+            await self._app(scope, receive, send)
+            return
         if f"{scope['path']}/".startswith(f"{root}/"):
             raw = scope["raw_path"].removeprefix(root.encode())
             scope = {**scope, "path": scope["path"].removeprefix(root) or "/", "raw_path": raw or b"/"}

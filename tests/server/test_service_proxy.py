@@ -106,6 +106,15 @@ def test_events_arrive(visitor):
         assert next(stream.iter_bytes()).startswith(b":\nid: ")
 
 
+def test_a_proxy_can_name_the_path_itself(host):
+    """Other texts in its header are ignored, as they would stand in pages."""
+    manager = host(gedis=Gedis(listen=()), http=Http(listen="http://127.0.0.1:0", proxies="127.0.0.1"))
+    for named, below in (("/grid/", True), ("//evil.example", False), ('/grid/"onclick', False)):
+        page = httpx.get(f"{manager.addresses[0]}/nodes", headers={"x-forwarded-prefix": named, "accept": "text/html"})
+        assert {link.startswith("/grid/") for link in LINK.findall(page.text)} == {below}
+        assert "evil" not in page.text
+
+
 @pytest.mark.parametrize("url", ["grid.example", "https://grid.example//evil.example", 'https://a/"onclick', 7])
 def test_only_a_plain_address_is_accepted(url):
     """As its path is part of pages."""
