@@ -54,7 +54,11 @@ def person_page(visit: Visit) -> Facts:
     listed = {each["id"] for each in todo}
     farms = {farm.id for farm in visit.call("farms_list").farms if farm.threebot_id == tid}
     nodes = [each for each in rooms_of_nodes(visit.site.context) if each.farm_id in farms] if farms else []
+    is_signer = not (orders or todo or farms)  # then the page shows what they sign
+    if is_signer:
+        orders, older = list_rows(visit, Filter(states=OPEN, newest=True), signer=tid)
     return {
+        "is_signer": is_signer and orders,
         "tid": tid,
         "name": visit.person(tid),
         "is_own": tid == visit.caller.tid,

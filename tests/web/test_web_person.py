@@ -26,6 +26,13 @@ def test_users_begin_at_what_waits_for_them(ask, look, world):
     assert {f"/people/{world.mallory.tid}", "/now"} < set(page.links)
 
 
+def test_a_co_signer_for_whom_nothing_waits_sees_what_they_sign(own, look_alone):
+    made = own.register(own.order(signing_request_provision={"signers": [own.bob.tid], "quorum_min": 1}))
+    page = look_alone(f"/people/{own.bob.tid}")
+    assert "Orders that bob.3bot signs" in page
+    assert f"/reservations/{made.id}" in page.links
+
+
 def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(priced, look_alone):
     request = {"signers": [priced.bob.tid], "quorum_min": 1}
     made = priced.register(priced.order(description="Photo archive", signing_request_provision=request, **DAYS))
