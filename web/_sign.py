@@ -133,7 +133,8 @@ def _contents(containers: Sequence[Container]) -> Iterator[tuple[str, Iterable[s
     """Yield what runs in containers."""
     variables = [f"{name}={value}" for each in containers for name, value in each.environment.items()]
     variables += [f"{name}, which only its node can read" for each in containers for name in each.secret_environment]
-    for name, lines in {"Images": [each.flist for each in containers], "Settings": variables}.items():
+    images = [each.flist.removeprefix("docker://docker.io/library/") for each in containers]
+    for name, lines in {"Images": images, "Settings": variables}.items():
         if lines:
             yield name, dict.fromkeys(lines)
 

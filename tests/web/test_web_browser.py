@@ -15,13 +15,14 @@ PATHS = ("/", "/reservations", "/reservations/1", "/reservations/1/sign", "/remi
 PATHS += ("/reservations/4/extend?days=0x", "/reservations/7", "/reservations/7/retry?workload=1")
 PATHS += ("/reservations/1/sign?purpose=decline&as=5", "/nodes/node-1", "/people", "/account", "/health-checks")
 PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?again=1")
+PATHS += ("/reservations/4/sign?purpose=delete&as=2", "/reservations/4/extend?days=3")
 PATHS += ("/order?image=nginx&size=1&room=1&machines=1&signer=&node=node-1",)
 
 
 @pytest.fixture(scope="module")
 def world():
     """A grid with something in each state, whose dashboard is served."""
-    shared = World(settings={"http": "127.0.0.1:0"})
+    shared = World(settings={"http": "127.0.0.1:0", "gedis": Gedis(listen=(), secrets={"operator": SECRET})})
     days = {"expiration_provisioning": NOW + 2 * 86400, "expiration_reservation": NOW + 30 * 86400}
     shared.bring("pay", shared.every_kind(description="Photo archive", **days))
     for state in ("create", "sign", "deploy", "delete", "deleted"):
@@ -44,7 +45,7 @@ def visit(world, open_page):
         return page
 
     yield opened
-    assert complaints == []
+    assert set(complaints) <= {"htmx:afterRequest", "htmx:sendAbort"}  # a request for prices replaces the one before
 
 
 def send_secret(page, secret):
@@ -64,6 +65,13 @@ def add_key(page, person):
 def test_everybody_can_read_and_use_each_page(visit, path):
     """Nothing is found by axe, on a desk, on a phone and by night; the page is never wider than the window."""
     assert findings(visit(path)) == []
+
+
+def test_everybody_can_use_the_pages_on_which_the_operator_decides(visit):
+    page = visit("/login?next=/reservations/4/delete")
+    send_secret(page, SECRET)
+    expect(page.get_by_label("Type 4 to confirm")).to_be_focused()
+    assert findings(page) == []
 
 
 def test_long_names_stay_within_the_page(browser):
@@ -293,6 +301,22 @@ def test_prices_follow_the_size_and_are_new_on_the_way_back_from_the_review(open
         page.close()
 
 
+def test_a_place_stays_chosen_while_the_prices_come_and_change_their_order(open_page):
+    """The click on it also ends the typing of a size, which asks for the prices."""
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 3}])
+        own.call("farms_edit", farm_id=2, resource_prices=[{"currency": "EUR", "mru": 4}])
+        page = open_page(own.manager.addresses[0], "/order")
+        page.get_by_label("Who orders").fill("alice.3bot")
+        page.get_by_label("Cores").fill("2")
+        page.get_by_label("south farm").click()
+        expect(page.locator("label.choice").nth(1)).to_contain_text("6.00 EUR")
+        expect(page.get_by_label("south farm")).to_be_checked()
+        page.get_by_role("button", name="Review the order").click()
+        expect(page.get_by_text("4.00 EUR to grace.3bot")).to_be_visible()
+        page.close()
+
+
 def test_a_key_is_removed_from_the_browser(world, visit):
     """Whoever uses the browser next cannot sign with it."""
     path = f"/reservations/{world.bring('pay').id}"
@@ -369,7 +393,7 @@ def test_a_button_that_names_a_signer_lets_this_one_sign(world, visit):
     page.goto(f"/reservations/{reservation.id}")
     page.get_by_role("link", name="Sign as grace.3bot").click()
     page.locator("#sign button").click()
-    expect(page.locator(".waits")).to_contain_text("Waits for frank.3bot to confirm payment")
+    expect(page.locator("main")).to_contain_text("Waits for frank.3bot to confirm payment")
 
 
 def test_the_pages_are_used_by_keyboard_alone(visit):

@@ -76,6 +76,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     farmer.get_by_label("Your address there").fill("ingrid@example.org")
     tap(farmer, "Save")
     expect(farmer.get_by_text("You get them by mail")).to_be_visible()
+    assert findings(farmer) == []
     tap(farmer, "account")
     tap(farmer, "Log out")
     grid.add_farm("Ingrid")
