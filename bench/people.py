@@ -63,7 +63,7 @@ def _load(browser: httpx.Client, path: str) -> None:
 def _order_in_browser(browser: httpx.Client, tid: int) -> None:
     """Send the form for a container with a disk, and then what its review holds."""
     container = {"image": IMAGE, "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""}
-    form = {"customer": str(tid), "description": "", "days": "30", "farm": "", "country": "", "connect": ""}
+    form = {"customer": str(tid), "description": "", "time": "30", "farm": "", "country": "", "connect": ""}
     review = browser.post("/order", data={**form, **container, "do": "review"})
     hidden = re.findall(r'<input type="hidden" name="(\w+)" value="([^"]*)">', review.text)
     kept = browser.post("/order", data={name: unescape(value) for name, value in hidden} | {"do": "keep"})
