@@ -33,9 +33,7 @@ _LENGTHS = {
 _UNITS = {name: seconds for names, seconds in _LENGTHS.items() for name in names.split()}
 _PART = re.compile(r"([0-9]{1,10})\s*([a-z]+)(?:\s+and\b|\s*,)?\s*")
 _MONTHS = [name.lower() for name in month_name[1:]]
-_TIME = (
-    r"""(?:(?:\s*,|\s+at|t)?\s*(?P<hour>[0-9]{1,2}):(?P<minute>[0-9]{2})(?::(?P<second>[0-9]{2}))?\s*(?:z|utc|gmt)?)?"""
-)
+_TIME = r"(?:(?:\s*,|\s+at|t)?\s*(?P<hour>[0-9]{1,2}):(?P<minute>[0-9]{2})(?::(?P<second>[0-9]{2}))?\s*(?:z|utc|gmt)?)?"
 _DAY = r"(?P<day>[0-9]{1,2})"
 _YEAR = r"(?P<year>[0-9]{4})"
 _NAMED = (

@@ -44,6 +44,7 @@ UNUSED_BYTES = 64 * 1024**2
 """The unused bytes that make compacting worthwhile, if they are half of the file."""
 OLD_STATE = 1_000  # how many commits a reader may be behind
 WAITS = 24 * 3600  # seconds that a workload may wait for its node
+AS_SERVICE = "run this as the user of the service"
 MENTIONED = 10  # how many nodes or problems are listed
 
 
@@ -82,8 +83,7 @@ def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
         after = time.time()
         role = remote.role
     except WorkloadManagerError as error:
-        advice = "check that it runs, its log, the address and the login"
-        yield Check("server", WRONG, error.message, advice)
+        yield Check("server", WRONG, error.message, "check that it runs, its log, the address and the login")
         return
     numbers = {name: int(text) for name, text in info.items() if text.isdecimal()}
     up = duration(numbers.get("uptime_in_seconds", 0))
@@ -135,8 +135,7 @@ def look_at_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Itera
             return
         yield from _folder(folder)
     except OSError as error:
-        sentence = f"{folder} cannot be read: {error.strerror}"
-        yield Check("folder", WRONG, sentence, "run this as the user of the service")
+        yield Check("folder", WRONG, f"{folder} cannot be read: {error.strerror}", AS_SERVICE)
         return
     processes = bcdb.processes_of(folder)
     yield from _processes(processes)
@@ -198,8 +197,7 @@ def _folder(folder: Path) -> Iterator[Check]:
             sentence = f"other users can access {path}: its mode is {status.st_mode & 0o777:o}"
             found.append(Check("rights", WRONG, sentence, f"chmod {700 if path == folder else 600} {path}"))
         if not os.access(path, os.R_OK | (0 if _is_read_only(folder) else os.W_OK)):
-            sentence = f"this user cannot read and write {path}"
-            found.append(Check("rights", WRONG, sentence, "run this as the user of the service"))
+            found.append(Check("rights", WRONG, f"this user cannot read and write {path}", AS_SERVICE))
         if status.st_uid != owner:
             sentence = f"{path} belongs to user {status.st_uid}, but its folder to user {owner}"
             found.append(Check("owner", WRONG, f"{sentence}: the service cannot use both", f"chown {owner} {path}"))

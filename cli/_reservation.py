@@ -11,12 +11,12 @@ from typing import Annotated, Any
 from typer import Argument, Option
 
 from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
-from . import _reservation_new  # noqa: F401 - they declare commands
+from . import _reservation_new  # noqa: F401 - it declares a command
 from ._access import say_how_to_reach
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, farm_of, node_of, sign_reservation, signer_of, silences, user_of, when
 from ._lazy import actors, rules, schema
-from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, wait_until_running
+from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, told, wait_until_running
 from ._session import Session
 from ._text import COLUMNS, Column, Record, count, is_in, minute, table
 
@@ -248,7 +248,7 @@ GETS: Mapping[str, Callable[[Any], str]] = {
 
 def _next_signature(session: Session, reply: Record) -> str:
     """Return the command for the next signature, with one of the user's keys if possible; empty if none is needed."""
-    tasks = [each for each in reply.status.tasks if each.does.startswith("sign_")] if reply else []
+    tasks = [each for each in told(reply, "tasks") if each.does.startswith("sign_")]
     if session.as_json or not tasks:
         return ""
     own = ""

@@ -30,27 +30,30 @@ def costs(prices: Iterable[tuple[str, str, int]]) -> str:
     return " and ".join(f"{amount} {currency} at farm {farm_id}" for amount, currency, farm_id in prices)
 
 
+def told(reply: Record, name: str) -> Record:
+    """Return a list in the status of a reply. It is empty without a reply, or if an earlier server does not tell it."""
+    return getattr(reply.status, name, ()) if reply else ()
+
+
 def say_costs(session: Session, reply: Record, purpose: str, signer: int = 0) -> None:
     """Say what a signature for a purpose costs; to a farmer, which payment it confirms."""
     is_later, is_farmer = purpose.startswith("extend"), purpose in ("farmer", "extend-paid")
-    prices = getattr(reply and reply.status, "added" if is_later else "prices", ())  # which earlier servers do not tell
-    asked = [
-        (each.amount, each.currency, each.farm_id) for each in prices if not is_farmer or each.farmer_tid == signer
-    ]
+    prices = told(reply, "added" if is_later else "prices")
+    asked = [each for each in prices if not is_farmer or each.farmer_tid == signer]
     if asked and purpose not in ("delete", "decline"):
         what = "This confirms the payment of" if is_farmer else "The added time costs" if is_later else "It costs"
-        session.note(f"{what} {costs(asked)}.")
+        session.note(f"{what} {costs((each.amount, each.currency, each.farm_id) for each in asked)}.")
 
 
 def say_how_to_pay(session: Session, reply: Record) -> None:
     """Say how to pay each farmer who waits for money, and who has to return some. Without a reply, say nothing."""
-    waiting = {(each.does, each.who) for each in reply.status.tasks} if reply else ()
+    waiting = {(each.does, each.who) for each in told(reply, "tasks")}
     for call, name in (("sign_farmer", "prices"), ("sign_extend_paid", "added")):
-        for each in getattr(reply and reply.status, name, ()):
+        for each in told(reply, name):
             if (call, str(each.farmer_tid)) in waiting:
                 account = each.account or f"the farmer of farm {each.farm_id}"
                 session.note(f'Pay {each.amount} {each.currency} to {account}, and write "{each.reference}" beside it.')
-    refunds = getattr(reply and reply.status, "refunds", ())
+    refunds = told(reply, "refunds")
     for farmer in dict.fromkeys(each.farmer_tid for each in refunds):
         own = [each for each in refunds if each.farmer_tid == farmer]
         amounts, reasons = " and ".join(each.amount or "a payment" for each in own), {each.reason: 0 for each in own}
@@ -60,7 +63,7 @@ def say_how_to_pay(session: Session, reply: Record) -> None:
 
 def say_warnings(session: Session, reply: Record) -> None:
     """Say who uses a reservation, and what ends before it."""
-    for warning in getattr(reply.status, "warnings", ()) if reply else ():  # earlier servers have none
+    for warning in told(reply, "warnings"):
         session.note(f"{warning[0].upper()}{warning[1:]}.")
 
 
@@ -104,8 +107,7 @@ def extend(
     now = manager.reservation_get(reservation_id=reservation, status=True)
     ends, asked = now.status.ends, now.status.asked
     later = f", and its customer asks for {moment(asked)}" if asked > ends else ""
-    sentence = f"{counted_signatures(answer)}; reservation {reservation} runs until {moment(ends)}{later}."
-    session.said(answer, sentence)
+    session.said(answer, f"{counted_signatures(answer)}; reservation {reservation} runs until {moment(ends)}{later}.")
     say_how_to_pay(session, now)
     session.next_step(f"reservation get {reservation}")
 
@@ -134,8 +136,7 @@ def decline(session: Session, reservation: ReservationId, *, key: Key, reason: R
 def returned(session: Session, reservation: ReservationId, *, farmer: Farmer) -> None:
     """Say that a farmer has returned the money for time that did not run, as the customer."""
     reply = session.manager.payment_returned(reservation_id=reservation, tid=user_of(session.manager, farmer))
-    outcome = f"reservation {reservation} {is_in(reply.next_action)}"
-    session.said(reply, f"The money is back from {printable(farmer)}; {outcome}.")
+    session.said(reply, f"The money is back from {farmer}; reservation {reservation} {is_in(reply.next_action)}.")
 
 
 @command("reservation watch", "12 --until running", "12 --until deploy --timeout 600")

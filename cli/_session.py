@@ -35,9 +35,6 @@ NO_TEXTS = frozenset({"path", "phonebook", "directory", "clock", "packages", "ge
 class Session(typer.Context):
     """One run of a command. It is typer's context; `obj` has the given shared options by name."""
 
-    def __repr__(self) -> str:
-        return "<Session>"  # without the options: the address of a store can contain a password
-
     def lookup_default(self, name: str, call: Any = True) -> Any:  # noqa: ANN401, FBT002 - as typer calls it
         """Return False for typer's own flags. To check their default, None, it would load pydantic."""
         is_own = name in ("help", "install_completion", "show_completion")
