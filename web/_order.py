@@ -190,7 +190,7 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
 
 def _register(visit: Visit, given: QueryParams) -> str:
     """Register an order as it was shown, once, and return the path on which the customer signs it."""
-    tid = visit.caller.tid or int(given.get("tid", "0"))
+    tid = visit.caller.tid or person_of(visit.site.context, given.get("tid", ""))
     order = {"customer_tid": tid, "json": given.get("json", "")}
     made = visit.call("reservation_register", reservation=order, idempotency_key=given.get("token", ""))
     return sign_path(made.id, Purpose.customer, tid)

@@ -3,7 +3,7 @@
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from decimal import Decimal, InvalidOperation
 from typing import Any
 
@@ -162,7 +162,8 @@ def fields_of(context: Context, reservation: Any) -> QueryParams:  # noqa: ANN40
     unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
     add(time=max(round(seconds / length), 1), unit=unit)
     add(description=data.description, customer=context.phonebook.get(reservation.customer_tid).name)
-    add(farm=context.directory.get_node(node_id).farm_id if node_id else "")
+    with suppress(NotFound):  # the node may be gone; then any place will do
+        add(farm=context.directory.get_node(node_id).farm_id)
     sizes = {f"-{each.workload_id}": each.size for each in data.volumes}
     for place, one in enumerate(data.containers, 1):
         room = container_room(to_dict(one.capacity))

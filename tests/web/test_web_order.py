@@ -285,6 +285,12 @@ def test_an_earlier_order_fills_in_the_form_without_its_secrets(priced, send, as
     ]
 
 
+def test_what_ran_on_a_node_that_is_gone_is_ordered_again_elsewhere(priced, send, ask_alone, look_alone):
+    first = kept(priced, send, ask_alone)
+    priced.call("nodes_remove", node_id=priced.north.node_id, lost=True)
+    assert sent_by(look_alone(f"/order?again={first.id}"))["farm"] == ["2"]
+
+
 def sent_by(page):
     """The fields of the form as a browser sends them."""
     fields, select = {}, ""

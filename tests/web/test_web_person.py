@@ -64,6 +64,7 @@ def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(pri
     priced.report(f"{made.id}-1", priced.north, "error", message="the disk is broken")
     assert "1 thing waits for alice.3bot" in look_alone(path)
     assert "Look at what failed Choir View…" in look_alone(path)
+    assert "Choir 1 disk · 1 part failed" in look_alone(path)
     priced.report(f"{made.id}-1", priced.north)
     priced.clock.now += 28 * 86400
     page = look_alone(path)
