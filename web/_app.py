@@ -25,10 +25,9 @@ from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
 from ._health import health_page
 from ._nodes import node_page, nodes_page
-from ._notify import notify_page
 from ._now import now_page, people_page
 from ._order import order_page
-from ._person import home_page, person_page
+from ._person import home_page, notify_page, person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import delete_page, extend_page, remind_page, retry_page, returned_page, sign_page
@@ -212,7 +211,5 @@ def _time(seconds: int, now: int = 0) -> Markup:
     """
     moment, today = datetime.fromtimestamp(seconds, UTC), datetime.fromtimestamp(now, UTC)
     form = "%H:%M" if moment.date() == today.date() else "%-d %b" if moment.year == today.year else "%-d %b %Y"
-    full = moment.strftime("%Y-%m-%d %H:%M:%S UTC")
-    return Markup('<time datetime="{}" title="{}">{}</time>').format(
-        moment.strftime("%Y-%m-%dT%H:%M:%SZ"), full, moment.strftime(form)
-    )
+    element = Markup('<time datetime="{0:%Y-%m-%dT%H:%M:%SZ}" title="{0:%Y-%m-%d %H:%M:%S UTC}">{1}</time>')
+    return element.format(moment, moment.strftime(form))

@@ -61,10 +61,9 @@ def _farm(visit: Visit, nodes: Sequence[NodeRoom], most: int) -> Facts:
     visit.nodes([each.node_id for each in shown])  # one query is much faster than one for each node
     silent = [each for each in nodes if looks[each.node_id] == "silent"]
     waiting = [each for each in nodes if each.availability.waits and each not in silent]
-    notes = [
-        (each.node_id, f"{visit.node(each.node_id)} waits until {farmer} approves it") for each in waiting[:_MOST_NAMED]
-    ]
-    notes += [(each.node_id, _silence(visit, each)) for each in silent[: _MOST_NAMED - len(notes)]]
+    named = waiting[:_MOST_NAMED]
+    notes = [(each.node_id, f"{visit.node(each.node_id)} waits until {farmer} approves it") for each in named]
+    notes += [(each.node_id, _silence(visit, each)) for each in silent[: _MOST_NAMED - len(named)]]
     return {
         "id": nodes[0].farm_id,
         "name": place.farm,
@@ -138,9 +137,7 @@ def node_page(visit: Visit) -> Facts:
         "command": lambda verb: f"{visit.connect}workloadmanager node {verb} {quote(node_id)}",
         "waiting": waiting,
         "seen": 0 if look == "never" else node.seen,
-        "others": f"{count(others, 'other node')} of the farm {'is' if others == 1 else 'are'} online"
-        if others
-        else "",
+        "others": others,
         "meters": _meters([node]),
         "rows": rows,
         "older": older,

@@ -29,6 +29,8 @@ _MOST_ROWS = 500
 """More people and nodes would make the page slow."""
 _MOST_DEADLINES = 20_000
 _MOST_NEWS = 7
+_PAGE = 50
+_MOST_COUNTED = 100
 
 
 class Actor(NamedTuple):
@@ -119,11 +121,9 @@ def _actor(visit: Visit, actor: Any) -> Actor | None:  # noqa: ANN401 - as above
     if not waiting:
         return None
     first, purpose = waiting[0].reservation.id, PURPOSE_OF.get(actor.does)
-    link, button = f"/reservations/{first}", "View"
-    if purpose:
-        link, button = f"/remind?person={actor.who}", "Remind…"
-        if actor.who == str(visit.caller.tid):
-            link, button = sign_path(first, purpose, actor.who), "Sign…"
+    link, button = (f"/remind?person={actor.who}", "Remind…") if purpose else (f"/reservations/{first}", "View")
+    if purpose and actor.who == str(visit.caller.tid):
+        link, button = sign_path(first, purpose, actor.who), "Sign…"
     return Actor(
         icon="person" if actor.does in ("sign_customer", "sign_provision", "sign_extend", "end") else "coin",
         who=name,
@@ -193,10 +193,6 @@ def _news(visit: Visit) -> list[tuple[int, str, Line]]:
         for line in reversed(lines_of(visit, case, entries[case.reservation.id]))
     ]
     return sorted(found, key=lambda each: -each[2].at)[:_MOST_NEWS]
-
-
-_PAGE = 50
-_MOST_COUNTED = 100
 
 
 def people_page(visit: Visit) -> Facts:

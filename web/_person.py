@@ -1,12 +1,12 @@
-"""The page of a person: what waits for them, their orders and their nodes. Users begin here."""
+"""The pages of a person: what waits for them, their orders and nodes, and their messages. Users begin here."""
 
 from collections.abc import Iterator
 from operator import itemgetter
 from typing import Any
 
 from ..bcdb import Filter
-from ..directory import rooms_of_nodes
-from ..errors import NotFound
+from ..directory import KINDS, rooms_of_nodes
+from ..errors import InputError, NotFound, PermissionDenied
 from ..rules import OPEN, PURPOSE_OF, SIGNING, next_deadline, refunds_of, unpaid
 from ..schema import brief
 from ._nodes import farms_of
@@ -95,3 +95,27 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: AN
             "path": path,
             "button": button,
         }
+
+
+def notify_page(visit: Visit) -> Facts:
+    """Return the data of the page on which users choose their messages (``docs/notifications.md``), or store it.
+
+    Raises:
+        PermissionDenied: only users have messages.
+        Redirect: this page, after it was stored.
+    """
+    tid, form, problem = visit.caller.tid, visit.form, ""
+    if not tid:
+        raise PermissionDenied("messages are for users; log in as one")
+    wishes = visit.call("users_get_notifications", tid=tid)
+    if form is not None:
+        about = [kind for kind in KINDS if kind in form]
+        chosen = {"service": form.get("service", "") if about else "", "address": form.get("address", "").strip()}
+        try:
+            visit.call("users_set_notifications", tid=tid, about=about, **chosen)
+        except InputError as error:
+            wishes = {**chosen, "about": about, "services": wishes.services}
+            problem = f"The address {error.message}."
+        else:
+            raise Redirect("/notifications")
+    return {"wishes": wishes, "problem": problem}

@@ -1,6 +1,7 @@
 """The page of one reservation: what it waits for, its nodes and workloads, signatures and history."""
 
 from collections.abc import Iterable, Sequence
+from itertools import combinations
 from typing import Any, NamedTuple
 
 from .. import rules
@@ -63,10 +64,8 @@ class Host(NamedTuple):
     """A node with the workloads of a reservation."""
 
     node_id: str
-    farm: str
     subnet: str
     address: str  # in the network; empty for none
-    silence: str
     items: Sequence[Item]
 
 
@@ -74,13 +73,11 @@ def reservation_page(visit: Visit) -> Facts:
     """Return the data of the page."""
     case, reservation_id = visit.case, visit.case.reservation.id
     reply = visit.call("reservation_get", reservation_id=reservation_id, history=True)
-    never_ran = any(
-        each.to_state in ("invalid", "deleted") and each.from_state in ("create", "sign", "pay")
-        for each in reply.history
-    )
+    ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
+    never_ran = bool(ended_from & {state.name for state in SIGNING})
     data = case.reservation.data_reservation
     lines, items = lines_of(visit, case, reply.history), items_of(visit, case, never_ran=never_ran)
-    standing, hosts = standing_of(visit, case), _hosts(visit, items)
+    standing, hosts = standing_of(visit, case), _hosts(items)
     headline, note = _waits(visit, case, standing, items)
     words = {each.word for each in items}
     hidden = [] if data.signing_request_provision.signers else [Purpose.provision, Purpose.extend]  # nobody co-signs
@@ -233,25 +230,21 @@ def _memory(mebibytes: int) -> str:
     return f"{mebibytes:,} MiB" if mebibytes % 1024 else f"{mebibytes // 1024:,} GiB"
 
 
-def _hosts(visit: Visit, items: Sequence[Item]) -> list[Host]:
+def _hosts(items: Sequence[Item]) -> list[Host]:
     """Return the nodes of a reservation with their workloads."""
     hosts = []
     for node_id in dict.fromkeys(each.node_id for each in items):
         on_it = [each for each in items if each.node_id == node_id]
         subnet = next((each.what for each in on_it if each.kind == "network"), "")
-        silence = span(seconds) if (seconds := visit.silence(node_id)) else ""
         others = [each for each in on_it if each.kind != "network"]
-        address = rules.node_address(subnet) if subnet else ""
-        hosts.append(Host(node_id, visit.place(node_id).farm, subnet, address, silence, others))
+        hosts.append(Host(node_id, subnet, rules.node_address(subnet) if subnet else "", others))
     return hosts
 
 
 def _arcs(hosts: Sequence[Host]) -> list[tuple[float, float]]:
     """Return the start and end of the lines between nodes of a network, in thousandths of the width."""
     places = [(place + 0.5) * 1000 / len(hosts) for place, host in enumerate(hosts) if host.subnet]
-    if len(hosts) > _MOST_ARCS:
-        return []
-    return [(start, end) for position, start in enumerate(places) for end in places[position + 1 :]]
+    return list(combinations(places, 2)) if len(hosts) <= _MOST_ARCS else []
 
 
 def _signing(visit: Visit, case: Case, purpose: Purpose, lines: Sequence[Line]) -> Facts:

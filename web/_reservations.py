@@ -13,6 +13,11 @@ from ..rules import SIGNING, Case, NextAction, Purpose
 from ._site import Facts, Redirect, Visit
 from ._words import STATES, count, kinds_of, span, title_of
 
+_PAGE = 50
+_MOST_READ = 1000
+_LOOK = "look"
+_RESERVATION = re.compile(r"#?\s*([0-9]{1,18})(-[0-9]{1,9})?")
+
 
 class Standing(NamedTuple):
     """The progress of a reservation."""
@@ -66,11 +71,6 @@ def row_of(visit: Visit, case: Case) -> Facts:
     }
 
 
-_PAGE = 50
-_MOST_READ = 1000
-_LOOK = "look"
-
-
 def reservations_page(visit: Visit) -> Facts:
     """Return the data of the page."""
     counts, state = visit.attention.counts, visit.request.query_params.get("state", "")
@@ -121,9 +121,6 @@ def list_rows(
         cases = [case for case in cases if any(signer in rules.signers_of(case, purpose) for purpose in Purpose)]
         cases, older = cases[:_PAGE], cases[_PAGE].reservation.id if len(cases) > _PAGE else older
     return [row_of(visit, case) for case in cases], older
-
-
-_RESERVATION = re.compile(r"#?\s*([0-9]{1,18})(-[0-9]{1,9})?")
 
 
 def find(visit: Visit) -> Facts:

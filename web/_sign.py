@@ -58,8 +58,7 @@ def signing(visit: Visit, purpose: Purpose, tid: int, text: bytes) -> Facts:
 
 def _heading(visit: Visit, question: str, words: Iterable[tuple[str, Iterable[str]]]) -> Facts:
     """Return what each page says about its reservation."""
-    case = visit.case
-    return {"id": case.reservation.id, "title": title_of(case), "question": question, "words": list(words)}
+    return {"id": visit.case.reservation.id, "title": title_of(visit.case), "question": question, "words": list(words)}
 
 
 def _asked(visit: Visit, case: Case) -> tuple[Purpose, int, Case]:
@@ -234,13 +233,8 @@ def returned_page(visit: Visit) -> Facts:
     number, deleted = case.reservation.id, _deleted(visit, PaymentReturned(tid))
     if deleted is None:
         raise Redirect(f"/reservations/{number}")
-    words = [
-        ("Who", [visit.person(tid)]),
-        (
-            "What",
-            [f"{each.amount or 'money'}: {each.reason}" for each in rules.refunds_of(case) if each.farmer_tid == tid],
-        ),
-    ]
+    owed = [f"{each.amount or 'money'}: {each.reason}" for each in rules.refunds_of(case) if each.farmer_tid == tid]
+    words = [("Who", [visit.person(tid)]), ("What", owed)]
     if deleted:
         words.append(("Afterwards", [f"These parts are deleted, with their data: {', '.join(sorted(deleted))}."]))
     command, sent = f"reservation returned {number} --from {tid}", {"reservation_id": number, "tid": tid}
