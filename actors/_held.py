@@ -18,7 +18,7 @@ from ..errors import Conflict, Problem
 from ..rules import Case, NextAction, Reservation, continued_networks
 from ._context import Context
 
-HELD = "held"
+HELD = "node_held"
 """The collection: ids of reservations, by what they hold."""
 
 _UNPAID = (NextAction.sign, NextAction.pay)

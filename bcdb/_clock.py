@@ -14,7 +14,7 @@ from ._records import T
 from ._store import Store
 from ._transaction import Transaction
 
-_COLLECTION, _KEY = "clock", 0
+_COLLECTION, _KEY = "deadline_clock", 0
 _SMALLEST = 3600  # seconds that the clock may differ from the stored time
 _STORED_EVERY, _READ_EVERY = 600, 10  # seconds
 

@@ -138,4 +138,4 @@ def test_a_node_can_have_the_longest_id(own):
 def test_only_networks_hold_something(own):
     own.bring("deploy")
     with own.manager.store.read() as reader:
-        assert list(reader.documents("held")) == []
+        assert list(reader.documents("node_held")) == []
