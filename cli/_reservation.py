@@ -15,7 +15,7 @@ from . import _reservation_new  # noqa: F401 - it declares a command
 from ._access import say_how_to_reach
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, farm_of, node_of, sign_reservation, signer_of, silences, user_of, when
-from ._lazy import actors, rules, schema
+from ._lazy import rules, schema
 from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, told, wait_until_running
 from ._session import Session
 from ._text import COLUMNS, Column, Record, count, is_in, minute, table
@@ -194,11 +194,7 @@ def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", ye
         about = "; ".join([status.summary, *getattr(status, "warnings", ())])
         message = f"this ends reservation {reservation} for everybody who uses it ({about}): confirm with --yes"
         raise InputError(message, path="--yes")
-    if session.server:
-        reply = session.manager.sign_delete(reservation_id=reservation)
-    else:
-        operator = actors.Caller(actors.Role.operator)  # as they can open the store
-        reply = session.manager.actors["sign_delete"].ask(actors.Request({"reservation_id": reservation}, operator))
+    reply = session.ask_as_person("sign_delete", reservation_id=reservation)
     session.said(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
 
 

@@ -16,7 +16,7 @@ import typer
 
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
 from ._files import read_logins, read_private
-from ._lazy import address, bcdb, client, host, launcher, signing
+from ._lazy import actors, address, bcdb, client, host, launcher, signing
 from ._text import Column, Look, Record, csv_text, describe, is_terminal, json_text, on_screen, paint, repeated, table
 
 if TYPE_CHECKING:
@@ -112,6 +112,12 @@ class Session(typer.Context):
         key = self.key(login) if login else None
         secret = None if key is not None or named.secret else os.environ.get("WORKLOADMANAGER_SECRET") or None
         return self.with_resource(client.connect(str(self.server), secret=secret, role=role, key=key))
+
+    def ask_as_person(self, call: str, **arguments: object) -> Record:
+        """Make a call with the login at a server, or else as the operator, who can open the store."""
+        if self.server:
+            return getattr(self.manager, call)(**arguments)
+        return self.manager.actors[call].ask(actors.Request(arguments, actors.Caller(actors.Role.operator)))
 
     def store(self, place: str | Path | None = None, *, new: bool = False) -> bcdb.Store:
         """Open the store of this session, or one at a place, without any actors. Only a `new` one may be missing."""

@@ -119,7 +119,7 @@ def list_workloads(
     """List the workloads that nodes have to run or delete."""
     node_id = node_of(session.manager, node) if node else ""
     filters = {"node_id": node_id, "epoch": when(session.manager, epoch), "cursor": cursor, "limit": limit}
-    reply = session.manager.workloads_list(**filters)
+    reply = session.ask_as_person("workloads_list", **filters)  # on a store, this is no poll of the node
     columns = COLUMNS["tfgrid.workloads.reservation.workload.1"]
     if not session.as_json and (reports := _reports(session, filters)):
         columns = (*columns, Column("status", lambda each: reports.get(each.workload_id, ""), folds=True))

@@ -389,6 +389,7 @@ def test_a_node_that_is_silent_for_a_day_is_named_before_anybody_pays(cli, grid)
         manager.directory.add_node(node_id=HOME.node_id, farm_id=1, name="home")
         manager.nodes_update_total_capacity(node_id=HOME.node_id, resource={"cru": 8, "mru": 32, "sru": 500})
     options = ("--customer", "alice", "--yes", "--zdb", "1GiB")
+    assert cli("workload", "list", "--node", "home").status == 0  # who looks at its work is not the node
     made = cli("reservation", "new", "shop.yaml", *options, "--node", "home")
     for finished in (made, *(cli("reservation", "register", "shop.yaml", *dry) for dry in (["--dry-run"], []))):
         assert "home was last seen 40 d ago" in finished.out
