@@ -46,8 +46,8 @@ class Schemas(NamedTuple):
 
 
 def larger_reply(call: str, arguments: Mapping[str, object]) -> str:
-    """Return the url of the schema of a reply with ``history`` or ``status`` in it; empty if neither is asked for."""
-    asked = [name for name in ("history", "status") if arguments.get(name)]
+    """Return the url of the schema of a reply with ``history``, ``status`` or ``ends``; empty without them."""
+    asked = [name for name in ("history", "status", "ends") if arguments.get(name)]
     return ".".join((f"actors.{OWN_NAMESPACE}.{call}", *asked)) if asked else ""
 
 

@@ -10,7 +10,7 @@ import msgspec
 
 from ..bcdb import Filter, Reader, Record
 from ..errors import InputError
-from ..rules import NextAction, Workload, envelope, hand_out, parse_gwid, waits_for
+from ..rules import Case, NextAction, Workload, envelope, hand_out, parse_gwid, waits_for
 from ..schema import NOT_SET, brief, closest
 from ._access import Access, Caller, Role, handed_out, larger_reply, own_node, shown
 from ._call import CallActor
@@ -204,7 +204,7 @@ class WorkloadsList(CallActor):
     Workloads are sorted by reservation id. Within a reservation, networks come first, then zdbs, volumes, containers
     and kubernetes machines, or the reverse if they have to be deleted. A page never splits a reservation. The next
     cursor is the highest reservation id + 1. For a node, the duration of what runs is ten years, as only the manager
-    ends it; `workload_get` has the real one.
+    ends it; ``ends`` and `workload_get` have the real end.
 
     For logged-in users, workloads of other people's reservations have no secrets, environment and signature.
 
@@ -215,6 +215,7 @@ class WorkloadsList(CallActor):
     epoch = (I)     # only of reservations registered after this second
     cursor = (I)    # only of reservations with this id or a higher one
     limit = (I)     # the maximum number from the cursor on, but at least one whole reservation; 0 for all
+    ends = (B)      # true: include ends, which says until when each workload is paid
     ```
 
     ```out
@@ -224,7 +225,9 @@ class WorkloadsList(CallActor):
 
     _access = Access.session
 
-    def workloads_list(self, *, node_id: str = "", epoch: int = 0, cursor: int = 0, limit: int = 0) -> object:
+    def workloads_list(
+        self, *, node_id: str = "", epoch: int = 0, cursor: int = 0, limit: int = 0, ends: bool = False
+    ) -> object:
         check_numbers(epoch=epoch, cursor=cursor, limit=limit)
         context, caller = self._context, self._caller
         node_id = own_node(caller, node_id)
@@ -233,23 +236,27 @@ class WorkloadsList(CallActor):
                 hear_of_node(context, node_id)
             if context.timekeeper:
                 context.timekeeper.note_poll()
-        if node_id and not context.store.has_work(node_id, _HANDED_OUT, cursor, now=context.deadline_time()):
-            return self._output.type(workloads=[])
-        page = Page(limit, self._request.page_bytes)
-        with reading(context) as reader:
-            workloads = _poll(context, reader, caller, page, node_id=node_id, epoch=epoch, cursor=cursor)
-        return self._output.type(workloads=workloads)
+        found: list[tuple[Case, Workload]] = []
+        if not node_id or context.store.has_work(node_id, _HANDED_OUT, cursor, now=context.deadline_time()):
+            page = Page(limit, self._request.page_bytes)
+            with reading(context) as reader:
+                found = _poll(context, reader, caller, page, node_id=node_id, epoch=epoch, cursor=cursor)
+        workloads = [workload for _, workload in found]
+        if not ends:
+            return self._output.type(workloads=workloads)
+        paid = [case.end_of_workload(parse_gwid(each.workload_id).workload_id, node_id) for case, each in found]
+        return context.registry.get(larger_reply(self._call.name, {"ends": ends})).type(workloads=workloads, ends=paid)
 
 
 def _poll(
     context: Context, reader: Reader, caller: Caller, page: Page, *, node_id: str, epoch: int = 0, cursor: int = 0
-) -> list[Workload]:
-    """Return the workloads that a node has to run or delete, in the order of their reservations.
+) -> list[tuple[Case, Workload]]:
+    """Return the workloads that a node has to run or delete, each with its reservation, in the order of these.
 
     A page never splits a reservation: it always has the first one, and further ones if they fit. Queued workloads below
     the cursor take no room, as a node never asks for them again.
     """
-    workloads: list[Workload] = []
+    workloads: list[tuple[Case, Workload]] = []
     queued: dict[int, set[int]] = defaultdict(set)
     for reservation_id, workload_id in reader.pending(node_id) if node_id else ():
         queued[reservation_id].add(workload_id)
@@ -273,7 +280,7 @@ def _poll(
             if not page.has_room(len(found)):
                 break
             page.take(len(found), len(record.body))
-        workloads.extend(found)
+        workloads += [(case, each) for each in found if case]
     return workloads
 
 

@@ -29,7 +29,6 @@ NOT_SET = 2**31 - 1  # the value of an unset number in the models, as in `worklo
 STYLED = re.compile(r"\x1b\[[0-9;]*m")
 FORMULA = re.compile(r"^(?=[=+@-])")
 ASCII = str.maketrans("╭╮╰╯─│✓✗→", "++++-|+x>")
-FOREVER = 10 * 365 * 86400  # a node gets this duration, as it is not told when a workload ends
 UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
 UNSET: tuple[object, ...] = (None, "", [], {}, b"", NOT_SET)
 SIGNATURES = frozenset({"customer_signature", "signature"})
@@ -212,7 +211,7 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
         Column("workload", lambda workload: workload.workload_id),
         Column("type", lambda workload: str(workload.type)),
         Column("wanted", lambda workload: "delete" if workload.to_delete else "run"),
-        Column("lasts", lambda each: duration(each.duration) if each.duration < FOREVER else "until deleted"),
+        Column("lasts", lambda each: duration(each.duration)),
         Column("node", _nodes, folds=True, ids_of="node"),
     ),
     "tfgrid.workloads.reservation.history.entry.1": (

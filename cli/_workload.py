@@ -119,7 +119,8 @@ def list_workloads(
     """List the workloads that nodes have to run or delete."""
     node_id = node_of(session.manager, node) if node else ""
     filters = {"node_id": node_id, "epoch": when(session.manager, epoch), "cursor": cursor, "limit": limit}
-    reply = session.ask_as_person("workloads_list", **filters)  # on a store, this is no poll of the node
+    reply = _with_real_durations(session, filters) if node_id and not session.as_json else None
+    reply = reply or session.ask_as_person("workloads_list", **filters)  # on a store, this is no poll of the node
     columns = COLUMNS["tfgrid.workloads.reservation.workload.1"]
     if not session.as_json and (reports := _reports(session, filters)):
         columns = (*columns, Column("status", lambda each: reports.get(each.workload_id, ""), folds=True))
@@ -137,6 +138,17 @@ def get_workload(session: Session, gwid: Gwid) -> None:
             for each in reply.status.workloads:
                 if each.workload_id == gwid:
                     session.note(f"Status on {each.node_id}: {_in_words(each)}")
+
+
+def _with_real_durations(session: Session, filters: dict[str, Any]) -> Record | None:
+    """Return the workloads of a node with the time that is paid; None from earlier servers, which always have it."""
+    with suppress(InputError):
+        reply = session.ask_as_person("workloads_list", **filters, ends=True)
+        for workload, end in zip(reply.workloads, reply.ends, strict=True):
+            if not workload.to_delete:
+                workload.duration = end - workload.created
+        return reply
+    return None
 
 
 def _reports(session: Session, filters: dict[str, Any]) -> dict[str, str]:

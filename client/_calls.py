@@ -102,9 +102,10 @@ async def _all_workloads(arguments: Mapping[str, Any], ask: Ask) -> Any:  # noqa
     """
     cursor, limit = _number(arguments, "cursor"), _number(arguments, "limit")
     found: dict[str, Any] = {}
-    taken = 0
+    taken, ends = 0, dict[str, int]()
     reply = page = await ask(arguments)
     while True:
+        ends |= zip([each.workload_id for each in page.workloads], getattr(page, "ends", ()), strict=False)
         ahead = Counter(number for number in map(_reservation_of, page.workloads) if number >= cursor)
         taken += ahead.total()
         if found and 0 < limit < taken:  # over the limit: the server treats every page as the first one
@@ -112,6 +113,8 @@ async def _all_workloads(arguments: Mapping[str, Any], ask: Ask) -> Any:  # noqa
         found |= {each.workload_id: each for each in page.workloads}  # the last answer counts
         if not ahead or 0 < limit <= taken:
             reply.workloads = sorted(found.values(), key=lambda each: (_reservation_of(each), turn_of(each)))
+            if ends:
+                reply.ends = [ends[each.workload_id] for each in reply.workloads]
             return reply
         cursor = max(ahead) + 1
         page = await ask({**arguments, "cursor": cursor, "limit": max(0, limit - taken)})

@@ -221,6 +221,11 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         """Return until when the workloads at a farmer's nodes are paid, in seconds since 1970."""
         return self.terms.ends.get(farmer, self.reservation.data_reservation.expiration_reservation)
 
+    def end_of_workload(self, workload_id: int, node_id: str = "") -> int:
+        """Return until when a workload is paid on a node, or on the last of its nodes."""
+        nodes = [each.node_id for each in self.placements if each.workload_id == workload_id]
+        return max([self.end_of(self.owner_of(each)) for each in nodes if node_id in ("", each)], default=0)
+
 
 class Step(msgspec.Struct, frozen=True):
     """The result of an event. It is written in one transaction."""

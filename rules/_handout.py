@@ -59,7 +59,7 @@ def _envelope(case: Case, found: Found, node_id: str, workload_schema: Schema, *
     places = [each for each in case.placements if each.workload_id == number and node_id in ("", each.node_id)]
     to_delete, duration = all(case.is_ending(*each.row) for each in places), _NO_END
     if not is_polled:
-        duration = max([case.end_of(case.owner_of(each.node_id)) for each in places], default=0) - reservation.epoch
+        duration = case.end_of_workload(number, node_id) - reservation.epoch
     empty = cast("Workload", workload_schema.type())
     return with_fields(
         empty,

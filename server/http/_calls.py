@@ -173,6 +173,8 @@ class EndpointHandler:
             items = [human(entry) for entry in entries]
             for item, status in zip(items, getattr(reply, "statuses", ()), strict=False):
                 item["status"] = human(status)
+            if hasattr(reply, "ends"):
+                items = [item | {"ends": end} for item, end in zip(items, human(reply)["ends"], strict=True)]
             return reply_with(request, {"items": items, "next": path})
 
         return await asyncio.to_thread(write) if len(entries) > _FEW else write()

@@ -159,9 +159,10 @@ class _Writer:
         if not endpoint.entries:
             return self._object(fields.values()) if reply.url.startswith("actors.") else self._reference(reply)
         items = self.type_of(fields[endpoint.entries])
-        if "statuses" in fields:
-            status = {"type": "object", "properties": {"status": self.type_of(fields["statuses"])["items"]}}
-            items["items"] = {"allOf": [items["items"], status]}
+        for field, name in (("statuses", "status"), ("ends", "ends")):  # lists beside the entries are a part of each
+            if field in fields:
+                more = {"type": "object", "properties": {name: self.type_of(fields[field])["items"]}}
+                items["items"] = {"allOf": [items["items"], more]}
         path = {"type": ["string", "null"], "description": "The path of the next page; null on the last."}
         return {"type": "object", "required": ["items", "next"], "properties": {"items": items, "next": path}}
 

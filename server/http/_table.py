@@ -50,6 +50,7 @@ def _list(path: str, call: str, entries: str, query: Mapping[str, str], **more: 
 _ROOM = ("cpu", "memory", "hdd", "ssd")
 _PLACE = _same("city", "country")
 _SINCE = {"registered_after": "epoch"}
+_POLL = _SINCE | _same("ends")
 _FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": "customer_tid"}
 _STATUS = {"status": True}
 _RESERVATION = "/reservations/{reservation_id}"
@@ -84,8 +85,8 @@ TABLE = (
     Endpoint("PUT", f"{_SIGNATURES}/extend-paid/{{tid}}", "sign_extend_paid"),
     Endpoint("PUT", f"{_SIGNATURES}/decline/{{tid}}", "sign_decline"),
     Endpoint("PUT", f"{_RESERVATION}/returned/{{tid}}", "payment_returned"),
-    _list("/workloads", "workloads_list", "workloads", _SINCE),
-    _list(f"{_NODE}/workloads", "workloads_list", "workloads", _SINCE, name="node_workloads"),
+    _list("/workloads", "workloads_list", "workloads", _POLL),
+    _list(f"{_NODE}/workloads", "workloads_list", "workloads", _POLL, name="node_workloads"),
     Endpoint("GET", "/workloads/{gwid}", "workload_get"),
     Endpoint("POST", "/workloads/{gwid}/retry", "workload_retry"),
     Endpoint("PUT", _RESULT, "set_workload_result", body="result"),

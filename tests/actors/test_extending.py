@@ -61,6 +61,14 @@ def test_each_farmer_who_confirms_the_payment_moves_the_end_at_their_own_nodes(o
     assert own.gone(f"{running.id}-1", own.north).next_action == "deleted"
 
 
+def test_a_poll_says_on_request_until_when_each_workload_is_paid(own, running):
+    until = end_of(running) + DAY
+    own.extend(running, until, own.frank)
+    polls = [own.call("workloads_list", node_id=each.node_id, ends=True) for each in (own.north, own.south, own.named)]
+    assert [each.ends for each in polls] == [[until], [end_of(running)], []]
+    assert own.call("workloads_list", ends=True).ends == [until, end_of(running)]
+
+
 def test_a_payment_within_three_days_after_the_end_still_counts(own, running):
     until = end_of(running) + 10 * DAY
     own.extend(running, until, own.frank)

@@ -10,8 +10,7 @@ def test_a_node_sees_what_it_is_to_run(cli):
     heading, line = cli("workload", "list", "--node", node).out.splitlines()
     assert heading.split() == ["workload", "type", "wanted", "lasts", "node"]
     assert (line.split()[:3], line.split()[-1]) == (["1-1", "volume", "run"], node)
-    assert "until deleted" in line, "a node is not told when a workload ends"
-    assert "until deleted" not in cli("workload", "list").out
+    assert line in cli("workload", "list").out, "it lasts as long as it is paid, whatever its node is told"
     (workload,) = cli("workload", "list", "--node", node, "--json").document["workloads"]
     assert (workload["workload_id"], workload["type"], workload["to_delete"]) == ("1-1", 2, False)
     assert cli("workload", "get", "1-1").out.startswith("workload\n")

@@ -52,6 +52,8 @@ LISTS = {
     "workloads_list": [
         *({**each, **whose} for each in LIMITS for whose in ({}, {"node_id": "north"}, {"node_id": "south"})),
         {"node_id": "north", "cursor": 4},
+        {"node_id": "north", "cursor": 4, "ends": True},
+        {"limit": 5, "ends": True},
         {"node_id": "north", "cursor": 9},
         {"node_id": "north", "cursor": 2147483647},
         {"node_id": "north", "cursor": 2, "limit": 3},

@@ -110,6 +110,14 @@ def test_what_a_node_has_not_reported_on_is_in_every_page(ask, world):
     assert pages == [made[:2], made]
 
 
+def test_a_poll_says_on_request_until_when_each_workload_is_paid(ask, world):
+    made = world.bring("deploy")
+    ends = ask("GET", f"{API}/reservations/{made.id}").json()["status"]["ends"]
+    path = f"{API}/nodes/{world.north.node_id}/workloads?cursor={made.id}"
+    assert ask("GET", f"{path}&ends=true").json()["items"][-1]["ends"] == ends
+    assert "ends" not in ask("GET", path).json()["items"][-1]
+
+
 def test_every_mistake_in_a_query_is_named(ask):
     refused = ask(
         "GET", f"{API}/reservations?stat=pay&limit=0&node=x&node=y&state=payy&registered_after=soon&customer=-1"
