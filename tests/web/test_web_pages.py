@@ -633,7 +633,9 @@ def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(own, look_
     assert ("database, 5 GiB" in page) == (purpose != "farmer")
 
 
-@pytest.mark.parametrize("path", ["/reservations/{}/sign", "/reservations/{}/delete", "/remind?reservation={}"])
+@pytest.mark.parametrize(
+    "path", ["/reservations/{}/sign", "/reservations/{}/delete", "/remind?reservation={}", "/order"]
+)
 def test_a_page_with_a_form_does_not_update_itself(world, look, path):
     """So people sign what they have read."""
     reservation = world.bring("pay")
