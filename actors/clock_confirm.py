@@ -1,8 +1,7 @@
 """The call `clock_confirm`, and the warning that asks for it."""
 
-from datetime import UTC, datetime
-
 from ..rules import LIVE
+from ..words import date
 from ._call import CallActor
 from ._context import Context
 
@@ -36,9 +35,8 @@ def clock_warning(context: Context) -> str:
         return ""
     with context.store.read() as reader:
         totals = reader.totals()
-    clock, counted = (f"{datetime.fromtimestamp(each, UTC):%Y-%m-%d %H:%M} UTC" for each in (now, now - gap))
     affected = sum(totals.get(state, 0) for state in LIVE)
     return (
-        f"the clock shows {clock}, but deadlines follow {counted}, as it jumped or the manager was off; "
+        f"the clock shows {date(now)}, but deadlines follow {date(now - gap)}, as it jumped or the manager was off; "
         f"reservations that end {abs(gap) // 3600} hours {'later' if gap > 0 else 'earlier'}: {affected}"
     )

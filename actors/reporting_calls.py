@@ -166,7 +166,7 @@ class WorkloadProgress(_ReportingCall):
     def workload_progress(self, *, gwid: str, message: str, node_id: str = "") -> Future[object] | object:
         node_id, parsed = acting_node(self._caller, node_id), rules.parse_gwid(gwid)
         case, node_id = self._reporter(parsed, node_id, path="gwid")
-        progress = rules.Progress(parsed.workload_id, node_id, in_a_line(message))
+        progress = rules.Progress(parsed.workload_id, node_id, stored_line(message))
         if rules.with_progress(case, progress) is case:
             return self._state(case)
         context, cause = self._context, self._by(node_id)
@@ -193,7 +193,7 @@ class WorkloadProgress(_ReportingCall):
         return stored
 
 
-def in_a_line(message: str) -> str:
+def stored_line(message: str) -> str:
     """Return a message as one printable line of limited length."""
     line = printable(" ".join(message.split()))
     return line if len(line) <= _LONGEST else f"{line[: _LONGEST - 1]}…"

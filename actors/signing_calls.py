@@ -10,7 +10,7 @@ from ..bcdb import Record
 from ..errors import Conflict, PermissionDenied
 from ._access import Access, Role
 from ._changes import Cause, ChangingCall, SingleUse, case_of, missing_owners
-from .reporting_calls import StateCall, in_a_line
+from .reporting_calls import StateCall, stored_line
 
 
 class SigningCall(ChangingCall):
@@ -257,7 +257,7 @@ class SignDecline(_AnsweringCall):
     """
 
     def sign_decline(self, *, reservation_id: int, tid: int, signature: str, reason: str = "") -> Future[object]:
-        return self._answer(rules.Purpose.decline, reservation_id, tid, signature, reason=in_a_line(reason))
+        return self._answer(rules.Purpose.decline, reservation_id, tid, signature, reason=stored_line(reason))
 
 
 class _CustomerCall(StateCall):

@@ -11,11 +11,11 @@ import typer
 from typer import Argument, Option
 
 from ..errors import InputError, printable
+from ..words import count as counted
 from ._command import REFUSED, NewFile, command
 from ._files import STANDARD, open_input, open_output
 from ._lazy import actors, bcdb, rules
 from ._session import Session
-from ._text import count as counted
 from ._text import describe_mapping
 
 Archive = Annotated[str, Argument(metavar="FILE", help="An archive; - is stdin.")]

@@ -21,10 +21,11 @@ from ..actors import History
 from ..errors import WorkloadManagerError, printable
 from ..host import Check, State, backup_check, clock_check, deadline_check, disk_check, room_check, share_check
 from ..schema import Registry
+from ..words import count, duration
 from ._command import REFUSED
 from ._lazy import client, server
 from ._session import Session
-from ._text import Look, count, duration, paint
+from ._text import Look, paint
 
 OK, WARNING, WRONG = State
 LOOKS = {OK: Look.DIM, WARNING: Look.SECRET, WRONG: Look.ERROR}

@@ -9,9 +9,10 @@ from shlex import quote
 from typing import Any
 
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
+from ..words import duration
 from ._lazy import drafts, host, schema, signing
 from ._session import Session
-from ._text import Record, duration
+from ._text import Record
 
 KEPT = "Reservations keep the farmers that they were registered with."
 """The note after a farm or a node gets another farmer."""

@@ -13,7 +13,7 @@ from ._files import STANDARD, json_file, open_input, open_output
 from ._key_files import KeyFile, choose_passphrase, key_of
 from ._lazy import server, signing
 from ._session import Session
-from ._text import Column, describe_mapping, moment, paint
+from ._text import Column, describe_mapping, paint, time_text
 
 Name = Annotated[str, Argument(metavar="NAME", help="A name for the key.")]
 Known = Annotated[str, Argument(metavar="KEY", help="The name of one of your keys.")]
@@ -71,7 +71,7 @@ def show(
     keyring = session.keyring()
     key = keyring.get(name)
     summary = {**_summary(name, key), "node_id": key.node_id, "file": str(keyring.path(name))}
-    session.result(summary, lambda: describe_mapping({**summary, "created": f"{moment(key.created)} UTC"}))
+    session.result(summary, lambda: describe_mapping({**summary, "created": f"{time_text(key.created)} UTC"}))
 
 
 @command("key import", "alice alice.key", "node-1 - < seed.hex")

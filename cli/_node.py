@@ -14,13 +14,14 @@ from typing import Annotated
 from typer import Argument, Option
 
 from ..errors import InputError, NotFound, WorkloadManagerError
+from ..words import duration, size
 from ._amounts import address_in, size_in
 from ._command import Every, InFarm, command
 from ._entries import KEPT, farm_of, node_of, refuse_nothing
 from ._lazy import client, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
 from ._session import Session
-from ._text import Column, Record, describe, duration, size
+from ._text import Column, Record, describe
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 """The kinds of workloads, as in `workloadmanager.rules`, which is slow to load."""

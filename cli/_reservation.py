@@ -11,6 +11,7 @@ from typing import Annotated, Any
 from typer import Argument, Option
 
 from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
+from ..words import count
 from . import _reservation_new  # noqa: F401 - it declares a command
 from ._access import say_how_to_reach
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
@@ -18,7 +19,7 @@ from ._entries import counted_signatures, farm_of, node_of, sign_reservation, si
 from ._lazy import rules, schema
 from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, told, wait_until_running
 from ._session import Session
-from ._text import COLUMNS, Column, Record, count, is_in, minute, table
+from ._text import COLUMNS, Column, Record, is_in, minute, table
 
 Purpose = StrEnum("Purpose", ["customer", "provision", "delete", "farmer", "extend", "extend-paid", "decline"])
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""

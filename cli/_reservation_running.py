@@ -8,13 +8,14 @@ from typing import Annotated, cast
 from typer import Option
 
 from ..errors import Conflict, InputError, Unavailable, printable
+from ..words import as_sentence
 from ._access import say_how_to_reach
 from ._amounts import duration_in, moment_in
 from ._command import Key, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, sign_reservation, signer_of, user_of
 from ._lazy import rules
 from ._session import Session
-from ._text import Look, Record, is_in, moment, paint
+from ._text import Look, Record, is_in, paint, time_text
 
 State = StrEnum("State", ["create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """The states of a reservation, as in `workloadmanager.rules`."""
@@ -64,7 +65,7 @@ def say_how_to_pay(session: Session, reply: Record) -> None:
 def say_warnings(session: Session, reply: Record) -> None:
     """Say who uses a reservation, and what ends before it."""
     for warning in told(reply, "warnings"):
-        session.note(f"{warning[0].upper()}{warning[1:]}.")
+        session.note(as_sentence(warning))
 
 
 Reason = Annotated[str, Option(metavar="TEXT", help="Why, for the customer.")]
@@ -106,8 +107,10 @@ def extend(
     answer = sign_reservation(manager, order, purpose, signer, pair, number=number, until=end)
     now = manager.reservation_get(reservation_id=reservation, status=True)
     ends, asked = now.status.ends, now.status.asked
-    later = f", and its customer asks for {moment(asked)}" if asked > ends else ""
-    session.said(answer, f"{counted_signatures(answer)}; reservation {reservation} runs until {moment(ends)}{later}.")
+    later = f", and its customer asks for {time_text(asked)}" if asked > ends else ""
+    session.said(
+        answer, f"{counted_signatures(answer)}; reservation {reservation} runs until {time_text(ends)}{later}."
+    )
     say_how_to_pay(session, now)
     session.next_step(f"reservation get {reservation}")
 
@@ -211,4 +214,4 @@ def _happened(entry: Record) -> str:
     before = f"{entry.from_state} → " if entry.from_state and entry.from_state != entry.to_state else ""
     who = f" by {printable(entry.who)}" if entry.who else ""
     state = paint(Look.NAME, f"{before}{entry.to_state}")
-    return f"{paint(Look.DIM, moment(entry.epoch))}  {state}  {printable(entry.call)}{who}"
+    return f"{paint(Look.DIM, time_text(entry.epoch))}  {state}  {printable(entry.call)}{who}"

@@ -1,4 +1,4 @@
-"""Text for people: styles, tables, dates, sizes, errors, and objects of the models without unset fields and secrets.
+"""Text for people: styles, tables, errors, and objects of the models without unset fields and secrets.
 
 ``docs/shell.md`` lists what is masked. Only the text is masked: the attributes of an object and the JSON of the
 command line have the full values.
@@ -12,12 +12,12 @@ import shlex
 import sys
 import unicodedata
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from datetime import UTC, datetime
 from itertools import zip_longest
 from textwrap import wrap
 from typing import Any, NamedTuple, TextIO, TypeAlias
 
 from ..errors import WorkloadManagerError, printable
+from ..words import count, duration, moment
 from ._lazy import schema
 
 Record: TypeAlias = Any
@@ -29,7 +29,6 @@ NOT_SET = 2**31 - 1  # the value of an unset number in the models, as in `worklo
 STYLED = re.compile(r"\x1b\[[0-9;]*m")
 FORMULA = re.compile(r"^(?=[=+@-])")
 ASCII = str.maketrans("╭╮╰╯─│✓✗→", "++++-|+x>")
-UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
 UNSET: tuple[object, ...] = (None, "", [], {}, b"", NOT_SET)
 SIGNATURES = frozenset({"customer_signature", "signature"})
 SIGNATURE_SHOWN = 16
@@ -136,23 +135,9 @@ def _width(text: str) -> int:
     return sum((unicodedata.east_asian_width(each) in "WF") + (not unicodedata.combining(each)) for each in text)
 
 
-def moment(seconds: int) -> str:
+def time_text(seconds: int) -> str:
     """Return seconds since 1970 as ``2026-11-24 10:00:00``, in UTC; empty if it is not set."""
-    if not 0 < seconds < NOT_SET:
-        return ""
-    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S")
-
-
-def duration(seconds: int) -> str:
-    """Return a number of seconds in its two largest units, as ``2 d 3 h``."""
-    if not 0 <= seconds < NOT_SET:
-        return ""
-    parts: list[tuple[int, str]] = []
-    for size, unit in UNITS:
-        count, seconds = divmod(seconds, size)
-        if count or parts:
-            parts.append((count, unit))
-    return " ".join(f"{count} {unit}" for count, unit in parts[:2] if count) or "0 s"
+    return moment(seconds).removesuffix(" UTC") if 0 < seconds < NOT_SET else ""
 
 
 def is_in(state: object) -> str:
@@ -161,23 +146,9 @@ def is_in(state: object) -> str:
     return ends.get(str(state), f"is in {state}")
 
 
-def count(number: int, noun: str, several: str = "") -> str:
-    """Return ``1 node`` or ``2 nodes``. ``several`` is the plural if it does not only add an s."""
-    return f"{number:,} {noun if number == 1 else several or f'{noun}s'}"
-
-
-def size(amount: int, unit: str) -> str:
-    """Return an amount in the largest fitting unit, as ``1.5 TiB``."""
-    units = ("MiB", "GiB", "TiB", "PiB")
-    place, left = units.index(unit) if unit else 0, float(amount)
-    while unit and left >= 1024 and place + 1 < len(units):
-        place, left = place + 1, left / 1024
-    return f"{round(left, 1):g} {units[place]}" if unit else str(amount)
-
-
 def minute(seconds: int) -> str:
     """Return a time without its seconds."""
-    return moment(seconds)[: len("2026-11-24 10:00")]
+    return time_text(seconds)[: len("2026-11-24 10:00")]
 
 
 def _number(value: int) -> str:
@@ -215,7 +186,7 @@ COLUMNS: Mapping[str, tuple[Column, ...]] = {
         Column("node", _nodes, folds=True, ids_of="node"),
     ),
     "tfgrid.workloads.reservation.history.entry.1": (
-        Column("when (UTC)", lambda entry: moment(entry.epoch)),
+        Column("when (UTC)", lambda entry: time_text(entry.epoch)),
         Column("what", lambda entry: entry.call),
         Column("who", lambda entry: entry.who, folds=True),
         Column("from", lambda entry: entry.from_state),

@@ -8,9 +8,10 @@ from typing import Annotated
 import typer
 from typer import Argument, Option
 
+from ..words import duration
 from ._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
 from ._session import Session
-from ._text import Column, Record, duration, moment
+from ._text import Column, Record, time_text
 
 DOES = {
     "sign_customer": "sign as the customer",
@@ -44,7 +45,7 @@ COLUMNS = (
     Column("who", _who, folds=True),
     Column("has to", lambda actor: DOES.get(actor.does, actor.does)),
     Column("reservations", _reservations),
-    Column("until (UTC)", lambda actor: moment(actor.until)),
+    Column("until (UTC)", lambda actor: time_text(actor.until)),
 )
 Full = Annotated[bool, Option("--full", help="Check the whole store, even a large one.")]
 Code = Annotated[str, Option("-c", metavar="CODE", help="Run this code, print its value, and exit.")]

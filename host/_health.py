@@ -16,6 +16,7 @@ from ..actors import clock_warning
 from ..bcdb import Vitals, is_folder
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
+from ..words import count, moment
 from ._runtime import Runtime
 
 _NEARLY_FULL, _ALMOST_FULL = 0.8, 0.95
@@ -273,7 +274,7 @@ def certificate_check(until: int, now: int) -> Check:
     days = (until - now) // 86400
     if until - now > _RENEWAL:
         return Check("certificate", State.ok, f"the TLS certificate is valid until {_timestamp(until)}")
-    when = f"expires in {days} day{'s' * (days != 1)}" if until > now else "has expired"
+    when = f"expires in {count(days, 'day')}" if until > now else "has expired"
     sentence = f"the TLS certificate {when}: it is valid until {_timestamp(until)}"
     return Check("certificate", State.warning, sentence, "renew it; no restart is needed")
 
@@ -298,4 +299,4 @@ def _duration(seconds: int) -> str:
 
 
 def _timestamp(epoch: int) -> str:
-    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(epoch, _LAST_TIME)))
+    return moment(min(epoch, _LAST_TIME))

@@ -6,10 +6,11 @@ from typing import Any
 
 from ..errors import Conflict, InputError, PermissionDenied
 from ..models.documents import Reservation
+from ..words import moment
 from . import _events as events
 from ._case import Answer, Case, Placement, QueueRow, Step, Terms, is_deletion, with_fields
 from ._enums import NextAction, Purpose
-from ._formats import format_gwid, moment
+from ._formats import format_gwid
 from ._quorum import Quorum, quorum, signers_of
 from ._running import is_known, refusal
 from ._settings import Settings

@@ -3,7 +3,6 @@
 import posixpath
 import re
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import NamedTuple, TypeAlias
@@ -55,11 +54,6 @@ def is_private(reach: Range) -> bool:
 def describe_number(number: int) -> str:
     """Describe a wrong number: ``is 5``, or ``is not set``."""
     return "is not set" if number == NOT_SET else f"is {number}"
-
-
-def moment(epoch: int) -> str:
-    """Return an epoch (seconds since 1970) as UTC text."""
-    return datetime.fromtimestamp(epoch, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 def is_port(number: int) -> bool:

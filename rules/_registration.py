@@ -13,6 +13,7 @@ import msgspec
 from ..errors import Problem
 from ..models.documents import Capacity, Container, Data, Reservation, SigningRequest
 from ..schema import NOT_SET, brief
+from ..words import moment
 from . import _formats as formats
 from ._case import Found, workloads_of
 from ._enums import WorkloadKind
@@ -237,16 +238,16 @@ def _expirations(data: Data, now: int, settings: Settings) -> Iterator[Problem]:
     if provisioning in _UNSET:
         yield Problem("is not set", "data_reservation.expiration_provisioning")
     elif provisioning <= now:
-        message = f"{formats.moment(provisioning)} has passed: it is {formats.moment(now)}"
+        message = f"{moment(provisioning)} has passed: it is {moment(now)}"
         yield Problem(message, "data_reservation.expiration_provisioning")
     if reservation in _UNSET:
         yield Problem("is not set", "data_reservation.expiration_reservation")
         return
     if reservation < provisioning and provisioning not in _UNSET:
-        message = f"{formats.moment(reservation)} is before expiration_provisioning, {formats.moment(provisioning)}"
+        message = f"{moment(reservation)} is before expiration_provisioning, {moment(provisioning)}"
         yield Problem(message, "data_reservation.expiration_reservation")
     if reservation > latest:
-        message = f"{formats.moment(reservation)} is too far away: the latest is {formats.moment(latest)}"
+        message = f"{moment(reservation)} is too far away: the latest is {moment(latest)}"
         yield Problem(message, "data_reservation.expiration_reservation")
 
 

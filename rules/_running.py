@@ -4,10 +4,11 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
 from ..errors import Conflict, PermissionDenied
+from ..words import moment
 from . import _events as events
 from ._case import Answer, Case, Placement, Request, Step, with_fields
 from ._enums import NextAction, Purpose, WorkloadKind
-from ._formats import format_gwid, moment
+from ._formats import format_gwid
 from ._prices import refunds_of
 from ._quorum import quorum, signers_of
 

@@ -9,6 +9,7 @@ import msgspec
 
 from ..errors import Conflict
 from ..models.documents import Data, Result
+from ..words import time_left
 from ._case import Case, Progress, is_deletion, with_fields
 from ._enums import PURPOSE_OF, NextAction, Purpose, ResultState
 from ._formats import format_gwid, is_port, is_private, parse_gwid, read_address
@@ -24,8 +25,6 @@ _LATE = 600  # it is also urgent if a node takes more seconds than this to repor
 _LAST_DAYS, _LAST_PART = 7 * 86400, 10
 """A customer is told of the end in the last tenth of the time, at most seven days before."""
 _NODES_DO = ("set_workload_result", "workload_deleted")
-_UNITS = ((2 * 86400, 86400, "days"), (2 * 3600, 3600, "hours"), (120, 60, "minutes"), (0, 1, "seconds"))
-"""The units of a duration: the shortest duration that uses the unit, and its length, both in seconds."""
 
 
 def waits_for(case: Case) -> str:
@@ -236,14 +235,14 @@ def summary_of(case: Case, statuses: Sequence[WorkloadStatus], now: int, name_of
     """Summarise the status of a reservation in a few words; ``name_of`` returns the name of a threebot."""
     state = case.state
     if state in SIGNING:
-        return f"waits for {who_signs(case, name_of)}, {_span(next_deadline(case) - now)} left"
+        return f"waits for {who_signs(case, name_of)}, {time_left(next_deadline(case) - now)} left"
     if state is NextAction.invalid:
         return why_invalid(case, name_of) or "was not deployed in time"
     counted = Counter(each.status for each in statuses)
     first = "ok" if state is NextAction.deploy else "deleted"
     others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != first]
     if any(task.does == "end" for task in tasks_of(case, now=now)):
-        others.append(f"ends in {_span(case.ends - now)}")
+        others.append(f"ends in {time_left(case.ends - now)}")
     return ", ".join([f"{counted[first]} of {len(statuses)} {first}", *others])
 
 
@@ -253,10 +252,3 @@ def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
         does = "confirm payment" if purpose in (Purpose.farmer, Purpose.extend_paid) else "sign"
         return f"{quorum(case, purpose).who(name_of)} to {does}"
     return ""
-
-
-def _span(seconds: int) -> str:
-    """Return a duration in one unit, as ``42 minutes``."""
-    seconds = max(seconds, 0)
-    size, unit = next((size, unit) for least, size, unit in _UNITS if seconds >= least)
-    return f"{seconds // size} {unit}"

@@ -9,9 +9,10 @@ from ..errors import InputError, Problem
 from ..models.documents import Container, Data, Reservation
 from ..released import warn
 from ..schema import NOT_SET
+from ..words import moment
 from ._case import Case, Found, placements_of, workloads_of
 from ._enums import NextAction, WorkloadKind
-from ._formats import Address, Gwid, Range, format_gwid, moment, read_address, read_gwid, read_range
+from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
 from ._prices import Tariff
 from ._room import Hardware

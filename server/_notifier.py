@@ -16,7 +16,8 @@ from ..bcdb import Reader, Transaction
 from ..directory import Wishes, wishes_in
 from ..errors import WorkloadManagerError
 from ..rules import PURPOSE_OF, SIGNING, NextAction, tasks_of
-from ..web import TODO, date, sign_path
+from ..web import TODO, sign_path
+from ..words import date
 from ._apprise import send
 from ._options import Http
 

@@ -23,6 +23,7 @@ LAYERS = {
     "errors": 0,
     "configuration": 1,
     "private_files": 0,
+    "words": 0,
     "released": 1,
     "text_files": 1,
     "schema": 2,

@@ -5,6 +5,5 @@ from ._app import dashboard_routes, missing_page
 from ._person import TODO as TODO  # for the server alone
 from ._site import Site
 from ._site import sign_path as sign_path
-from ._words import date as date
 
 __all__ = ["Site", "dashboard_routes", "missing_page"]

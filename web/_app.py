@@ -23,6 +23,7 @@ from ..actors import Role
 from ..directory import Phonebook
 from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
+from ..words import date, span
 from ._health import health_page
 from ._nodes import node_page, nodes_page
 from ._now import now_page, people_page
@@ -32,7 +33,7 @@ from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import delete_page, extend_page, remind_page, retry_page, returned_page, sign_page
 from ._site import Facts, Redirect, Site, Visit
-from ._words import date, noun_of, span
+from ._words import noun_of
 
 _SLASH = "\0"
 """Stands for an encoded slash while a path is matched. No path has it otherwise, as no name has it."""

@@ -7,8 +7,9 @@ from typing import Any, NamedTuple
 
 from ..actors import ASSUMED
 from ..rules import Case, Purpose, Result, ResultState, WorkloadKind, parse_gwid, quorum
+from ..words import count
 from ._site import Visit
-from ._words import count, noun_of
+from ._words import noun_of
 
 _REPORT = "set_workload_result"
 _SIGNED = {

@@ -7,9 +7,9 @@ from shlex import quote
 
 from ..bcdb import Filter
 from ..directory import NodeRoom, rooms_of_nodes, rooms_together
+from ..words import count, span
 from ._reservations import list_rows
 from ._site import Facts, Visit
-from ._words import count, span
 
 _MOST_SQUARES = 2000
 _MOST_DRAWN = 500

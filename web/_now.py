@@ -10,10 +10,11 @@ from urllib.parse import quote
 from ..actors import Happened
 from ..bcdb import Filter
 from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, tasks_of
+from ..words import DAY, HOUR, count, span
 from ._history import Line, lines_of
 from ._reservation import items_of
 from ._site import EVERYBODY, Facts, Visit, sign_path
-from ._words import ACTS, DAY, HOUR, count, in_a_line, isolated, line_of, noun_of, span
+from ._words import ACTS, in_a_line, isolated, line_of, noun_of
 
 _FEW = 7
 """People and nodes that are shown without "Show all"."""

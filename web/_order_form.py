@@ -14,7 +14,7 @@ from ..drafts import Container, Wish, image_address, ssh_keys_of, variables_of
 from ..errors import InputError, NotFound, WorkloadManagerError
 from ..rules import container_room
 from ..schema import to_dict
-from ._words import DAY, HOUR
+from ..words import DAY, HOUR, as_sentence
 
 PARTS: Mapping[str, Mapping[str, str]] = {
     "container": {"image": "", "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""},
@@ -69,7 +69,7 @@ class OrderForm:
         try:
             yield
         except WorkloadManagerError as error:
-            self.wrong[name] = _sentence(error.message)
+            self.wrong[name] = as_sentence(error.message)
 
     def note(self, error: WorkloadManagerError) -> None:
         """Note why an order was refused, if possible at the fields that caused it."""
@@ -79,7 +79,7 @@ class OrderForm:
             if name not in _ONCE:
                 kind = next((kind for kind, fields in PARTS.items() if name in fields), "")
                 name = f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
-            self.wrong[name] = f"{self.wrong[name]} {_sentence(each.message)}".strip()
+            self.wrong[name] = f"{self.wrong[name]} {as_sentence(each.message)}".strip()
 
     def signers(self, context: Context) -> dict[str, object]:
         """Return who has to agree to the order, and to its deletion. Note unknown names."""
@@ -96,7 +96,7 @@ class OrderForm:
         try:
             return number_of(self.once["time"], most=10_000, unit=HOUR if self.once["unit"] == "hours" else DAY)
         except InputError as error:
-            self.wrong["time"] = _sentence(error.message)
+            self.wrong["time"] = as_sentence(error.message)
             return 0
 
     def wish(self) -> Wish:
@@ -210,7 +210,3 @@ def number_of(text: str, *, least: int = 1, most: int = 2**20, unit: int = 1) ->
 def _lines(text: str) -> Iterator[tuple[str, str]]:
     """Yield the lines of a text without their ends, each after an empty path."""
     return (("", line.strip()) for line in text.splitlines() if line.strip())
-
-
-def _sentence(message: str) -> str:
-    return f"{message[:1].upper()}{message[1:]}."

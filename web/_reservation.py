@@ -8,10 +8,11 @@ from .. import rules
 from ..actors import payments_of
 from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Price, Purpose, WorkloadKind, WorkloadStatus
 from ..schema import NOT_SET
+from ..words import count, date, span
 from ._history import Line, lines_of, together
 from ._reservations import Standing, standing_of
 from ._site import LATER, Facts, Visit, sign_path
-from ._words import ACTS, STATES, count, date, kinds_of, noun_of, span, sum_of, title_of
+from ._words import ACTS, STATES, kinds_of, noun_of, sum_of, title_of
 
 _MOST_ARCS = 3
 """With more nodes, the lines between them would be confusing."""

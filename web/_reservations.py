@@ -10,8 +10,9 @@ from .. import rules
 from ..bcdb import Filter
 from ..errors import InputError, NotFound
 from ..rules import SIGNING, Case, NextAction, Purpose
+from ..words import count, span
 from ._site import Facts, Redirect, Visit
-from ._words import STATES, count, kinds_of, span, title_of
+from ._words import STATES, kinds_of, title_of
 
 _PAGE = 50
 _MOST_READ = 1000

@@ -7,9 +7,10 @@ from datetime import UTC, datetime
 from .. import rules
 from ..errors import Conflict, InputError, PermissionDenied
 from ..rules import PURPOSE_OF, Case, Container, NextAction, PaymentReturned, Purpose, Retried
+from ..words import DAY, as_sentence, date, span
 from ._reservation import Payment, items_of, payments_to, signatures_wanted
 from ._site import EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path
-from ._words import DAY, date, line_of, noun_of, span, title_of
+from ._words import line_of, noun_of, title_of
 
 _QUESTIONS = {
     Purpose.customer: ("Order this?", "Sign the order"),
@@ -120,7 +121,7 @@ def words_of(
     if purpose in (Purpose.delete, *LATER):
         status = visit.call("reservation_get", reservation_id=case.reservation.id, status=True).status
         if status.warnings:
-            yield "Keep in mind", [f"{warning[0].upper()}{warning[1:]}." for warning in status.warnings]
+            yield "Keep in mind", map(as_sentence, status.warnings)
 
 
 def _price_in_words(payment: Payment) -> str:

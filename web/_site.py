@@ -16,7 +16,8 @@ from ..errors import InputError, NotFound
 from ..host import Health
 from ..rules import Case, Purpose, total_of
 from ..schema import brief
-from ._words import isolated, short, span
+from ..words import span
+from ._words import isolated, short
 
 Facts: TypeAlias = dict[str, object]
 """The variables of a template."""

@@ -1,14 +1,13 @@
-"""Words for numbers, times, names and reservations."""
+"""Words for names and reservations."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
-from datetime import UTC, datetime
 from decimal import Decimal
 from unicodedata import bidirectional
 
 from ..rules import Case, Price, workloads_of
+from ..words import count
 
-HOUR, DAY = 3600, 86400
 _LONG_ID = 14
 _MOST_TITLE = 80
 
@@ -29,33 +28,9 @@ def noun_of(kind: str) -> str:
     return _NOUNS.get(kind, kind)
 
 
-def count(number: int, noun: str) -> str:
-    """Return ``1 node`` or ``2 nodes``."""
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
-
-
-def date(seconds: int) -> str:
-    """Return a time for messages, which are read later and elsewhere."""
-    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M UTC")
-
-
 def short(node_id: str) -> str:
     """Return the first and last letters of a long node id."""
     return f"{node_id[:5]}…{node_id[-4:]}" if len(node_id) > _LONG_ID else node_id
-
-
-def span(seconds: float) -> str:
-    """Return a duration such as ``42 min``, ``2 h 12 min`` or ``3 d``."""
-    minutes = int(max(seconds, 0) // 60)
-    hours = (minutes + 30) // 60 if minutes >= 1440 else minutes // 60  # 30 days are not 29 a moment later
-    days = hours // 24
-    if not minutes:
-        return "less than a minute"
-    if not hours:
-        return f"{minutes} min"
-    if not days:
-        return f"{hours} h {minutes % 60} min" if minutes % 60 and hours < 10 else f"{hours} h"
-    return f"{days} d {hours % 24} h" if hours % 24 and days < 3 else f"{days} d"
 
 
 def in_a_line(text: str, most: int) -> str:

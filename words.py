@@ -1,0 +1,71 @@
+"""Numbers, times, durations and sizes in words, for messages, pages and commands."""
+
+from datetime import UTC, datetime
+
+HOUR, DAY = 3600, 86400
+
+_UNITS = {DAY: "d", HOUR: "h", 60: "min", 1: "s"}
+_NOT_SET = 2**31 - 1  # as in `workloadmanager.schema`, which is slow to load
+
+
+def count(number: int, noun: str, several: str = "") -> str:
+    """Return ``1 node`` or ``2 nodes``. ``several`` is the plural if it does not only add an s."""
+    return f"{number:,} {noun if number == 1 else several or f'{noun}s'}"
+
+
+def moment(seconds: int) -> str:
+    """Return seconds since 1970 as ``2026-11-24 10:00:00 UTC``."""
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
+
+
+def date(seconds: int) -> str:
+    """Return seconds since 1970 as ``2026-11-24 10:00 UTC``."""
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M UTC")
+
+
+def duration(seconds: int) -> str:
+    """Return a number of seconds in its two largest units, as ``2 d 3 h``; empty if it is not set."""
+    if not 0 <= seconds < _NOT_SET:
+        return ""
+    parts: list[tuple[int, str]] = []
+    for length, unit in _UNITS.items():
+        number, seconds = divmod(seconds, length)
+        if number or parts:
+            parts.append((number, unit))
+    return " ".join(f"{number} {unit}" for number, unit in parts[:2] if number) or "0 s"
+
+
+def span(seconds: float) -> str:
+    """Return a rounded duration for a page, such as ``42 min``, ``2 h 12 min`` or ``3 d``."""
+    minutes = int(max(seconds, 0) // 60)
+    hours = (minutes + 30) // 60 if minutes >= 1440 else minutes // 60  # 30 days are not 29 a moment later
+    days = hours // 24
+    if not minutes:
+        return "less than a minute"
+    if not hours:
+        return f"{minutes} min"
+    if not days:
+        return f"{hours} h {minutes % 60} min" if minutes % 60 and hours < 10 else f"{hours} h"
+    return f"{days} d {hours % 24} h" if hours % 24 and days < 3 else f"{days} d"
+
+
+def time_left(seconds: int) -> str:
+    """Return a duration in one unit, rounded down, as ``42 minutes``."""
+    for length, unit in ((DAY, "days"), (HOUR, "hours"), (60, "minutes")):
+        if seconds >= 2 * length:
+            return f"{seconds // length} {unit}"
+    return f"{max(seconds, 0)} seconds"
+
+
+def size(amount: int, unit: str) -> str:
+    """Return an amount in the largest fitting unit, as ``1.5 TiB``."""
+    units = ("MiB", "GiB", "TiB", "PiB")
+    place, left = units.index(unit) if unit else 0, float(amount)
+    while unit and left >= 1024 and place + 1 < len(units):
+        place, left = place + 1, left / 1024
+    return f"{round(left, 1):g} {units[place]}" if unit else str(amount)
+
+
+def as_sentence(words: str) -> str:
+    """Return words with a capital letter and a full stop."""
+    return f"{words[:1].upper()}{words[1:]}."
