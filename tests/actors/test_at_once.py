@@ -121,6 +121,26 @@ def test_no_poll_waits_for_another_system(world, monkeypatch):
     assert answer.get(timeout=20).next_action == "sign"
 
 
+def test_a_change_does_not_wait_for_the_next_call_of_its_actor(world, monkeypatch):
+    """That one may take long, or be refused, as may all after it."""
+    one, keys_of = world.register(), type(world.manager.phonebook).keys_of
+    turns = threading.Semaphore(0)
+
+    def slowly(*arguments):
+        assert turns.acquire(timeout=20)
+        return keys_of(*arguments)
+
+    monkeypatch.setattr(type(world.manager.phonebook), "keys_of", slowly)
+    sent = {"reservation_id": one.id, "signature": world.alice.sign(one, "customer")}
+    first, second = (world.manager.actors["sign_customer"].ask(sent, block=False) for _ in range(2))
+    try:
+        turns.release()
+        assert first.get(timeout=10).next_action == "sign"
+    finally:
+        turns.release()
+        second.get(timeout=20)
+
+
 def test_one_signature_is_not_used_for_two_things_at_once(world):
     one = world.register()
     signature = world.bob.sign(one, "provision", "plain")
