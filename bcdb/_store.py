@@ -88,8 +88,8 @@ class Store(AbstractContextManager["Store"], ABC):
 
         If the change raises, only its own writes are dropped. Changes run one after another, in the order of
         submission. ``origin`` is the number of its request for the log, from `next_origin`. A database reads what is
-        ``expected`` for all waiting changes at once. With ``more``, the change can wait until the next one is
-        submitted, or until `wake`, so that they are stored together.
+        ``expected`` for all waiting changes at once. With ``more``, the change can wait a moment for the next
+        one, or for `wake`, so that they are stored together.
         """
         self._refuse_unusable()
         return self._writer.submit(change, origin, expected, more=more)
@@ -155,7 +155,7 @@ class Store(AbstractContextManager["Store"], ABC):
         try:
             with backed_up(self._on_disk, Path(folder), compact=compact, verify=verify, progress=progress) as backup:
                 made = backup
-        except (Conflict, Unavailable):
+        except (Conflict, InputError, Unavailable):
             with suppress(Unavailable):
                 self.write(lambda transaction: transaction.note_backup(int(time.time()), has_failed=True))
             raise

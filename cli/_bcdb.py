@@ -115,7 +115,9 @@ def backup(
         folder = str(place / time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime()))
     with session.store() as store, session.progress("Backing up") as progress:
         made = store.backup(Path(folder).expanduser(), compact=compact, verify=not no_verify, progress=progress)
-    for old in sorted(place.glob("????-??-??T??????Z"))[:-keep] if keep else ():
+    # The new one stays, even if a wrong clock gave others a later name.
+    others = sorted(set(place.glob("????-??-??T??????Z")) - {Path(folder)}, reverse=True)
+    for old in others[keep - 1 :] if keep else ():
         shutil.rmtree(old)
     document = {name: getattr(made, name) for name in made.__struct_fields__ if name not in ("format", "version")}
     verified = "verified" if made.verified else "not verified"

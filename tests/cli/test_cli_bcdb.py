@@ -67,6 +67,12 @@ def test_only_the_last_backups_are_kept(cli, deployed):
     assert cli("bcdb", "restore", made, "--store", "new").status == 0
 
 
+def test_the_new_backup_is_kept_after_a_clock_was_ahead(cli, deployed):
+    (deployed / "backups" / "2999-01-01T030405Z").mkdir(parents=True)
+    made = cli("bcdb", "backup", "backups", "--keep", "1", "--json").document["folder"]
+    assert list((deployed / "backups").iterdir()) == [deployed / made]
+
+
 def test_what_is_there_is_never_written_over(cli, deployed):
     cli("bcdb", "backup", "saved")
     cli("bcdb", "export", "all.bcdb")

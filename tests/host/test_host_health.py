@@ -8,7 +8,7 @@ import time
 import pytest
 
 from workloadmanager.bcdb import Record
-from workloadmanager.errors import Conflict, Unavailable
+from workloadmanager.errors import Conflict, InputError, Unavailable
 from workloadmanager.threebot import Health, State
 
 from ..bcdb.cutting import Way
@@ -61,13 +61,14 @@ def test_a_store_whose_last_backup_is_old_needs_a_new_one(start, tmp_path):
     assert "workloadmanager bcdb backup" in found.next
 
 
-def test_a_backup_that_failed_is_reported_until_one_is_made(start, tmp_path):
+@pytest.mark.parametrize(("folder", "error"), [("taken", Conflict), ("not mounted/backup", InputError)])
+def test_a_backup_that_failed_is_reported_until_one_is_made(start, tmp_path, folder, error):
     """Also after a restart: other processes make backups."""
     manager = start(tmp_path / "store")
     (tmp_path / "taken").mkdir()
     (tmp_path / "taken" / "file").touch()
-    with pytest.raises(Conflict):
-        manager.store.backup(tmp_path / "taken")
+    with pytest.raises(error):
+        manager.store.backup(tmp_path / folder)
     manager.stop()
     manager = start(tmp_path / "store")
     found = check(manager.health(), "backup")
