@@ -182,6 +182,8 @@ def sign_user(
     A change is signed with the previous key, and needs the threebot id, and a counter above that of the change before.
     It can ``update`` the whole entry, ``edit`` the fields in the text, or ``remove`` the entry, with an empty text.
     """
+    if purpose not in ("update", "edit", "remove"):
+        raise InputError(f"the purpose must be one of update, edit, remove, not {purpose!r}", path="purpose")
     _utf8(json, "json")
     return key.sign_bytes(rules.user_bytes(json, tid=tid, counter=counter, purpose=purpose)).hex()
 

@@ -19,6 +19,7 @@ _SCHEME = re.compile(r"\s*([A-Za-z][A-Za-z0-9+.-]*)://")
 _DATABASE = re.compile(r"\s*postgres(ql)?:/|.*\bpassword\s*=", re.DOTALL)  # a Path keeps one slash of two
 _USER_AND_PASSWORD = re.compile(r"(:/+[^:]*:).*@", re.DOTALL)
 _PASSWORD_OPTION = re.compile(r"([\w%]*(?:password|%)[\w%]*\s*=).*", re.DOTALL)
+_IN_NO_PATH = re.compile("[\0\ud800-\udc7f\udd00-\udfff]")  # the other surrogates stand for bytes that are no UTF-8
 
 DATA_FILE = "data.mdb"  # the file of a store's directory that holds everything
 LOCK_FILE = "lock.mdb"  # the file beside it with LMDB's locks
@@ -39,7 +40,7 @@ def store_exists(path: str | Path) -> bool:
         Path(path, DATA_FILE).stat()
     except FileNotFoundError:
         return not (str(path) and is_folder(path))
-    except OSError:
+    except (OSError, ValueError):
         pass  # opening it says what is wrong
     return True
 
@@ -51,6 +52,8 @@ def is_database(path: str | Path) -> bool:
 
 def require_folder(path: str | Path) -> None:
     """Raise `InputError` unless a path is a folder. The message leaves out the path, which can have a password."""
+    if _IN_NO_PATH.search(str(path)):
+        raise InputError("a store needs a path without null characters and lone surrogates")
     if is_folder(path):
         return
     scheme = _SCHEME.match(str(path))

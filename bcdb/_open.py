@@ -60,7 +60,7 @@ def open_store(
         store: Store = import_postgres().open_postgres(named, waiting)
         return store
     require_folder(path)
-    if not named or "\0" in named:
+    if not named:
         raise InputError(f"a store needs a path: a directory, or {MEMORY}")
     return LmdbStore(open_directory(Path(path), map_size, allow_read_only=allow_read_only), waiting)
 

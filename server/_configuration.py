@@ -49,7 +49,7 @@ def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
     Raises:
         InputError: the file is missing, or not valid TOML.
     """
-    file = resolved(Path(), "secrets", file)
+    file = Path(resolved(Path(), "secrets", file))
     toml, folder = TomlFile.read(file, "configuration"), file.absolute().parent
     toml.tables_of = {name: option.table for name, option in OPTIONS.items() if name != "packages"}
     toml.check_keys(toml.tables, ("store", "serve", "web", "packages", "limits", "settings", "notify"))

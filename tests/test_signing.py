@@ -111,6 +111,8 @@ def test_a_purpose_that_is_none_is_refused_with_those_that_are():
     """When verifying too."""
     with pytest.raises(InputError, match="must be one of customer, provision, delete, farmer"):
         signing.verify(GOLDEN, "00" * 64, json=JSON, purpose="steal")
+    with pytest.raises(InputError, match="must be one of update, edit, remove"):
+        signing.sign_user(GOLDEN, "", tid=7, counter=1, purpose="delete")
 
 
 @pytest.mark.parametrize(("form", "length"), [("2020", 128), ("2019", 88)])

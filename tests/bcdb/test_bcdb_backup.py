@@ -7,10 +7,19 @@ import json
 import mmap
 import os
 import threading
+from functools import partial
 
 import pytest
 
-from workloadmanager.bcdb import LAYOUT, compact_store, examine_store, open_store, restore_store, upgrade_store
+from workloadmanager.bcdb import (
+    LAYOUT,
+    compact_store,
+    examine_store,
+    open_store,
+    restore_store,
+    store_exists,
+    upgrade_store,
+)
 from workloadmanager.bcdb._tables import INDEX
 from workloadmanager.errors import Conflict, InputError, Internal, NotFound, Unavailable
 
@@ -137,6 +146,16 @@ def test_a_path_that_the_system_refuses_is_an_error_of_ours(tmp_path, filled):
                 use(path)
     with pytest.raises(Unavailable, match="cannot be read: File name too long"):
         restore_store(refused, tmp_path / "new")
+
+
+@pytest.mark.parametrize("name", ["a\0b", "a\ud800b"])
+def test_a_path_that_no_file_can_have_is_refused(tmp_path, filled, name):
+    """`store_exists` leaves that to `open_store`."""
+    filled.backup(tmp_path / "backup")
+    assert store_exists(tmp_path / name)
+    for use in (open_store, filled.backup, compact_store, partial(restore_store, tmp_path / "backup")):
+        with pytest.raises(InputError, match="needs a path"):
+            use(tmp_path / name)
 
 
 def test_a_store_that_does_not_agree_with_itself_gets_no_verified_backup(tmp_path, filled):

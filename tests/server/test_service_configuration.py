@@ -193,6 +193,12 @@ def test_a_mistake_is_said_with_file_line_and_path(write, text):
     assert MISTAKES[text] in problem
 
 
+def test_an_empty_path_is_no_configuration():
+    """As a variable that is not set gives it."""
+    with pytest.raises(InputError, match="not a regular file"):
+        read_configuration("")
+
+
 def test_all_mistakes_are_said_at_once(write):
     """Those that are known already, of a file and of the command line, by the names that they have there."""
     text = 'stor = "x"\n[serve]\ninsecure = 1\n[limits]\nidle = 1\n'
