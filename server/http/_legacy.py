@@ -87,6 +87,8 @@ class LegacyRequest(Request):
         Some clients send no ``Content-Type``. ``data_json`` stays as it was sent, since nodes signed it.
         """
         value = await read_body(self, texts=("data_json",), any_type=True)
+        if value is None and kind is list:  # as Go writes an empty one
+            return []
         if not isinstance(value, kind):
             raise InputError(f"send a JSON {'object' if kind is dict else 'list'}")
         return value
@@ -162,6 +164,8 @@ async def _users(request: LegacyRequest) -> AsyncIterator[object]:
 
 async def _add_user(request: LegacyRequest) -> object:
     """Register a user without a signature."""
+    if not request.front.context.settings.newcomers:
+        raise PermissionDenied("only the operator adds users here; ask for an entry")
     entry = _entry(await request.json())
     try:
         return _user(await request.ask("users_register", {"json": entry}, _OPERATOR))

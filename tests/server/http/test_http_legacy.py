@@ -9,6 +9,7 @@ import pytest
 
 import workloadmanager
 from workloadmanager.server import Http
+from workloadmanager.signing import Key
 
 FAR = "http://10.0.0.1:8443"
 """An address that other machines reach."""
@@ -175,6 +176,23 @@ def test_a_node_signs_from_another_machine_that_a_workload_is_gone(legacy, world
         headers = {"authorization": authorization(node_id, key, world.clock.now)}
         assert legacy("DELETE", path, headers=headers, at=FAR).status_code == status
     assert world.state(made) == "deleted"
+
+
+def test_nobody_adds_a_user_if_the_operator_keeps_newcomers_out():
+    with (
+        workloadmanager.start(":memory:", http=Http(listen="127.0.0.1:0", legacy=True), newcomers=False) as manager,
+        httpx.Client(base_url=manager.addresses[0]) as client,
+    ):
+        refused = client.post("/explorer/users", json={"name": "eve", "pubkey": Key.generate().public_key})
+        assert (refused.status_code, manager.phonebook.list()) == (403, [])
+
+
+def test_a_node_without_interfaces_sends_null(legacy, world):
+    """As Go writes an empty list."""
+    path = f"/nodes/{world.south.node_id}"
+    for body, names in (('[{"name": "eth0"}]', ["eth0"]), ("null", [])):
+        assert legacy("POST", f"{path}/interfaces", content=body).status_code == 201
+        assert [each["name"] for each in legacy("GET", path).json()["ifaces"]] == names
 
 
 def test_memory_with_a_fraction_is_taken(legacy, world):
