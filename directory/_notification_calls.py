@@ -15,7 +15,10 @@ from ._entries import Notes
 ADDRESS = "{address}"
 """Stands for the address of a user in the URL of a service."""
 KINDS = ("waits", "fails", "ends")
-_BY_MAIL = ("mail", "brevo:", "resend:", "sendgrid:", "ses:", "smtp2go:", "sparkpost:")
+_BY_MAIL = (
+    *("mail", "azure:", "brevo:", "o365:", "postmark:", "resend:", "sendgrid:", "sendpulse:", "ses:", "smtp2go:"),
+    "sparkpost:",
+)
 """How the URLs of services that send mail begin."""
 _MAIL = re.compile(r"\w[\w.+-]*@[\w-]+(\.[\w-]+)*", re.ASCII)
 _OTHER = re.compile(r"[+@-]?\w[\w-]*|@\w[\w.-]*:[\w-]+(\.[\w-]+)*", re.ASCII)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Iterator, Mapping
+from contextvars import ContextVar
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
@@ -17,6 +19,10 @@ if TYPE_CHECKING:
 _FORM = re.compile(r"\w+://([^/?]*@)?[^/?@{}]+([/?].*)?")
 """The form of a URL in whose host there is no address of a user."""
 _SAMPLES = ("alice@example.org", "15551234567")
+
+# What apprise logs of a URL that it does not take can have the secrets in it.
+_reads_url = ContextVar("reads_url", default=False)
+logging.getLogger("apprise").addFilter(lambda _: not _reads_url.get())
 
 
 def mistakes_in_services(services: object) -> Iterator[tuple[str, str]]:
@@ -43,7 +49,11 @@ def _open(url: str, address: str, grid: str = "") -> NotifyBase | None:
     except InputError:
         return None
     target += f"{'&' if '?' in target else '?'}format=text"
-    return Apprise.instantiate(target, asset=AppriseAsset(app_id=grid, app_desc=grid))
+    before = _reads_url.set(True)
+    try:
+        return Apprise.instantiate(target, asset=AppriseAsset(app_id=grid, app_desc=grid))
+    finally:
+        _reads_url.reset(before)
 
 
 def send(url: str, address: str, title: str, body: str, *, grid: str) -> bool:

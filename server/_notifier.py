@@ -44,9 +44,14 @@ class Sent(msgspec.Struct, frozen=True, array_like=True):
     """What a person knows."""
 
     topics: frozenset[Topic] = frozenset()
-    until: int = 0  # no server sends before this time: one is sending now, or the service failed
+    until: int = 0  # a server is sending now, and no other changes this before that time
     failures: int = 0  # since the last message
     paced: int = 0  # the time up to which messages are used up
+    retry: int = 0  # when a service that failed is tried again
+
+    def allows_message(self, now: int) -> bool:
+        """Return whether the next message can be sent: neither a failure nor too many messages were just before."""
+        return self.retry <= now and self.paced + _PACE <= now + _AHEAD
 
 
 def _read_sent(reader: Reader, tids: Iterable[int]) -> dict[int, Sent]:
@@ -115,8 +120,12 @@ class Notifier(pykka.ThreadingActor):
                 found[customer].add((order.reservation_id, _ORDERED))
         waiting = defaultdict[str, dict[int, set[int]]](dict)
         for tid, told in sent.items():
-            if told.until <= now and (changed := found[tid] ^ told.topics):
-                waiting[wishes[tid].service][tid] = {number for number, _ in changed}
+            # Orders are noted also while messages wait, as they may fail meanwhile.
+            changed = {
+                number for number, does in found[tid] ^ told.topics if does == _ORDERED or told.allows_message(now)
+            }
+            if changed and told.until <= now:
+                waiting[wishes[tid].service][tid] = changed
         for service in waiting.keys() & context.services.keys():
             if service not in self.threads or not self.threads[service].is_alive():
                 arguments = waiting[service], wishes
@@ -161,22 +170,22 @@ class Notifier(pykka.ThreadingActor):
         changed = current.keys() ^ {each for each in told.topics if each[0] in reservation_ids}
         # That an order begins or ceases to wait is only noted, unless it failed.
         news = sorted(each for each in changed if each in (failed if each[1] == _ORDERED else current))
-        paced = max(told.paced, now) + _PACE * bool(news)
-        if not changed or told.until > now or paced > now + _AHEAD:
+        if told.until > now:
             return False
         known = msgspec.structs.replace(told, topics=told.topics ^ (changed - set(news)))
-        if not news:
-            self._replace(tid, told, known)
+        if not (news and told.allows_message(now)):
+            if known != told:
+                self._replace(tid, told, known)
             return False
         message = news if len(news) > _FEW else news[:1]
         claimed = msgspec.structs.replace(known, until=now + _CLAIM)
         if not self._replace(tid, told, claimed):  # another server was quicker
             return False
         is_sent = self._send(tid, wish, [(each, current.get(each, 0)) for each in message])
-        after = Sent(known.topics ^ set(message), paced=paced)
+        after = Sent(known.topics ^ set(message), paced=max(told.paced, now) + _PACE)
         if not is_sent:
             pause = _RETRY * 2 ** min(told.failures, _MOST_DOUBLED)
-            after = msgspec.structs.replace(known, until=now + pause, failures=told.failures + 1)
+            after = msgspec.structs.replace(known, retry=now + pause, failures=told.failures + 1)
             self._warn(f"{wish.service} did not take a message to user {tid}; the next try is in {pause} s")
         self._replace(tid, claimed, after)
         return is_sent and len(news) > len(message)

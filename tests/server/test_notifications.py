@@ -8,6 +8,8 @@ from receivers import serving_hooks, serving_mail
 from world import GUEST, OPERATOR, STRANGER, World, node, user
 
 import workloadmanager
+from workloadmanager.directory import url_for
+from workloadmanager.errors import InputError
 from workloadmanager.server import Http
 from workloadmanager.server._notifier import Notifier  # what is behind the doorway, to look when the test wants it
 
@@ -194,6 +196,31 @@ def test_a_mail_server_that_is_away_delays_no_other_service(grid, mail, hooks):
     assert mail.next()[1] == f"Order {order.id}: {AGREE}"
 
 
+def test_an_order_that_fails_while_messages_wait_is_told_later(grid, mail):
+    """Also if it began while the mail server was away."""
+    notifier = grid.notifier(mail=mail.url)
+    grid.wish(grid.alice, about=["fails"])
+    running = grid.bring("deploy")
+    grid.report(f"{running.id}-1", grid.north, "error")
+    mail.is_away = True
+    look(notifier)
+    declined = grid.bring("pay")
+    look(notifier)
+    grid.answer("decline", declined, grid.frank)
+    mail.is_away = False
+    grid.clock.now += 60
+    look(notifier)
+    assert mail.next()[1] == f"Order {running.id}: Look at what failed"
+    assert not mail.is_empty()
+    assert mail.next()[1] == f"Order {declined.id}: It was declined, or not signed and paid in time"
+
+
+def test_the_log_has_no_secret_of_a_url_with_a_mistake(caplog):
+    with pytest.raises(InputError, match="apprise does not take this URL"):
+        Http(url=GRID, notify={"telegram": "tgram://hunter2/{address}"})
+    assert "hunter2" not in caplog.text
+
+
 NAMES = ["alice", "@alice", "@alice:matrix.example", "+41791234567", "-1001234"]
 NO_NAMES = (
     *(
@@ -255,6 +282,11 @@ def test_an_address_that_could_be_more_than_one_is_refused(shared, service, addr
     """Or another path, or an option of the service."""
     wishes = {"tid": shared.bob.tid, "service": service, "address": address}
     assert shared.refused("users_set_notifications", **wishes).path == "address"
+
+
+@pytest.mark.parametrize("scheme", ["mailgun", "o365", "postmark", "sendgrid", "sendpulse"])
+def test_other_services_for_mail_take_mail_addresses(scheme):
+    assert url_for(f"{scheme}://account/{{address}}", "bob@example.org") == f"{scheme}://account/bob%40example.org"
 
 
 def test_each_kind_of_address_arrives_as_it_is(grid, mail, hooks):
