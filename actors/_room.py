@@ -18,11 +18,11 @@ from ._held import HELD
 ROOMS = "reserved_room"
 """The collection with the sums, by node id."""
 
-_ADDED: Key = 2
-"""The key of the document with the highest id of the reservations that are in the sums.
+_ADDED: Key = 0
+"""The key of the document that says which reservations are in the sums. Earlier versions read it from archives, too."""
 
-Raise it with each change of `reserved_by`: the sums are made again if they have no such document.
-"""
+_RULES = 2
+"""The version of `reserved_by`. Raise it with each change there: sums of other versions are made again."""
 
 _MANY = 250
 """How many new reservations are added to the sums in one transaction."""
@@ -108,7 +108,7 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
         for node_id, room in reserved_by(case).items() if case else ():
             rooms[node_id] = rooms[node_id].plus(room)
     _add(transaction, rooms)
-    transaction.put_document(ROOMS, _ADDED, _encode(last))
+    transaction.put_document(ROOMS, _ADDED, _encode((last, 0, _RULES)))  # earlier versions need the second number
     return last < newest
 
 
@@ -123,4 +123,5 @@ def _add(transaction: Transaction, rooms: Mapping[str, Room]) -> None:
 def _last_added(reader: Reader) -> int:
     """Return the highest id in the sums; 0 if there are none, or another version of the rules made them."""
     stored = reader.document(ROOMS, _ADDED)
-    return 0 if stored is None else msgspec.msgpack.decode(stored, type=int)
+    last, _, *rules = [0, 0] if stored is None else msgspec.msgpack.decode(stored, type=list[int])
+    return last if rules == [_RULES] else 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+import msgpack
 import pytest
 from world import OPERATOR, World
 
@@ -109,6 +110,15 @@ def test_a_workload_that_failed_keeps_its_room_as_it_can_be_tried_again(world: W
     world.call("nodes_find")  # it is in the sums from now on
     world.report(f"{one.id}-1", world.north, "error")
     refused(world, disks(world, 1))
+
+
+def test_the_sums_have_the_form_that_earlier_versions_read_from_an_archive(world: World) -> None:
+    """Lists of numbers: one for each node, and under 0 one that begins with the last id."""
+    one = world.bring("deploy", disks(world, 60))
+    world.call("nodes_find")
+    with world.manager.store.read() as reader:
+        sums = {key: msgpack.unpackb(body) for key, body in reader.documents("reserved_room")}
+    assert (sums.keys(), sums[0][:2]) == ({0, world.north.node_id}, [one.id, 0])
 
 
 def test_a_node_that_did_not_tell_what_it_has_refuses_nothing(world: World) -> None:
