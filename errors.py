@@ -88,6 +88,11 @@ class WorkloadManagerError(Exception):
         """Return the path, if there is one, and the sentence."""
         return f"{self.path}: {self.message}" if self.path else self.message
 
+    @property
+    def problems(self) -> tuple[Problem, ...]:
+        """All mistakes: those in ``errors``, or else the error itself as the only one."""
+        return self.errors or (Problem(self.message, self.path),)
+
     def as_dict(self) -> dict[str, Any]:
         """Return the parts that are known as plain data: kind, message, path, call, errors."""
         errors = [problem.as_dict() for problem in self.errors]
@@ -119,6 +124,12 @@ class InputError(WorkloadManagerError):
         if kept != found:
             kept += (Problem(f"these are the first {_MOST_PROBLEMS} of {len(found):,} mistakes"),)
         return cls(f"{len(found):,} mistakes: {'; '.join(map(str, kept))}", call=call, errors=kept)
+
+    @classmethod
+    def raise_if_any(cls, problems: Iterable[Problem]) -> None:
+        """Raise one error for all problems, unless there are none."""
+        if found := tuple(problems):
+            raise cls.of(found)
 
 
 class SchemaError(InputError):

@@ -17,8 +17,7 @@ T = TypeVar("T")
 def check_numbers(**arguments: int) -> None:
     """Refuse negative arguments, all at once."""
     problems = [Problem(f"must be 0 or more, not {value}", path=name) for name, value in arguments.items() if value < 0]
-    if problems:
-        raise InputError.of(problems)
+    InputError.raise_if_any(problems)
 
 
 class Page:

@@ -86,8 +86,8 @@ class SetWorkloadResult(_ReportingCall):
         node_id = own_node(self._caller, node_id)
         gwid = rules.parse_gwid(global_workload_id, path="global_workload_id")
         size = len(result.message.encode()) + len(result.data_json.encode())
-        if problems := rules.check_document_size(size, self._context.settings, what="the result", path="result"):
-            raise InputError.of(problems)
+        too_large = rules.check_document_size(size, self._context.settings, what="the result", path="result")
+        InputError.raise_if_any(too_large)
         report = rules.Report(int(result.state), result.message, result.data_json, result.signature or None)
         _, node_id = self._reporter(gwid, node_id, path="global_workload_id", report=report)
         event = rules.ResultReported(gwid.workload_id, node_id, result)

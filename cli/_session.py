@@ -86,8 +86,7 @@ class Session(typer.Context):
             elif name in NO_TEXTS:
                 problems.append(Problem(f"{name} cannot be set here", path="--set"))
             settings[name] = _read_value(value)
-        if problems:
-            raise InputError.of(problems)
+        InputError.raise_if_any(problems)
         return settings
 
     @cached_property

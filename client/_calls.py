@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 
 from ..actors import CALLS, CallActor, call_of, larger_reply, schemas_of
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
-from ..errors import Problem, WorkloadManagerError
+from ..errors import WorkloadManagerError
 from ..models import FOLDER
 from ..rules import parse_gwid, turn_of
 from ..schema import NOT_SET, Registry, Schema
@@ -68,8 +68,7 @@ def lacking(error: WorkloadManagerError, call: str) -> str:
     if error.message.startswith("there is no command"):
         return f"call {call}"
     known = schemas_of(call_of(ALL_CALLS[call]), REGISTRY).input.properties
-    mistakes = error.errors or (Problem(error.message, error.path),)
-    unknown = {each.path for each in mistakes if _UNKNOWN.match(each.message)}
+    unknown = {each.path for each in error.problems if _UNKNOWN.match(each.message)}
     names = ", ".join(each.name for each in known if each.name in unknown)
     return f"argument {names} of {call}" if names else ""
 

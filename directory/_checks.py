@@ -38,8 +38,7 @@ def same_name(name: str) -> str:
 
 def refuse(problems: Iterable[Problem]) -> None:
     """Raise an `InputError` with the first fifty problems, if there are any."""
-    if found := tuple(islice(problems, _MOST_PROBLEMS)):
-        raise InputError.of(found)
+    InputError.raise_if_any(islice(problems, _MOST_PROBLEMS))
 
 
 def checked(value: object, kind: type[T], path: str) -> T:

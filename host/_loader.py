@@ -101,8 +101,7 @@ class Loader:
             with self.registry.all_or_nothing():
                 self._check_collections(manifest)
                 stage = Stage.REQUIREMENTS
-                if problems := [*self._missing_packages(manifest), *_missing_distributions(manifest)]:
-                    raise SchemaError.of(problems)
+                SchemaError.raise_if_any([*self._missing_packages(manifest), *_missing_distributions(manifest)])
                 stage = Stage.MODELS
                 self._add_models(manifest)
                 stage = Stage.ACTORS
@@ -135,8 +134,7 @@ class Loader:
                 owner = f" of the package {self._owners[schema.url]}" if schema.url in self._owners else ""
                 message = f"{schema.url} is already the url of another schema, in {known.source}{owner}; choose another"
                 problems.append(Problem(message, source=schema.source, line=schema.line))
-        if problems:
-            raise SchemaError.of(problems)
+        SchemaError.raise_if_any(problems)
         models = self.registry.add_folder(folder)
         self.registry.resolve()
         self._owners.update({schema.url: manifest.name for schema in models})

@@ -106,8 +106,7 @@ class _ManifestFile(TomlFile):
         for key, value in settings.items():
             if not isinstance(value, str | int | float | bool):
                 self.refuse("a setting is a text, a number, true or false", f"settings.{key}")
-        if self.problems:
-            raise SchemaError.of(self.problems)
+        SchemaError.raise_if_any(self.problems)
         return manifest
 
     def _source(self, source: Mapping[str, Any], key: str, fits: Callable[[str], object], rule: str) -> str:
@@ -269,8 +268,7 @@ class Records(dict[str, PackageRecord]):
 
     def fail(self, name: str, root: Path, stage: Stage, error: WorkloadManagerError, version: str = "") -> None:
         """Record that a package failed, with the error that stopped it."""
-        errors = error.errors or (Problem(error.message, path=error.path),)
-        self.keep(PackageRecord(name, root, PackageStatus.FAILED, stage, str(error), errors, version))
+        self.keep(PackageRecord(name, root, PackageStatus.FAILED, stage, str(error), error.problems, version))
 
 
 def discover(paths: Iterable[str | Path], records: Records) -> dict[str, Manifest]:

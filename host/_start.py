@@ -181,8 +181,7 @@ def read_fields(
         made = kind(**{name: value for name, value in given.items() if name in known})
     except InputError as error:
         found += error.errors
-    if found := [*found, *more]:
-        raise InputError.of(found)
+    InputError.raise_if_any([*found, *more])
     return made
 
 

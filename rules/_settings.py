@@ -29,8 +29,7 @@ class Settings:
 
     def __post_init__(self) -> None:
         """Raise one `InputError` for all invalid settings, with their names as paths."""
-        if problems := [problem for each in fields(self) if (problem := _check(each, getattr(self, each.name)))]:
-            raise InputError.of(problems)
+        InputError.raise_if_any(filter(None, (_check(each, getattr(self, each.name)) for each in fields(self))))
 
 
 def _check(field: Field[Any], value: object) -> Problem | None:

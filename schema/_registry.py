@@ -76,8 +76,7 @@ def read_blocks(docstring: str) -> Blocks:
         if opened["name"] in found:
             problems.append(Problem(f"there are two blocks '{opened['name']}'", line=number))
         found[opened["name"]] = Block(textwrap.dedent("\n".join(inside)), number)
-    if problems:
-        raise SchemaError.of(problems)
+    SchemaError.raise_if_any(problems)
     help_text = re.sub(r"\n{3,}", "\n\n", inspect.cleandoc("\n".join(help_lines))).strip()
     return Blocks(found.get("in"), found.get("out"), found.get("acl"), help_text)
 
@@ -189,8 +188,7 @@ class Registry:
             if url not in self._by_url:
                 known = self._by_url if len(problems) < _MOST_GUESSES else ()
                 problems.append(Problem(_unknown(url, known), path, source, line))
-        if problems := problems or self._endless():
-            raise SchemaError.of(problems)
+        SchemaError.raise_if_any(problems or self._endless())
 
     def _endless(self) -> list[Problem]:
         """Return the first property through which an object contains itself."""
@@ -224,8 +222,7 @@ class Registry:
     def _read(self, drafts: list[Draft], problems: list[Problem]) -> list[Schema]:
         """Return the schemas of drafts. Raises `SchemaError` for ``problems`` and for their own mistakes."""
         schemas = [self._schema_of(draft, problems) for draft in drafts]
-        if problems:
-            raise SchemaError.of(problems)
+        SchemaError.raise_if_any(problems)
         return schemas
 
     def _schema_of(self, draft: Draft, problems: list[Problem]) -> Schema:

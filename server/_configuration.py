@@ -113,7 +113,7 @@ def _collect(
     try:
         return read(*arguments)
     except WorkloadManagerError as error:
-        for each in error.errors or (Problem(error.message, error.path),):
+        for each in error.problems:
             placed = configuration.placed(Problem(each.message, path.format(each.path)))
             problems.append(each if each.source else placed)
         return None
@@ -290,8 +290,7 @@ def read_secrets(file: Path) -> SecretsFile:
     except InputError as error:
         for each in error.errors:
             toml.refuse(each.message, each.path.removeprefix("gedis."))
-    if toml.problems:
-        raise InputError.of(toml.problems)
+    InputError.raise_if_any(toml.problems)
     return SecretsFile(found, tuple(keys), notify)
 
 

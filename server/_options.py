@@ -68,8 +68,7 @@ class Limits:
             value, least = getattr(self, each.name), _LEAST.get(each.name, 1)
             if not isinstance(value, int) or isinstance(value, bool) or value < least:
                 problems.append(Problem(f"must be a whole number from {least}, not {shown(value)}", path=each.name))
-        if problems:
-            raise InputError.of(problems)
+        InputError.raise_if_any(problems)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -252,8 +251,7 @@ class _OptionReader:
 
     def finish(self, addresses: tuple[Address, ...]) -> None:
         """Raise an error with every mistake, or set the addresses."""
-        if self._problems:
-            raise InputError.of(self._problems)
+        InputError.raise_if_any(self._problems)
         object.__setattr__(self._options, "addresses", addresses)
 
 

@@ -73,7 +73,7 @@ class OrderForm:
 
     def note(self, error: WorkloadManagerError) -> None:
         """Note why an order was refused, if possible at the fields that caused it."""
-        for each in error.errors or (error,):
+        for each in error.problems:
             name = next((_FIELDS[word] for word in re.findall("[a-z_]+", each.path)[::-1] if word in _FIELDS), "all")
             number = int(next(iter(re.findall(r"\[(\d+)\]", each.path)), 0))
             if name not in _ONCE:

@@ -62,8 +62,7 @@ def texts_of(arguments: Mapping[str, Any], required: tuple[str, ...], optional: 
             problems.append(Problem(f"must be a text, not {shown(value)}", path=name))
         elif not value and name in required:
             problems.append(Problem("is missing", path=name))
-    if problems:
-        raise InputError.of(problems)
+    InputError.raise_if_any(problems)
     return {name: arguments.get(name) or "" for name in names}
 
 

@@ -108,9 +108,8 @@ class EndpointHandler:
         except (InputError, NotFound) as error:
             if not problems:
                 raise
-            problems += error.errors or [Problem(error.message, error.path)]  # all mistakes at once
-        if problems:
-            raise InputError.of(problems)
+            problems += error.problems  # all mistakes at once
+        InputError.raise_if_any(problems)
         if endpoint.entries:
             return await self._page(request, caller, {**arguments, **named}, reply)
         return self._reply(request, reply, is_dry=bool(arguments.get("dry_run")), is_new=not earlier)
@@ -120,7 +119,7 @@ class EndpointHandler:
     ) -> Response:
         """Return the response for an error, with the location of each mistake in the request."""
         error.call = error.call or self._route.name
-        mistakes = error.errors or ([Problem(error.message, error.path)] if error.path else [])
+        mistakes = error.problems if error.errors or error.path else ()
         return refusal(error, caller, [self._locate(each, request, body) for each in mistakes])
 
     def _arguments_in(self, body: Any, others: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ANN401 - JSON data

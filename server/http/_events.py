@@ -205,8 +205,7 @@ class Streams:
         given, problems = read_query(request, EVENTS, self._front)
         if not re.fullmatch(r"[0-9]{1,18}", given.setdefault("reservation_id", "0")):
             problems.append(Problem("must be a whole number", "reservation"))
-        if problems:
-            raise InputError.of(problems)
+        InputError.raise_if_any(problems)
         for name in given.keys() & {"node_id", "customer_tid"}:
             given[name] = await asyncio.to_thread(id_of, self._front.context, name, given[name])
         subscription = Subscription(caller, **{**given, "reservation_id": int(given["reservation_id"])})
