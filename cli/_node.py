@@ -244,15 +244,14 @@ def _show(session: Session, node: Record) -> None:
     found: Record = next((each for each in in_farm if each.node_id == node.node_id), blank)
     shown = replace(node, approved=found.approved)  # the entry only tells who was approved explicitly
     text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading
-    paused = getattr(found, "paused", False)  # earlier servers do not have it
     offer = {"kinds": found.kinds, "images": found.images, "public_ip6": found.public_ip6, "waits": not found.approved}
-    session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": paused}, text)
+    session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
     if found.kinds:
         session.note(f"It runs {_offer(found)}.")
     if not found.approved:
         session.note("It gets no orders until its farmer or the operator approves it.")
         session.next_step(f"node approve {quote(found.name or node.node_id)}")
-    elif paused:
+    elif found.paused:
         session.note("It gets no new orders, as its farmer paused it.")
         session.next_step(f"node resume {quote(found.name or node.node_id)}")
 
@@ -294,7 +293,7 @@ def _columns_of(nodes: Sequence[Record]) -> Sequence[Column]:
     def taken(node: Record) -> str:
         if not node.approved:
             return "nothing: waits for approval"
-        return "nothing: paused" if getattr(node, "paused", False) else _offer(node)
+        return "nothing: paused" if node.paused else _offer(node)
 
     orders = {node.node_id: taken(node) for node in nodes}
     takes = Column("takes", lambda node: orders[node.node_id], folds=True)

@@ -29,7 +29,7 @@ WORKLOADS = (
     Column("workload", lambda each: each.workload_id),
     Column("node", lambda each: each.node_id),
     Column("status", lambda each: each.status),
-    Column("address", lambda each: getattr(each, "address", "")),  # which version 0.1.0 does not know
+    Column("address", lambda each: each.address),
     Column("message", lambda each: each.message, folds=True),
 )
 History = Annotated[bool, Option("--history", help="Also show what happened to it.")]
@@ -146,8 +146,7 @@ def list_reservations(
 
     def end(reservation: Record) -> str:
         """Return the end that counts, which can be later than the ordered one. Earlier servers do not tell it."""
-        ends = getattr(statuses[reservation.id], "ends", 0)
-        return minute(ends or reservation.data_reservation.expiration_reservation)
+        return minute(statuses[reservation.id].ends or reservation.data_reservation.expiration_reservation)
 
     columns = [
         each._replace(text=end) if each.title == "expires (UTC)" else each._replace(folds=False)
@@ -192,7 +191,7 @@ def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", ye
         return
     if not yes:
         status = session.manager.reservation_get(reservation_id=reservation, status=True).status
-        about = "; ".join([status.summary, *getattr(status, "warnings", ())])
+        about = "; ".join([status.summary, *status.warnings])
         message = f"this ends reservation {reservation} for everybody who uses it ({about}): confirm with --yes"
         raise InputError(message, path="--yes")
     reply = session.ask_as_person("sign_delete", reservation_id=reservation)

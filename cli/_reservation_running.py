@@ -33,7 +33,7 @@ def costs(prices: Iterable[tuple[str, str, int]]) -> str:
 
 def told(reply: Record, name: str) -> Record:
     """Return a list in the status of a reply. It is empty without a reply, or if an earlier server does not tell it."""
-    return getattr(reply.status, name, ()) if reply else ()
+    return getattr(reply.status, name) if reply else ()
 
 
 def say_costs(session: Session, reply: Record, purpose: str, signer: int = 0) -> None:

@@ -62,8 +62,8 @@ def attention(session: Session) -> None:
     """
     reply = session.manager.reservations_attention()
     session.rows(reply, reply.actors, columns=COLUMNS, empty="Nobody has to act.")
-    if clock := getattr(reply, "clock", ""):  # earlier servers do not send it
-        session.note(clock)
+    if reply.clock:
+        session.note(reply.clock)
         session.next_step("clock confirm")
 
 

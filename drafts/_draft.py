@@ -12,18 +12,16 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ..errors import InputError, NotFound, Unavailable
 from ..models.documents import NodeEntry
-from ..rules import Room, total_of
+from ..rules import OPEN, Room, total_of
 from ._network import Network, make_network, sealed
 from ._wish import FLIST, IMAGE, Container, Part, Wish
 
 Manager: TypeAlias = Any
 """A workload manager, a client, or another object with the calls as methods and the ``directory``."""
 FoundNode: TypeAlias = Any
-"""A node as `nodes_find` returns it. Earlier servers do not know of approval, pauses or offers."""
+"""A node as `nodes_find` returns it. What earlier servers do not tell has its default."""
 
 BOUNDLESS = Room(*[2**60] * len(Room._fields))
-ALIVE = ["create", "sign", "pay", "deploy", "delete"]
-"""The states of reservations whose networks exist or will exist."""
 SILENT = 86400
 OFFERS = {
     "container": "containers",
@@ -110,7 +108,7 @@ def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Fou
             where = f" in {wish.country}" if wish.country else ""
             if everywhere:
                 why = "is approved: its farmer does it with workloadmanager node approve NODE"
-                if any(getattr(node, "approved", True) for node in everywhere):
+                if any(node.approved for node in everywhere):
                     why = "gets new orders: farmers paused them, as for a repair; try again later"
                 raise Unavailable(f"no node{where} {why}")
             raise NotFound(f"there is no node{where} yet", next_step="node run --farm NAME")
@@ -162,9 +160,10 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
     farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
     found = {node.node_id: node for farm_id in farms for node in manager.nodes_find(farm_id=farm_id).nodes}
     # If a server leaves a node out of a long list, its offer is unknown, and the registration decides.
-    nodes = [found.get(each, SimpleNamespace(node_id=each, kinds=OFFERS, total=BOUNDLESS)) for each in node_ids]
+    unknown = {"kinds": OFFERS, "images": (), "total": BOUNDLESS, "approved": True, "paused": False}
+    nodes = [found.get(each, SimpleNamespace(node_id=each, **unknown)) for each in node_ids]
     for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
-        if not getattr(node, "approved", True):
+        if not node.approved:
             message = f"{name} is not approved: its farmer does it with workloadmanager node approve {quote(name)}"
             raise Unavailable(message, path="nodes")
         if not _takes_orders(node):
@@ -179,13 +178,13 @@ def _needs(parts: Iterable[Part]) -> set[str]:
 
 
 def _takes_orders(node: FoundNode) -> bool:
-    return getattr(node, "approved", True) and not getattr(node, "paused", False)
+    return bool(node.approved and not node.paused)
 
 
 def _offer_of(node: FoundNode) -> frozenset[str]:
     """Return what a node offers, as in `OFFERS`. Nodes that do not say it run everything, from flists."""
-    kinds = getattr(node, "kinds", ()) or OFFERS.keys() - {"docker", "flist"}
-    offer = frozenset({*kinds, *(getattr(node, "images", ()) or ("flist",))})
+    kinds = node.kinds or OFFERS.keys() - {"docker", "flist"}
+    offer = frozenset({*kinds, *(node.images or ("flist",))})
     return offer - {"kubernetes"} if _has_no_ssd(node.total) else offer  # its machines are always on SSD
 
 
@@ -199,7 +198,7 @@ def _in_words(room: Room) -> str:
 
 def _network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wish) -> Network:
     """Make a network whose name and range differ from the customer's other networks."""
-    reservations = manager.reservation_list(customer_tid=tid, state=ALIVE).reservations
+    reservations = manager.reservation_list(customer_tid=tid, state=list(OPEN)).reservations
     others = [network for each in reservations for network in each.data_reservation.networks]
     taken = {network.name for network in others}
     names = chain([wish.network], (f"{wish.network}-{number}" for number in count(2)))

@@ -192,8 +192,7 @@ def answers_at(data: Data, workloads: Iterable[WorkloadStatus]) -> Answers:
     for each in workloads:
         if each.status == "ok":
             number = parse_gwid(each.workload_id).workload_id
-            reported = getattr(each, "address", "")  # in replies of earlier servers, there is none
-            for address in dict.fromkeys(filter(None, (ordered.get(number), reported))):
+            for address in dict.fromkeys(filter(None, (ordered.get(number), each.address))):
                 host = f"[{address}]" if address.count(":") > 1 and "]" not in address else address
                 part = found.inside if _is_inside(address) else found.outside
                 part.append(f"http://{host}" if number in containers else host)
