@@ -32,6 +32,7 @@ from ._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook
 from ._documents import Documents, History
 from ._lost_nodes import give_up_node as give_up_node  # for the directory alone
 from ._meters import ELSEWHERE, Happened, Meter, Meters, RateLimit
+from ._meters import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
 from ._reading import Page, check_numbers, reserved_rooms
 from ._repeats import LONGEST_KEY as LONGEST_KEY  # for the server alone
 from ._room import forget_rooms

@@ -8,6 +8,7 @@ from time import monotonic
 from typing import NamedTuple
 
 from ..bcdb import Histogram, Store
+from ..words import DAY, HOUR
 
 LONG = 1.0
 """The log has a warning for each call that takes more seconds than this."""
@@ -19,7 +20,7 @@ _BOUNDS = (
 _KINDS = ("input", "not_found", "permission", "conflict", "overloaded", "unavailable", "internal")
 _OTHER = "other"
 _LONGEST_NAME = 128
-_HOUR, _DAY = 3600.0, 86_400.0
+POLL_SILENCE = 600  # seconds without a poll after which a node is silent
 
 
 class Meter:
@@ -63,7 +64,7 @@ class Polls:
         if node_id not in self.seen and (len(self.seen) >= self._most or len(node_id) > _LONGEST_NAME):
             self.left_out += 1
             return False
-        self.seen[node_id], self._store_at[node_id] = now, now + _HOUR
+        self.seen[node_id], self._store_at[node_id] = now, now + HOUR
         return True
 
     def forget(self, node_id: str) -> None:
@@ -75,9 +76,9 @@ class Polls:
         """Return the seconds since the last poll of each node, with its id, unsorted. It forgets nodes after a day."""
         now, seen = self._clock(), self.seen.copy()
         for node_id, when in seen.items():
-            if now - when >= _DAY:
+            if now - when >= DAY:
                 self.forget(node_id)
-        return [(now - when, node_id) for node_id, when in seen.items() if now - when < _DAY]
+        return [(now - when, node_id) for node_id, when in seen.items() if now - when < DAY]
 
 
 class Meters:

@@ -1,13 +1,12 @@
 """The status of reservations, which calls add to their reply on request."""
 
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from functools import cache
 
 import msgspec
 
 from .. import rules
 from ..bcdb import Filter, Reader, stored_clock
-from ..errors import NotFound
 from ._context import Context
 
 _PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status")
@@ -43,7 +42,7 @@ class Statuses:
         self._new_workload, self._new_task, self._new_price, self._new_refund, self._new = (
             context.registry.get(f"tfgrid.workloads.{part}.1").type for part in _PARTS
         )
-        self._names: dict[int, str] = {}
+        self._name = cache(context.name_of)
 
     def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = ()) -> object:
         """Return the status of a reservation, with the price of a later end: by default, of what was asked for last."""
@@ -69,10 +68,3 @@ class Statuses:
     def _prices(self, case: rules.Case, prices: Iterable[rules.Price]) -> list[object]:
         reference = f"order {case.reservation.id}"
         return [self._new_price(**msgspec.structs.asdict(each), reference=reference) for each in prices]
-
-    def _name(self, tid: int) -> str:
-        if tid not in self._names:
-            self._names[tid] = f"threebot {tid}"
-            with suppress(NotFound):
-                self._names[tid] = self._context.phonebook.get(tid).name
-        return self._names[tid]

@@ -3,6 +3,7 @@
 import heapq
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import islice
 
 from ..errors import InputError, Internal
 from ..released import with_released
@@ -64,6 +65,10 @@ class Reader:
             return
         for key, _ in self._view.scan(PENDING, prefix, prefix + keys.HIGHEST):
             yield keys.pair(key[len(prefix) :])
+
+    def count_pending(self, node_id: str, most: int = 1000) -> int:
+        """Return the length of the node's queue. Longer ones than ``most`` are not counted to the end."""
+        return sum(1 for _ in islice(self.pending(node_id), most))
 
     def queues(self, after: str = "") -> Iterator[tuple[str, int, int]]:
         """Yield ``(node id, reservation id, workload id)``, the first row of each queue, for all nodes after one."""

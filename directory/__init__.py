@@ -4,10 +4,12 @@ from ..actors import calls_in
 from ..models.documents import FarmEntry, NodeEntry, Proof, UserEntry
 from . import _farmer_calls, _find_calls, _node_calls, _notification_calls, _user_calls
 from ._checks import LONGEST_NAME as LONGEST_NAME  # "as" marks what is for the server alone
+from ._checks import LONGEST_NODE_ID as LONGEST_NODE_ID
 from ._checks import LONGEST_TEXT as LONGEST_TEXT
 from ._checks import MOST_IN_A_LIST as MOST_IN_A_LIST
 from ._checks import errors_by_argument, same_name
 from ._directory import Directory
+from ._find_calls import ENTRY_SILENCE as ENTRY_SILENCE
 from ._find_calls import NodeRoom, rooms_of_nodes, rooms_together
 from ._find_calls import nodes_with_room as nodes_with_room
 from ._notification_calls import ADDRESS as ADDRESS

@@ -15,7 +15,7 @@ from ._calls import EntryCall, is_in
 from ._checks import LONGEST_NODE_ID
 from ._entries import AVAILABILITY
 
-_SILENT = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so a silent node has missed two reports
+ENTRY_SILENCE = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so a silent one has missed two
 _SIZE = 300  # the approximate size of a node in the reply, in bytes
 
 
@@ -60,7 +60,7 @@ def rooms_of_nodes(context: Context, farm_id: int = 0) -> list[NodeRoom]:
         node.reserved = reserved.get(node.node_id, NOTHING)
         node.availability = availability.get(node.node_id, AVAILABLE)
         node.seen = max(node.updated, node.availability.seen, polled.get(node.node_id, 0))
-        node.is_silent = now - node.seen > _SILENT
+        node.is_silent = now - node.seen > ENTRY_SILENCE
     return nodes
 
 

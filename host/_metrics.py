@@ -69,7 +69,7 @@ class _Snapshot(Collector):
         with self._runtime.context.store.read() as reader:
             queues = list(islice(reader.queues(), _MOST_QUEUES))
             for node_id, reservation_id, _ in nsmallest(_MOST_NODES, queues, key=lambda queue: queue[1]):
-                entries.append((sum(1 for _ in islice(reader.pending(node_id), _MOST_ENTRIES)), {"node": node_id}))
+                entries.append((reader.count_pending(node_id, _MOST_ENTRIES), {"node": node_id}))
                 since = history.since(reader.history(reservation_id)) or self._now
                 ages.append((max(self._now - since, 0), {"node": node_id}))
         yield _gauge("queue_nodes", f"Nodes with waiting work; at most {_MOST_QUEUES} are counted.", len(queues))

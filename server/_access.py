@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ..actors import Actor, Caller, Context, Role, id_of
+from ..directory import LONGEST_NODE_ID
 from ..errors import InputError, NotFound, Overloaded, PermissionDenied
 from ..rules import login_bytes, verifies
 from ..schema import NOT_SET, near_miss, shown
@@ -198,7 +199,6 @@ def remember(kept: OrderedDict[Any, Any], key: object, value: object, most: int 
 
 _TID = re.compile(r"[1-9][0-9]{0,9}")
 _NUMBER = re.compile(r"[-+]?[\d.]+")
-LONGEST_NODE_ID = 255
 _SHORTEST, _FEWEST = 20, 8
 """The least number of characters in a secret, and of different ones, so that nobody guesses it."""
 _SECRET = re.compile(r"[A-Za-z0-9._~-]+")

@@ -2,7 +2,6 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
-from itertools import islice
 from shlex import quote
 
 from ..bcdb import Filter
@@ -16,7 +15,6 @@ _MOST_DRAWN = 500
 """With more than `_MOST_SQUARES` nodes, the farms share this number. Larger farms show only nodes that need a look."""
 _SMALL_FROM = 200
 """Farms with more nodes have small squares."""
-_MOST_WAITING = 1000
 _MOST_NAMED = 5
 _RESOURCES = (("cpu", "CPU", "cores"), ("memory", "Memory", "MiB"), ("ssd", "SSD", "GiB"), ("hdd", "Disk", "GiB"))
 
@@ -86,7 +84,7 @@ def _silence(visit: Visit, node: NodeRoom) -> str:
 def _waiting(visit: Visit, node_id: str) -> str:
     """Return how many workloads wait for a node, such as ``2 workloads wait for it``; empty for none."""
     with visit.site.context.store.read() as reader:
-        number = sum(1 for _ in islice(reader.pending(node_id), _MOST_WAITING))
+        number = reader.count_pending(node_id)
     return f"{count(number, 'workload')} wait{'s' * (number == 1)} for it" if number else ""
 
 

@@ -10,8 +10,9 @@ from starlette.datastructures import QueryParams
 from starlette.requests import Request as HttpRequest
 from starlette.responses import Response
 
-from ..actors import Caller, Context, Request, Role, sees_queues
+from ..actors import POLL_SILENCE, Caller, Context, Request, Role, sees_queues
 from ..address import parse_address
+from ..directory import ENTRY_SILENCE
 from ..errors import InputError, NotFound
 from ..host import Health
 from ..rules import Case, Purpose, total_of
@@ -28,9 +29,6 @@ LATER = (Purpose.extend, Purpose.extend_paid)
 """The purposes that are about a later end."""
 EVERYBODY = 100_000
 """The limit for lists of all people and nodes that have to act."""
-
-_SILENT = 600  # seconds without a poll after which a node is silent
-_OLD = 1200  # the same for updates of its entry, which count if no poll is known: after a day, or a server start
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -163,10 +161,7 @@ class Visit:
 
     def _person(self, tid: int) -> str:
         """Return the name of a user."""
-        try:
-            return isolated(self.site.context.phonebook.get(tid).name)
-        except NotFound:
-            return f"threebot {tid}"
+        return isolated(self.site.context.name_of(tid))
 
     def key(self, tid: int) -> str:
         """Return the public key of a user; empty for unknown users."""
@@ -190,8 +185,7 @@ class Visit:
     def nodes(self, node_ids: Sequence[str]) -> Mapping[str, str]:
         """Return the names of nodes by id. Nodes without a name have a short id instead."""
         if unknown := [node_id for node_id in node_ids if node_id not in self._names]:
-            names_of = getattr(self.site.context.directory, "names_of", None)  # the host's own may have none
-            names = names_of(unknown) if names_of else {}
+            names = self.site.context.names_of(unknown)
             self._names |= {node_id: isolated(names.get(node_id) or short(node_id)) for node_id in unknown}
         return self._names
 
@@ -203,8 +197,9 @@ class Visit:
         """Return for how many seconds a node has been silent; 0 if it is not, or the user may not see this."""
         if node_id in self.silences or not self.sees_nodes:
             seconds = self.silences.get(node_id, 0)
-            return seconds if seconds > _SILENT else 0
-        return age if (age := self._age(node_id)) > _OLD else 0
+            return seconds if seconds > POLL_SILENCE else 0
+        # No poll is known after a day, or after a start of the server.
+        return age if (age := self._age(node_id)) > ENTRY_SILENCE else 0
 
     def _age_of(self, node_id: str) -> int:
         """Return the seconds since a node updated its entry; 0 if it never did."""

@@ -15,8 +15,9 @@ from typing import Any
 import msgspec
 
 from ...actors import Caller, ErrorDetails, Request, Role, check_access
+from ...directory import LONGEST_NODE_ID
 from ...errors import PermissionDenied, WorkloadManagerError
-from .._access import LOGIN, LONGEST_NODE_ID, Challenge, remember
+from .._access import LOGIN, Challenge, remember
 from .._front import PAGED, Front, Route
 from .._logs import log_fault
 from ._resp import Encode, Format, error_line, json_reply, read_payload

@@ -13,7 +13,7 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
-from ...actors import ASSUMED, ELSEWHERE, Caller, Context, Happened, Role, id_of, sees_queues
+from ...actors import ASSUMED, ELSEWHERE, POLL_SILENCE, Caller, Context, Happened, Role, id_of, sees_queues
 from ...bcdb import Reader, Record, origin_name
 from ...errors import InputError, Overloaded, PermissionDenied, Problem, WorkloadManagerError
 from ...rules import NextAction
@@ -30,8 +30,6 @@ _COMMENT = 15.0  # seconds between comments, which make proxies keep the connect
 _MOST_KEPT = 10_000  # events that are kept for clients that reconnect
 _BATCH = 0.02  # seconds to wait for further changes before events are published
 _INTERVAL = 1.0  # seconds between checks for changes by other processes and for silent nodes
-_SILENT = 600  # seconds without a poll after which a node is silent
-_MOST_WAITING = 1000  # workloads; longer queues are not counted to the end
 _GIVE_WORK = (NextAction.deploy.name, NextAction.delete.name)
 _TAKE_WORK = ("set_workload_result", "workload_deleted", ASSUMED)
 
@@ -139,13 +137,12 @@ class EventLog:
             elif entry.call in _TAKE_WORK:
                 nodes[entry.who] = None
         for node_id in nodes:
-            waiting = sum(1 for _ in islice(reader.pending(node_id), _MOST_WAITING))
-            yield _of_node("work", node_id, waiting=waiting)
+            yield _of_node("work", node_id, waiting=reader.count_pending(node_id))
 
     def _silences(self) -> Iterator[Event]:
         """Yield an event for each node that became silent, or polls again, since the last call."""
         silences = self._context.meters.polls.silences()
-        silent = frozenset(node_id for silence, node_id in silences if silence > _SILENT)
+        silent = frozenset(node_id for silence, node_id in silences if silence > POLL_SILENCE)
         for node_id in sorted(silent ^ self._silent):
             yield _of_node("node", node_id, silent=node_id in silent)
         self._silent = silent
