@@ -112,7 +112,7 @@ def _member(title: str, instead: str, does: Any) -> object:  # noqa: ANN401 - a 
     return property(call) if isinstance(does, property) else call
 
 
-def renamed(name: str, instead: str, base: Any) -> Any:  # noqa: ANN401 - a class
+def old_class(name: str, instead: str, base: Any) -> Any:  # noqa: ANN401 - a class
     """Return a class that does what another one does, under a deprecated name."""
 
     def begin(self: object, *arguments: object, **named: object) -> None:
@@ -136,12 +136,12 @@ def _facts(**fields: object) -> type:
 
 _OTHERS = "check_other_reservations, which takes the data of other reservations"
 
-Letter = renamed("Letter", "ask_into", _WithoutEffect)
-Stored = renamed("Stored", "the reservation that reservation_get returns", _WithoutEffect)
-Counts = renamed("Counts", _UNCOUNTED, _WithoutEffect)
-Together = renamed("Together", "nothing: answers are not collected any more", _WithoutEffect)
-Plain = renamed("Plain", "needs and placements_of", _facts(tids=frozenset, node_ids=tuple, placements=tuple))
-VolumeFact = renamed("VolumeFact", _OTHERS, _facts(customer_tid=int, node_id=str))
+Letter = old_class("Letter", "ask_into", _WithoutEffect)
+Stored = old_class("Stored", "the reservation that reservation_get returns", _WithoutEffect)
+Counts = old_class("Counts", _UNCOUNTED, _WithoutEffect)
+Together = old_class("Together", "nothing: answers are not collected any more", _WithoutEffect)
+Plain = old_class("Plain", "needs and placements_of", _facts(tids=frozenset, node_ids=tuple, placements=tuple))
+VolumeFact = old_class("VolumeFact", _OTHERS, _facts(customer_tid=int, node_id=str))
 
 
 def plainly_right(reservation: object, *, now: int, settings: object) -> None:  # noqa: ARG001

@@ -7,7 +7,7 @@ describes the calls for users, ``docs/embedding.md`` how a host runs and asks th
 import sys
 
 from ..models.documents import Farm, Node, User
-from ..released import Letter, Stored, Together, answer_here, once_together, renamed
+from ..released import Letter, Stored, Together, answer_here, old_class, once_together
 from . import clock_confirm, reading_calls, reporting_calls, reservation_register, reservations_attention, signing_calls
 from ._access import (
     HOST,
@@ -55,7 +55,7 @@ __all__ += ["Actor", "ActorStopped", "AsyncReply", "ErrorDetails", "Inbox", "Rep
 # Released names:
 __all__ += ["Letter", "Seldom", "Stored", "Together", "answer_here", "once_together"]
 
-Seldom = renamed("Seldom", "a logging filter", RateLimit)
+Seldom = old_class("Seldom", "a logging filter", RateLimit)
 
 CALLS = calls_in(
     reservation_register, reading_calls, signing_calls, reporting_calls, reservations_attention, clock_confirm

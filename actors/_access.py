@@ -234,7 +234,7 @@ def sees_queues(caller: Caller) -> bool:
     return caller.role in _TRUSTED
 
 
-def shown(caller: Caller, case: Case) -> Case:
+def as_seen_by(caller: Caller, case: Case) -> Case:
     """Return a case as a caller may see it: without secrets, unless the caller takes part in the reservation.
 
     Do not apply rules to a case without secrets: it lacks signatures that they need.
@@ -249,7 +249,7 @@ def handed_out(caller: Caller, case: Case) -> Case:
 
     Check with `own_node` or `Case.check_placed` first that they are its own.
     """
-    return case if caller.role is Role.node else shown(caller, case)
+    return case if caller.role is Role.node else as_seen_by(caller, case)
 
 
 def takes_part(case: Case, tid: int) -> bool:

@@ -65,7 +65,7 @@ class Repeat:
         earlier = found and reader.get(msgspec.msgpack.decode(found, type=_Use).reservation_id)
         return found if earlier and earlier.customer_tid == self._customer_tid else None
 
-    def keep(self, transaction: Transaction, reservation_id: int) -> None:
+    def store(self, transaction: Transaction, reservation_id: int) -> None:
         """Store the use of the key, and delete some old keys."""
         if self._key:
             _forget(transaction, self._today - _KEPT - 1)

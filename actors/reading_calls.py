@@ -12,7 +12,7 @@ from ..bcdb import Filter, Reader, Record
 from ..errors import InputError
 from ..rules import Case, NextAction, Workload, envelope, hand_out, parse_gwid, waits_for
 from ..schema import NOT_SET, brief, closest
-from ._access import Access, Caller, Role, handed_out, larger_reply, own_node, shown
+from ._access import Access, Caller, Role, as_seen_by, handed_out, larger_reply, own_node
 from ._call import CallActor
 from ._changes import METADATA, case_of, record_of
 from ._context import Context
@@ -60,7 +60,7 @@ class ReservationGet(CallActor):
             notes = reader.document(METADATA, reservation_id) if history else None
             case = context.documents.case(record)
             warnings = warnings_for(context, reader, case) if status else []
-        visible = shown(self._caller, case)
+        visible = as_seen_by(self._caller, case)
         more: dict[str, object] = {}
         if history:
             more["history"] = [context.documents.history.decode(entry) for entry in entries]
@@ -146,7 +146,7 @@ class ReservationList(CallActor):
             for record in page.filled_from(found):
                 case = self._context.documents.readable(record)
                 if case is not None:
-                    reservations.append(shown(self._caller, case).reservation)
+                    reservations.append(as_seen_by(self._caller, case).reservation)
                     if status_maker is not None:
                         statuses.append(status_maker.of(case))
                     page.take(1, len(record.body))
@@ -310,5 +310,5 @@ class WorkloadGet(CallActor):
             case = case_of(context, reader, parsed, path="gwid")
         if caller.role is Role.node:
             case.check_placed(parsed.workload_id, caller.node_id, path="gwid")
-        shown = handed_out(caller, case)
-        return envelope(shown, parsed.workload_id, context.documents.workload, node_id=caller.node_id)
+        visible = handed_out(caller, case)
+        return envelope(visible, parsed.workload_id, context.documents.workload, node_id=caller.node_id)

@@ -28,7 +28,7 @@ _LISTS = {"reservation_list": "reservations", "nodes_list": "nodes", "farms_list
 
 _UNKNOWN = re.compile("is (no|not an) argument of")  # as servers of each version say it
 
-Ask: TypeAlias = Callable[[Mapping[str, Any]], Awaitable[Any]]
+ReadPage: TypeAlias = Callable[[Mapping[str, Any]], Awaitable[Any]]
 """Makes a call once with the given arguments, and returns the reply."""
 
 
@@ -73,11 +73,11 @@ def lacking(error: WorkloadManagerError, call: str) -> str:
     return f"argument {names} of {call}" if names else ""
 
 
-async def read_pages(name: str, arguments: Mapping[str, Any], ask: Ask) -> Any:  # noqa: ANN401 - the call's own
+async def read_pages(name: str, arguments: Mapping[str, Any], read_page: ReadPage) -> Any:  # noqa: ANN401 - the call's own
     """Make a call. For a list, read all pages (``docs/lists.md``)."""
     if name == "workloads_list":
-        return await _all_workloads(arguments, ask)
-    reply = page = await ask(arguments)
+        return await _all_workloads(arguments, read_page)
+    reply = page = await read_page(arguments)
     if name not in _LISTS:
         return reply
     field, limit = _LISTS[name], _number(arguments, "limit")
@@ -86,14 +86,14 @@ async def read_pages(name: str, arguments: Mapping[str, Any], ask: Ask) -> Any: 
     while getattr(page, field) and not 0 < limit <= len(found):  # only an empty page is the end
         last = found[-1]
         cursor = last.node_id if name == "nodes_list" else last.id + step
-        page = await ask({**arguments, "cursor": cursor, "limit": max(0, limit - len(found))})
+        page = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - len(found))})
         found += getattr(page, field)
         if arguments.get("status"):
             reply.statuses += page.statuses
     return reply
 
 
-async def _all_workloads(arguments: Mapping[str, Any], ask: Ask) -> Any:  # noqa: ANN401 - as above
+async def _all_workloads(arguments: Mapping[str, Any], read_page: ReadPage) -> Any:  # noqa: ANN401 - as above
     """Read all pages of a poll.
 
     Each page repeats the pending workloads below the cursor. They are returned once, and do not count towards the
@@ -102,7 +102,7 @@ async def _all_workloads(arguments: Mapping[str, Any], ask: Ask) -> Any:  # noqa
     cursor, limit = _number(arguments, "cursor"), _number(arguments, "limit")
     found: dict[str, Any] = {}
     taken, ends = 0, dict[str, int]()
-    reply = page = await ask(arguments)
+    reply = page = await read_page(arguments)
     while True:
         ends |= zip([each.workload_id for each in page.workloads], getattr(page, "ends", ()), strict=False)
         ahead = Counter(number for number in map(_reservation_of, page.workloads) if number >= cursor)
@@ -116,7 +116,7 @@ async def _all_workloads(arguments: Mapping[str, Any], ask: Ask) -> Any:  # noqa
                 reply.ends = [ends[each.workload_id] for each in reply.workloads]
             return reply
         cursor = max(ahead) + 1
-        page = await ask({**arguments, "cursor": cursor, "limit": max(0, limit - taken)})
+        page = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - taken)})
 
 
 def _reservation_of(workload: Any) -> int:  # noqa: ANN401 - an object of a generated type

@@ -77,7 +77,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
     @property
     def server(self) -> dict[str, Any]:
         """Facts about the server (``server``, ``version``) and the connection (``proto``, ``id``)."""
-        reply = _wait(self._begin(self._connections.ask, "hello", b"HELLO"))
+        reply = _wait(self._begin(self._connections.send, "hello", b"HELLO"))
         parts = reply if isinstance(reply, list) else []
         words = [_text(part) if isinstance(part, bytes) else part for part in parts]
         facts = dict(zip(words[::2], words[1::2], strict=False))
@@ -86,7 +86,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
     @property
     def info(self) -> dict[str, str]:
         """The server's reply to ``INFO`` (``docs/gedis.md``). Strangers see only a part."""
-        lines = _text(_wait(self._begin(self._connections.ask, "info", b"INFO"))).splitlines()
+        lines = _text(_wait(self._begin(self._connections.send, "info", b"INFO"))).splitlines()
         return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
     def metrics(self) -> str:
@@ -138,16 +138,16 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
         repeatable = is_repeatable(call, arguments)
         if "." in name:
             parts = (name.encode(), msgspec.json.encode(arguments), _AS_JSON)
-            return read_json(await self._connections.ask(deadline, name, *parts, repeatable=repeatable), place)
+            return read_json(await self._connections.send(deadline, name, *parts, repeatable=repeatable), place)
         if name not in NAMES:
             whole = "; calls of other packages need the full name, such as author.package.call"
             raise NotFound(f'there is no call "{name}"{near_miss(name, NAMES) or whole}')
         schema = reply_of(call, arguments)
 
-        async def ask(given: Mapping[str, Any]) -> Any:  # noqa: ANN401 - as above
+        async def read_page(given: Mapping[str, Any]) -> Any:  # noqa: ANN401 - as above
             parts = (command_of(call).encode(), msgspec.json.encode(given), _AS_MESSAGE_PACK)
             try:
-                reply = await self._connections.ask(deadline, call, *parts, repeatable=repeatable)
+                reply = await self._connections.send(deadline, call, *parts, repeatable=repeatable)
             except (InputError, NotFound) as error:
                 if lacks := lacking(error, call):
                     error.message = f"the server at {place} has no {lacks}; its version may be older than this one"
@@ -158,7 +158,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
                 message = f"{place} runs another version: its reply is not a {schema.url}"
                 raise Unavailable(message) from error
 
-        return await read_pages(call, arguments, ask)
+        return await read_pages(call, arguments, read_page)
 
 
 class Phonebook:

@@ -88,7 +88,7 @@ class Connections:
         self._pools: dict[asyncio.AbstractEventLoop, redis.asyncio.BlockingConnectionPool] = {}
         self._is_closed = False
 
-    async def ask(self, deadline: float, call: str, *command: bytes, repeatable: bool = True) -> Any:  # noqa: ANN401
+    async def send(self, deadline: float, call: str, *command: bytes, repeatable: bool = True) -> Any:  # noqa: ANN401
         """Send a command, with retries, and return the reply.
 
         ``deadline`` is in the event loop's time, and ``call`` is the name for errors. If there is no reply, the error
@@ -147,7 +147,7 @@ class Connections:
 
     def _new_pool(self) -> redis.asyncio.BlockingConnectionPool:
         link, address = self._link, self._link.address
-        # `ask` limits the total time.
+        # `send` limits the total time.
         options: dict[str, Any] = {"protocol": 2, "socket_timeout": None, "socket_connect_timeout": None}
         if address.scheme == "unix":
             options["path"] = address.path

@@ -71,7 +71,7 @@ class EntryCall(CallActor):
         return self._context.store.submit(lambda transaction: reply(change(transaction)), origin=self._request.number)
 
 
-def is_in(location: Location, city: str, country: str) -> bool:
+def is_located(location: Location, city: str, country: str) -> bool:
     """Return whether a location is in a city and a country, ignoring case. Empty texts match all."""
     return not (city or country) or all(
         not text or same_name(text) == same_name(known)

@@ -9,7 +9,7 @@ from ..bcdb import Transaction
 from ..errors import Conflict, InputError
 from ..models.documents import FarmEntry, NodeEntry, Price, PublicInterface
 from ..rules import with_fields
-from ._calls import UPDATED, EntryCall, first_few, is_in, refuse_reserved, reservations_of_node
+from ._calls import UPDATED, EntryCall, first_few, is_located, refuse_reserved, reservations_of_node
 from ._checks import check_name, name_node, name_problems, node_key_problems, refuse, value_problems
 from ._entries import AVAILABILITY, FARMS_LEFT, change_availability, without_unset_values
 
@@ -271,7 +271,7 @@ class FarmsList(EntryCall):
         check_numbers(cursor=cursor, limit=limit)
         page = Page(limit, self._request.page_bytes)
         farms = self._directory.farms.list(
-            page, after=max(cursor - 1, 0), fits=lambda farm: is_in(farm.location, city, country)
+            page, after=max(cursor - 1, 0), fits=lambda farm: is_located(farm.location, city, country)
         )
         return self._output.type(farms=farms)
 

@@ -11,7 +11,7 @@ from ..errors import InputError
 from ..models.documents import Amount, Location, NodeEntry
 from ..rules import AVAILABLE, NOTHING, Availability, Room, total_of
 from ..schema import NOT_SET
-from ._calls import EntryCall, is_in
+from ._calls import EntryCall, is_located
 from ._checks import LONGEST_NODE_ID
 from ._entries import AVAILABILITY
 
@@ -71,7 +71,7 @@ def nodes_with_room(
     fitting = [
         (rank, node)
         for node in rooms_of_nodes(context, farm_id)
-        if is_in(node.location, city, country) and (rank := _rank(node, wanted))
+        if is_located(node.location, city, country) and (rank := _rank(node, wanted))
     ]
     return (node for _, node in sorted(fitting, key=itemgetter(0)))
 
@@ -140,7 +140,7 @@ class NodesList(EntryCall):
             Page(limit, self._request.page_bytes),
             where=("farm_id", farm_id) if farm_id else None,
             after=cursor or None,
-            fits=lambda node: is_in(node.location, city, country),
+            fits=lambda node: is_located(node.location, city, country),
         )
         return self._output.type(nodes=nodes)
 

@@ -31,7 +31,7 @@ _MOST = 8
 """The places to choose from, and the nodes that are looked at in each. Others can be found by country."""
 
 
-class Place(NamedTuple):
+class Offer(NamedTuple):
     """A farm that can run the order, or several together."""
 
     farm_id: str  # 0 for several, or for the nodes that the customer named
@@ -55,7 +55,7 @@ def order_page(visit: Visit) -> Facts:
     added = _change_parts(visit, form, given)
     wish, seconds = form.wish(), form.seconds()
     is_right = not any(name.partition("-")[0] in _SIZES for name in form.wrong)
-    places = list[Place]()
+    places = list[Offer]()
     with form.field("farm"):
         places += _places(visit, wish, seconds) if is_right else []
     near = [each for each in places if form.once["country"] == each.country] or places
@@ -123,7 +123,7 @@ def _nodes_find(visit: Visit, *, farm_id: int = 0, country: str = "", **room: in
     return SimpleNamespace(nodes=nodes)
 
 
-def _places(visit: Visit, wish: Wish, seconds: int) -> list[Place]:
+def _places(visit: Visit, wish: Wish, seconds: int) -> list[Offer]:
     """Return the farms that can run an order, the cheapest first, and those without a price last.
 
     Prices in different currencies cannot be compared, so the currency of most farms comes first.
@@ -140,11 +140,11 @@ def _places(visit: Visit, wish: Wish, seconds: int) -> list[Place]:
         name = " and ".join(names[each] for each in sorted(names))
         towns = {(node.location.city, node.location.country) for node, _ in rooms}
         town, country = min(towns) if farm_id or len(towns) == 1 else ("", "")
-        found.append((rank, Place(str(farm_id), name, town, country, text)))
+        found.append((rank, Offer(str(farm_id), name, town, country, text)))
     return [place for _, place in sorted(found)]
 
 
-def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place: Place, seconds: int) -> Facts:
+def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place: Offer, seconds: int) -> Facts:
     """Make the draft, check that it can be registered, and return the data of the page that shows it."""
     context, now = visit.site.context, visit.deadline_time
     tid = visit.caller.tid or person_of(context, form.once["customer"])

@@ -39,7 +39,7 @@ def call_routes(front: Front) -> Iterator[Line]:
     yield "POST", f"{BASE}/calls/{{name}}", partial(_call_by_name, front)
 
 
-async def ask(front: Front, name: str, arguments: Mapping[str, object], caller: Caller, **more: Any) -> Any:  # noqa: ANN401 - the reply is the call's own
+async def ask_actor(front: Front, name: str, arguments: Mapping[str, object], caller: Caller, **more: Any) -> Any:  # noqa: ANN401 - the reply is the call's own
     """Make a call for a client. ``more`` are additional fields of the message to the actor."""
     message = actors.Request(arguments, caller, page_bytes=front.limits.maximum_page_bytes, **more)
     if logger.isEnabledFor(logging.DEBUG):
@@ -62,7 +62,7 @@ async def _call_by_name(front: Front, request: Request) -> Response:
             arguments = front.one_page(arguments)
         elif "limit" in route.call.optional:
             arguments = {"limit": front.limits.maximum_page, **arguments}
-        reply = await ask(front, route.name, arguments, caller)
+        reply = await ask_actor(front, route.name, arguments, caller)
         return await asyncio.to_thread(lambda: reply_with(request, human(reply)))  # it can be large
     except WorkloadManagerError as error:
         error.call = error.call or route.name
@@ -104,7 +104,7 @@ class EndpointHandler:
         arguments = {**given, **body}
         try:
             sent = {**arguments, **endpoint.fixed}
-            reply = await ask(self._front, self._route.name, sent, caller, named=named, earlier=earlier)
+            reply = await ask_actor(self._front, self._route.name, sent, caller, named=named, earlier=earlier)
         except (InputError, NotFound) as error:
             if not problems:
                 raise
@@ -192,7 +192,7 @@ class EndpointHandler:
             cursor = max(cursor, int(arguments.get("cursor") or 0))
             arguments = {**arguments, "node_id": arguments.get("node_id") or caller.node_id}
             caller = Caller(Role.operator)  # does not count as another poll of the node
-        further = await ask(self._front, self._route.name, {**arguments, "cursor": cursor, "limit": 1}, caller)
+        further = await ask_actor(self._front, self._route.name, {**arguments, "cursor": cursor, "limit": 1}, caller)
         found = getattr(further, self._endpoint.entries)
         return cursor if any(not repeats or _order_of(each) >= cursor for each in found) else None
 

@@ -18,7 +18,7 @@ from ...actors import Caller, Role
 from ...errors import Conflict, InputError, PermissionDenied
 from ...rules import signature_bytes, verifies
 from .._front import Front
-from ._calls import ask
+from ._calls import ask_actor
 from ._identity import address_of, has_own_name, is_foreign
 from ._requests import EXPECTED, Handler, read_body, reply_with, routes, status_of
 
@@ -65,14 +65,14 @@ class LegacyRequest(Request):
         super().__init__(request.scope, request.receive)
         self.front = front
 
-    async def ask(self, call: str, arguments: Mapping[str, object], caller: Caller = _GUEST) -> Any:  # noqa: ANN401 - the reply is the call's own
+    async def call(self, name: str, arguments: Mapping[str, object], caller: Caller = _GUEST) -> Any:  # noqa: ANN401 - the reply is the call's own
         """Make a call."""
-        return await ask(self.front, call, arguments, caller)
+        return await ask_actor(self.front, name, arguments, caller)
 
     async def each(self, call: str, filters: Mapping[str, object]) -> AsyncIterator[Any]:
         """Yield all entries of a list, which is read in batches."""
         cursor: dict[str, object] = {}
-        while batch := msgspec.structs.astuple(await self.ask(call, {**filters, **cursor, "limit": _BATCH}))[0]:
+        while batch := msgspec.structs.astuple(await self.call(call, {**filters, **cursor, "limit": _BATCH}))[0]:
             for entry in batch:
                 yield entry
             cursor = {"cursor": entry.node_id if call == "nodes_list" else entry.id + 1}
@@ -98,7 +98,7 @@ class LegacyRequest(Request):
         if is_node:
             signer, key = "node", await asyncio.to_thread(self.front.context.node_key_of, str(who)) or b""
         else:
-            signer, key = "threebot", bytes.fromhex((await self.ask("users_get", {"tid": who})).pubkey)
+            signer, key = "threebot", bytes.fromhex((await self.call("users_get", {"tid": who})).pubkey)
         if not verifies(key, text.encode(), signature_bytes(str(signature)) or b""):
             raise PermissionDenied(f"the signature does not verify with the key of {signer} {who}")
 
@@ -152,7 +152,7 @@ def _forward(
         caller = await _signer(request) if is_signed else _GUEST
         body = {} if request.method == "GET" else await request.json(kind)
         arguments = {argument: read(body)} if argument else {name: body.get(name) for name in only or body}
-        return show(await request.ask(call, {**arguments, **request.path_params}, caller))
+        return show(await request.call(call, {**arguments, **request.path_params}, caller))
 
     return answer
 
@@ -168,7 +168,7 @@ async def _add_user(request: LegacyRequest) -> object:
         raise PermissionDenied("only the operator adds users here; ask for an entry")
     entry = _entry(await request.json())
     try:
-        return _user(await request.ask("users_register", {"json": entry}, _OPERATOR))
+        return _user(await request.call("users_register", {"json": entry}, _OPERATOR))
     except Conflict as error:  # clients look for these words
         raise Conflict(f"user with same name or email exists: {error.message}") from error
 
@@ -178,7 +178,7 @@ async def _change_user(request: LegacyRequest) -> object:
     sent, tid = await request.json(), request.path_params["tid"]
     signed = "".join(str(sent.get(name) or "") for name in ("name", "email", "host", "description", "pubkey"))
     await request.check_signed(tid, f"{tid}{signed}", sent.get("sender_signature_hex"))
-    return _user(await request.ask("users_update", {"tid": tid, "json": _entry(sent)}, _OPERATOR))
+    return _user(await request.call("users_update", {"tid": tid, "json": _entry(sent)}, _OPERATOR))
 
 
 def _user(user: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a model
@@ -203,9 +203,9 @@ async def _farms(request: LegacyRequest) -> AsyncIterator[object]:
 async def _change_farm(request: LegacyRequest) -> object:
     """Change a farm. Its farmer has to sign the request."""
     farmer, farm = await _signer(request), _with_wallets(await request.json())
-    await request.ask("farms_edit", {**request.path_params, "name": farm.get("name")}, farmer)
-    await request.ask("farms_register", {"farm": {**farm, "id": None}}, farmer)  # finds it by the name, and changes it
-    return _farm(await request.ask("farms_get", request.path_params))
+    await request.call("farms_edit", {**request.path_params, "name": farm.get("name")}, farmer)
+    await request.call("farms_register", {"farm": {**farm, "id": None}}, farmer)  # finds it by the name, and changes it
+    return _farm(await request.call("farms_get", request.path_params))
 
 
 def _farm(farm: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a model
@@ -237,7 +237,7 @@ async def _nodes(request: LegacyRequest) -> AsyncIterator[object]:
     least = {name: _amount(query[name], name) for name in ("cru", "mru", "sru", "hru") if query.get(name)}
     async for node in request.each("nodes_list", filters):
         if all(getattr(node.total_resources, name) >= amount for name, amount in least.items()):
-            yield _node(await request.ask("nodes_get", {"node_id": node.node_id}) if _wants_proofs(request) else node)
+            yield _node(await request.call("nodes_get", {"node_id": node.node_id}) if _wants_proofs(request) else node)
 
 
 def _amount(text: str, name: str) -> int:
@@ -247,7 +247,7 @@ def _amount(text: str, name: str) -> int:
 
 
 async def _get_node(request: LegacyRequest) -> object:
-    shown = _node(await request.ask("nodes_get", request.path_params))
+    shown = _node(await request.call("nodes_get", request.path_params))
     return shown if _wants_proofs(request) else {**shown, "proofs": []}
 
 
@@ -276,9 +276,9 @@ def _wants_proofs(request: LegacyRequest) -> bool:
 async def _set_capacity(request: LegacyRequest) -> None:
     """Store the capacity and the hardware description of a node."""
     body, node = await request.json(), request.path_params
-    await request.ask("nodes_update_total_capacity", {**node, "resource": _whole(body.get("capacity"))})
+    await request.call("nodes_update_total_capacity", {**node, "resource": _whole(body.get("capacity"))})
     proof = {"hardware": body.get("dmi"), "disks": body.get("disks"), "hypervisor": body.get("hypervisor")}
-    await request.ask("nodes_add_proof", {**node, "proof": proof})
+    await request.call("nodes_add_proof", {**node, "proof": proof})
 
 
 async def _signer(request: LegacyRequest, node_id: str = "") -> Caller:
@@ -320,7 +320,7 @@ async def _reservations(request: LegacyRequest) -> AsyncIterator[object]:
 async def _get_reservation(request: LegacyRequest, reservation_id: int = 0) -> object:
     """Return a reservation in the format of these clients: the one with this id, or the one in the path."""
     which = {"reservation_id": reservation_id, **request.path_params}
-    found = await request.ask("reservation_get", {**which, "history": True})
+    found = await request.call("reservation_get", {**which, "history": True})
     shown: dict[str, Any] = msgspec.to_builtins(found.reservation, builtin_types=(bytes,))
     for result in shown["results"]:
         result |= {"signature": result["signature"].hex(), "data_json": _embedded(result["data_json"])}
@@ -339,13 +339,13 @@ def _embedded(text: str) -> object:
 async def _workloads(request: LegacyRequest) -> object:
     """Return the workloads for a polling node."""
     wanted = {**request.path_params, **request.filters(cursor="from"), "limit": request.front.limits.maximum_page}
-    return (await request.ask("workloads_list", wanted)).workloads
+    return (await request.call("workloads_list", wanted)).workloads
 
 
 async def _report(request: LegacyRequest) -> None:
     """Store the result of a workload. The node id in the path counts, not the one in the result."""
     result = {name: value for name, value in (await request.json()).items() if name != "node_id"}
-    await request.ask("set_workload_result", {**request.path_params, "result": result}, request.reporter)
+    await request.call("set_workload_result", {**request.path_params, "result": result}, request.reporter)
 
 
 async def _report_deleted(request: LegacyRequest) -> None:
@@ -354,7 +354,7 @@ async def _report_deleted(request: LegacyRequest) -> None:
     if reporter.role is Role.stranger and "authorization" in request.headers:
         reporter = await _signer(request, node_id)
     which = {"workload_id": request.path_params["global_workload_id"], "node_id": node_id}
-    await request.ask("workload_deleted", which, reporter)
+    await request.call("workload_deleted", which, reporter)
 
 
 _SIGNATURE = ("tid", "signature")
