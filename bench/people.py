@@ -38,8 +38,8 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         for who, tid in (("customer", world.customer_tid), ("farmer", world.farmer_tid)):
             load = partial(_load, browser, f"/people/{tid}")
             first, *later = (_elapsed(load) for _ in range(rounds + 1))
-            yield limited(f"page of the {who}, {stored:,} reservations and {NODES:,} nodes", 0.3, later)
-            print(f"the first page of the {who} after the start took {first:.1f} s", flush=True)
+            what = f"page of the {who}, {stored:,} reservations and {NODES:,} nodes (the first took {first:.1f} s)"
+            yield limited(what, 0.3, later)
         found = [
             (
                 _elapsed(partial(_order_in_browser, browser, newcomer)),

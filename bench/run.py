@@ -2,7 +2,7 @@
 
     python bench/run.py                    everything
     python bench/run.py --only calls       one part: calls, growth, start, server, postgres, node or people
-    python bench/run.py --docs             also write the tables into docs/performance.md
+    python bench/run.py --docs             everything, and write the table into docs/performance.md
 
 The exit status is 1 if a result misses its limit.
 """
@@ -219,42 +219,36 @@ HEAD = "| | workload manager | peer | ratio | spread | bar | |\n|---|---:|---:|-
 
 
 def main() -> int:
-    """Run the selected parts, and print their tables."""
+    """Run the selected parts, and print their table."""
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--only", action="append", choices=PARTS, help="measure only this part; can be repeated")
+    scope = options.add_mutually_exclusive_group()
+    scope.add_argument("--only", action="append", choices=PARTS, help="measure only this part; can be repeated")
+    scope.add_argument("--docs", action="store_true", help="write the table into docs/performance.md")
     options.add_argument("--rounds", type=int, default=7, help="how often each figure is measured")
     options.add_argument("--stored", type=int, default=100_000, help="how many reservations the large store has")
-    options.add_argument("--docs", action="store_true", help="write the tables into docs/performance.md")
     chosen = options.parse_args()
     conditions = (
         f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores, {platform.system()} {platform.machine()}, "
         f"Python {platform.python_version()}, workloadmanager {version('workloadmanager')}, {chosen.rounds} rounds"
     )
-    print(conditions, flush=True)
-    missed = 0
+    print(f"{conditions}\n\n{HEAD}", flush=True)
+    rows = []
     for name in chosen.only or PARTS:
-        print(f"\n{HEAD}", flush=True)
-        rows = []
         with TemporaryDirectory(prefix="bench-") as folder:
             for row in PARTS[name](Path(folder), chosen.rounds, chosen.stored):
                 print(row, flush=True)
                 rows.append(row)
-                missed += not row.holds
-        if chosen.docs:
-            _write(name, "\n".join([f"*{conditions}*", "", HEAD, *map(str, rows)]))
+    if chosen.docs:
+        _write("\n".join([f"*{conditions}*", "", HEAD, *map(str, rows)]))
+    missed = sum(not row.holds for row in rows)
     print(f"\n{missed} bars missed")
     return int(missed > 0)
 
 
-def _write(part: str, table: str) -> None:
-    """Put a table between its marks in docs/performance.md."""
-    text = PAGE.read_text(encoding="utf-8")
-    begin, end = f"<!-- {part} -->\n", f"<!-- {part} end -->"
-    before, _, rest = text.partition(begin)
-    _, mark, after = rest.partition(end)
-    if not mark:
-        raise RuntimeError(f"{PAGE.name} has no place for the table {part}")
-    PAGE.write_text(f"{before}{begin}{table}\n{end}{after}", encoding="utf-8")
+def _write(table: str) -> None:
+    """Put the table between its marks in docs/performance.md."""
+    before, begin, rest = PAGE.read_text(encoding="utf-8").partition("<!-- table -->\n")
+    PAGE.write_text(f"{before}{begin}{table}\n{rest[rest.index('<!-- table end -->') :]}", encoding="utf-8")
 
 
 if __name__ == "__main__":

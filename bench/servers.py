@@ -70,8 +70,8 @@ def postgres(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         url = database.address.replace("postgresql:///postgres", "postgresql+psycopg:///peer")
         plain = _registered([url] * 3, "peer")
     apart = _registered([str(folder / f"store{number}") for number in range(3)])
-    yield Row("registrations with two servers, beside one", f"{two:,.0f}/s", f"{one:,.0f}/s", two / one, "", "≥ 1.00")
-    yield Row("registrations with three servers", f"{three:,.0f}/s", f"{plain:,.0f}/s", three / plain, "", "≥ 1.00")
+    yield Row("PostgreSQL: two servers beside one", f"{two:,.0f}/s", f"{one:,.0f}/s", two / one, "", "≥ 1.00")
+    yield Row("PostgreSQL: three servers", f"{three:,.0f}/s", f"{plain:,.0f}/s", three / plain, "", "≥ 1.00")
     yield Row("the same beside three stores on disk", f"{three:,.0f}/s", f"{apart:,.0f}/s", three / apart, "", "≥ 0.50")
 
 
