@@ -9,7 +9,6 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from functools import lru_cache
 from hashlib import blake2b
-from typing import NamedTuple
 
 import msgspec
 
@@ -28,7 +27,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[int]).decode
 
 
-class Hold(NamedTuple):
+class Hold(msgspec.Struct, frozen=True, gc=False):
     """The name of a customer's network on a node, or a port there."""
 
     key: str  # of its document
@@ -48,7 +47,7 @@ def find_holders(context: Context, reader: Reader, reservation: Reservation, now
     holds = _holds_of(reservation)
     if not holds:
         return []
-    marks = {_digest(node_id): node_id for node_id in {hold.node_id for hold in holds}}
+    marks = {_digest(hold.node_id): hold.node_id for hold in holds}
     stored = reader.get_documents(HELD, [*marks, *[hold.key for hold in holds]])
     for mark in marks.keys() - stored.keys():
         stored |= _first_documents(context, reader, marks[mark])
@@ -66,7 +65,8 @@ def check_held(reservation: Reservation, holders: Holders, used: Mapping[str, Co
     ``used`` has the ports that nodes report as taken.
     """
     problems = dict[str, Problem]()
-    for (_, node_id, _, name, path, port), cases in holders:
+    for hold, cases in holders:
+        node_id, name, path, port = hold.node_id, hold.name, hold.path, hold.port
         others = [each.reservation.id for each in cases if not _continues(reservation, each.reservation, name, node_id)]
         if others and not port:
             message = (
@@ -115,10 +115,10 @@ def _holds_of(reservation: Reservation) -> list[Hold]:
         own = _digest(reservation.customer_tid, name)
         for place, resource in enumerate(network.network_resources):
             node_id, port = resource.node_id, resource.wireguard_listen_port
-            node = _digest(node_id)  # first, so that the documents of a node are on few pages of the store
-            holds.append(Hold(node + own, node_id, number, name, f"{path}.name"))
+            node = _digest(node_id)  # last, so that the documents of a network are on few pages of the store
+            holds.append(Hold(own + node, node_id, number, name, f"{path}.name"))
             port_path = f"{path}.network_resources[{place}].wireguard_listen_port"
-            holds.append(Hold(f"{node}{port}", node_id, number, name, port_path, port))
+            holds.append(Hold(f"{port}-{node}", node_id, number, name, port_path, port))
     return holds
 
 

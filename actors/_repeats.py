@@ -42,10 +42,11 @@ class Repeat:
         if len(key) > LONGEST_KEY or not (key.isascii() and key.isprintable()):
             raise InputError(f"must be 1 to {LONGEST_KEY} printable ASCII characters", path="idempotency_key")
         self._key = key
-        self._place = f"{who}\n{reservation.customer_tid}\n{key}"
-        self._customer_tid = reservation.customer_tid
-        self._today = context.clock() // _DAY
-        self._digest = _digest(context, reservation) if key else b""
+        if key:
+            self._place = f"{who}\n{reservation.customer_tid}\n{key}"
+            self._customer_tid = reservation.customer_tid
+            self._today = context.clock() // _DAY
+            self._digest = _digest(context, reservation)
 
     def find(self, reader: Reader) -> int | None:
         """Return the id of the reservation; None if there is none. `Conflict` if the key was used for another one."""

@@ -144,9 +144,17 @@ def read_document_key(encoded: bytes) -> Key:
     return number(encoded) if encoded[0] == 1 else encoded[1:].decode()
 
 
-@lru_cache(_REMEMBERED)
 def document(collection: str, key: Key) -> bytes:
     return prefixed(collection, "the collection's name") + document_key(key)
+
+
+@lru_cache(_REMEMBERED)
+def document_if_valid(collection: str, key: Key) -> bytes:
+    """Return the same, or no bytes for a key that no document can have."""
+    try:
+        return document(collection, key)
+    except InputError:
+        return b""
 
 
 @_reads_key

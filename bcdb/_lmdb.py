@@ -173,7 +173,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
 
     def get(self, table: str, key: bytes) -> bytes | None:
         try:
-            return self.transaction.get(key, db=self._handles[table])
+            return self.transaction.get(key, None, self._handles[table])
         except lmdb.Error as error:
             raise refusal(error, self._tables.place) from error
 

@@ -118,12 +118,13 @@ class Reader:
 
     def get_documents(self, collection: str, wanted: Iterable[Key]) -> dict[Key, bytes]:
         """Return documents of a collection by key, without missing ones. It takes one query to a database."""
-        places = {place: key for key in wanted if (place := _key(keys.document, collection, key))}
-        return {
-            places[place]: decode(Document, stored, f"document {places[place]!r} of {collection!r}").body
-            for place, stored in self._view.fetch(DOCUMENTS, places)
-            if stored is not None
-        }
+        places = {keys.document_if_valid(collection, key): key for key in wanted}
+        places.pop(b"", None)
+        found = {}
+        for place, stored in self._view.fetch(DOCUMENTS, places) if places else ():
+            if stored is not None:
+                found[places[place]] = decode(Document, stored, f"document {places[place]!r} of {collection!r}").body
+        return found
 
     def documents(self, collection: str, *, after: Key | None = None) -> Iterator[tuple[Key, bytes]]:
         """Yield ``(key, document)`` of a collection after a key, sorted: numbers before texts."""
@@ -176,8 +177,8 @@ class Reader:
         return 0 if stored is None else keys.number(stored)
 
     def _document(self, collection: str, key: Key) -> Document | None:
-        place = _key(keys.document, collection, key)
-        stored = None if place is None else self._view.get(DOCUMENTS, place)
+        place = keys.document_if_valid(collection, key)
+        stored = self._view.get(DOCUMENTS, place) if place else None
         return None if stored is None else decode(Document, stored, f"document {key!r} of {collection!r}")
 
     def _bounds(self, wanted: Filter) -> tuple[int, int]:

@@ -102,7 +102,8 @@ class Transaction(Reader):
         """
         check_body(body)
         document = Document(body, dict(unique or {}), dict(indexed or {}))
-        encoded, earlier = keys.document(collection, key), self._document(collection, key)
+        encoded = keys.document_if_valid(collection, key) or keys.document(collection, key)  # which says what is wrong
+        earlier = self._document(collection, key)
         if unique or indexed or earlier:
             self._refuse_taken(collection, key, document)
             rows = keys.document_rows(collection, key, document)

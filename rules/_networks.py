@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_network
-from typing import NamedTuple
+
+import msgspec
 
 from ..errors import Problem
 from ..models.documents import Data, Network, NetworkResource, Peer
@@ -12,7 +13,7 @@ from ._formats import Address, Range, read_address, read_range
 _NO_KEY = "is not a WireGuard key, which is 32 bytes as base64 text"
 
 
-class Member(NamedTuple):
+class Member(msgspec.Struct, frozen=True, gc=False):
     """A container or a kubernetes machine with an address in a network, and the path of that field."""
 
     path: str

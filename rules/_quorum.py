@@ -8,6 +8,12 @@ from ..models.documents import SigningRequest
 from ._case import Case
 from ._enums import Purpose
 
+_REQUESTS = {
+    Purpose.provision: "signing_request_provision",
+    Purpose.extend: "signing_request_provision",
+    Purpose.delete: "signing_request_delete",
+}
+
 
 class Quorum(msgspec.Struct, frozen=True):
     """How many signed for one purpose, and how many have to."""
@@ -98,8 +104,7 @@ def _payments(case: Case) -> Quorum:
 
 def _request(case: Case, purpose: Purpose) -> SigningRequest | None:
     """Return the signing request for a purpose; None if there is none, or it names nobody."""
-    name = {Purpose.provision: "provision", Purpose.extend: "provision", Purpose.delete: "delete"}.get(purpose)
-    if name is None:
+    if purpose not in _REQUESTS:
         return None
-    request: SigningRequest = getattr(case.reservation.data_reservation, "signing_request_" + name)
+    request: SigningRequest = getattr(case.reservation.data_reservation, _REQUESTS[purpose])
     return request if request.signers else None

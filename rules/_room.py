@@ -116,10 +116,10 @@ def check_room(
     """
     needed: dict[str, Room] = {}
     for found in workloads:
-        room = room_of(found)
-        node_id = found.workload.node_id if any(room) else ""
+        node_id = getattr(found.workload, "node_id", "")  # a network has none, and needs no room
         if node_id not in there:
             continue
+        room = room_of(found)
         needed[node_id] = together = needed.get(node_id, NOTHING).plus(room)
         for name, own, wanted, most in zip(Room._fields, room, together, there[node_id], strict=True):
             if own and wanted > most:

@@ -79,18 +79,16 @@ def signed_bytes(
         number: the number of the request for a later end, for ``extend``, ``extend-paid`` and ``decline``.
         until: the end that is asked for, for ``extend`` and ``extend-paid``.
     """
-    request = "" if purpose not in _ONLY_BOUND else f" {number}" if purpose is Purpose.decline else f" {number} {until}"
-    heads = {
-        "bound": f"tfgrid.workloads/2 {Purpose(purpose)} {reservation_id} {tid}{request}\n",
-        "id-bound": str(reservation_id),
-        "plain": "",
-    }
-    if form not in heads:
+    if form not in FORMS:
         raise InputError(f"the form must be one of {', '.join(FORMS)}, not {form!r}", path="form")
     if not json.startswith("{"):
         raise InputError("a reservation's json begins with {", path="json")
+    head = str(reservation_id) if form == "id-bound" else ""
+    if form == "bound":
+        asked = f" {number}" if purpose == Purpose.decline else f" {number} {until}" if purpose in _ONLY_BOUND else ""
+        head = f"tfgrid.workloads/2 {Purpose(purpose)} {reservation_id} {tid}{asked}\n"
     try:
-        return (heads[form] + json).encode()
+        return (head + json).encode()
     except UnicodeEncodeError as error:
         raise InputError("a reservation's json is Unicode text without lone surrogates", path="json") from error
 
