@@ -5,11 +5,10 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager
 from itertools import chain
 from pathlib import Path
 from threading import Lock
-from typing import Any
 from weakref import WeakSet
 
 import lmdb
@@ -18,7 +17,7 @@ from ..errors import Conflict, Overloaded, Problem, Unavailable, WorkloadManager
 from ._records import StoreSize
 from ._tables import ENDED, TABLES, WritableView
 from ._transaction import TablesTransaction
-from ._writer import Batch, Committer, Job
+from ._writer import Batch, Committer
 
 _REASONS: dict[type[Exception] | int, str] = {
     lmdb.MapFullError: "is full: it reached the size that it was opened with; open it with a larger map_size",
@@ -91,21 +90,14 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
                 yield view
 
     def commit(self, batch: Batch) -> None:
-        """Run the changes. If one raises after it wrote, the others run again, each in a nested transaction.
-
-        That is rare, as changes check before they write, and nested transactions copy each page that they change.
-        """
-        try:
-            with self.writing() as view:
-                for job in chain.from_iterable(batch):
-                    written = view.changes
-                    if not _run(job, nullcontext(view)) and view.changes != written:
-                        raise _HalfWrittenError(job)
-        except _HalfWrittenError as error:
-            with self.writing() as view:
-                for job in chain.from_iterable(batch):
-                    if job not in error.args:
-                        _run(job, LmdbView(self, outer=view))
+        """Run each change in a nested transaction, which is rolled back if the change raises."""
+        with self.writing() as view:
+            for job in chain.from_iterable(batch):
+                try:
+                    with LmdbView(self, outer=view) as part:
+                        job.run(TablesTransaction(part))
+                except BaseException as error:  # noqa: BLE001 - the caller of the change gets it
+                    job.fail(error)
 
     def copy(self, descriptor: int, *, compact: bool) -> None:
         """Copy a consistent state to an open file, and sync it. Others can read and write meanwhile."""
@@ -151,7 +143,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
     def __init__(self, tables: LmdbTables, *, writes: bool = False, outer: LmdbView | None = None) -> None:
         self._tables = tables
         self._handles = tables.handles
-        self.changes = 0  # how often it wrote
+        self._changes = 0
         self._writes = writes or outer is not None
         parent = None if outer is None else outer.transaction
         if outer is None:
@@ -192,12 +184,12 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
             with self.transaction.cursor(self._handles[table]) as cursor:
                 found = _before(cursor, stop) if backwards else cursor.set_range(start)
                 while found:
-                    changes = self.changes
+                    changes = self._changes
                     for key, value in cursor.iterprev() if backwards else cursor.iternext():
                         if key < start if backwards else stop and key >= stop:
                             return
                         yield key, value
-                        if self.changes != changes:
+                        if self._changes != changes:
                             break  # writes may have moved the cursor
                     else:
                         return
@@ -226,37 +218,23 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
             return self.transaction.stat(self._handles[table])["entries"]
 
     def put(self, table: str, key: bytes, value: bytes = b"") -> None:
-        self.changes += 1
+        self._changes += 1
         try:
             self.transaction.put(key, value, db=self._handles[table])
         except lmdb.Error as error:
             raise refusal(error, self._tables.place) from error
 
     def delete(self, table: str, key: bytes) -> None:
-        self.changes += 1
+        self._changes += 1
         try:
             self.transaction.delete(key, db=self._handles[table])
         except lmdb.Error as error:
             raise refusal(error, self._tables.place) from error
 
     def clear(self, table: str) -> None:
-        self.changes += 1
+        self._changes += 1
         with translated(self._tables.place):
             self.transaction.drop(self._handles[table], delete=False)
-
-
-class _HalfWrittenError(Exception):
-    """The change that it is given raised after it wrote, so the transaction has to be rolled back."""
-
-
-def _run(job: Job[Any], view: AbstractContextManager[LmdbView]) -> bool:
-    """Run a change in a view, and return whether it succeeded."""
-    try:
-        with view as entered:
-            job.run(TablesTransaction(entered))
-    except BaseException as error:  # noqa: BLE001 - the caller of the change gets it
-        job.fail(error)
-    return job.error is None
 
 
 def _before(cursor: lmdb.Cursor[bytes], stop: bytes) -> bool:
