@@ -55,7 +55,7 @@ class Server:
         self._pause = pause
         self._certificate = Certificate(front.gedis)
         self._listeners: list[Listener] = []
-        self._connecting: set[asyncio.Task[None]] = set()  # connections being set up, as by a TLS handshake
+        self._connecting: dict[asyncio.Task[None], asyncio.Protocol] = {}  # being set up, as by a TLS handshake
         self._half_closed: deque[socket.socket] = deque()  # the latest rejected connections
         self._rejections, self._accept_errors = RateLimit(_LOG_INTERVAL), RateLimit(_LOG_INTERVAL)  # in the log
         self._ready: Future[None] = Future()  # has the error if the server does not start
@@ -168,13 +168,20 @@ class Server:
                     logger.error("cannot accept connections: %s", in_words(error))
                 await asyncio.sleep(_PAUSE)
                 continue
-            number = len(self._connecting) + len(self.gedis.open) + len(self.web.connections() if self.web else ())
-            if number >= self.front.limits.maximum_connections:
+            if self._is_full():
                 self._reject(client, listener.address)
                 continue
-            task = self.loop.create_task(self._connect(client, listener.address))
-            self._connecting.add(task)  # the loop has only a weak reference to it
+            address, web = listener.address, self.web if listener.address.scheme in HTTP else None
+            protocol = web.connect(address) if web else Connection(self.gedis, address, self.loop)
+            task = self.loop.create_task(self._connect(client, address, protocol))
+            self._connecting[task] = protocol  # the loop has only a weak reference to the task
             task.add_done_callback(partial(self._on_connected, client))
+
+    def _is_full(self) -> bool:
+        """Return whether the limit of connections is reached. One can be open before its task has ended."""
+        groups = (self._connecting.values(), self.gedis.open, self.web.connections() if self.web else ())
+        most = self.front.limits.maximum_connections
+        return sum(map(len, groups)) >= most and len(set[object]().union(*groups)) >= most
 
     def _reject(self, client: socket.socket, address: Address) -> None:
         """Reject a connection above the limit, with an error unless TLS would be needed for it."""
@@ -192,16 +199,16 @@ class Server:
             self._half_closed.popleft().close()
 
     def _on_connected(self, client: socket.socket, task: asyncio.Task[None]) -> None:
-        self._connecting.discard(task)
+        del self._connecting[task]
         if task.cancelled():  # maybe before it began
             client.close()
 
-    async def _connect(self, client: socket.socket, address: Address) -> None:
+    async def _connect(self, client: socket.socket, address: Address, protocol: asyncio.Protocol) -> None:
         """Make a connection from an accepted socket, with TLS if the address needs it."""
-        is_encrypted, web = address.scheme in ENCRYPTED, self.web if address.scheme in HTTP else None
+        is_encrypted = address.scheme in ENCRYPTED
         try:
             await self.loop.connect_accepted_socket(
-                lambda: web.connect(address) if web else Connection(self.gedis, address, self.loop),
+                lambda: protocol,
                 client,
                 ssl=self._certificate.context if is_encrypted else None,
                 ssl_handshake_timeout=self.front.limits.request_seconds if is_encrypted else None,

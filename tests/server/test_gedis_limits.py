@@ -198,6 +198,13 @@ def test_a_connection_over_the_most_is_told_so_and_closed(serve, connect, log):
         pass  # a connection that closed is forgotten a moment later
 
 
+def test_a_connection_that_is_just_being_opened_counts_once(serve, connect):
+    """All come at once, so some are accepted while earlier ones are half open."""
+    server = serve(limits=Limits(maximum_connections=40))
+    clients = [connect(server) for _ in range(40)]
+    assert [client.ask(PING) for client in clients] == [b"PONG"] * 40
+
+
 def test_a_slow_reader_gets_everything(serve, connect, tmp_path):
     """Also what is answered without an actor waits while nothing is taken."""
     client = connect(serve(listen=f"unix://{tmp_path}/s", limits=Limits(maximum_unsent_bytes=2 * LARGE)))
