@@ -67,6 +67,8 @@ def check_held(reservation: Reservation, holders: Holders, used: Mapping[str, Co
     problems = dict[str, Problem]()
     for hold, cases in holders:
         node_id, name, path, port = hold.node_id, hold.name, hold.path, hold.port
+        if not cases and not (port and port in used.get(node_id, ())):
+            continue
         others = [each.reservation.id for each in cases if not _continues(reservation, each.reservation, name, node_id)]
         if others and not port:
             message = (
@@ -74,7 +76,7 @@ def check_held(reservation: Reservation, holders: Holders, used: Mapping[str, Co
                 f"another name, or delete that one first: workloadmanager reservation delete {others[0]}"
             )
             problems.setdefault(path, Problem(message, path))
-        elif others or (not cases and port in used.get(node_id, ())):
+        elif others or not cases:
             owner = f"reservation {others[0]}" if others else "the node itself"
             problems[path] = Problem(f"port {port} of node {node_id!r} is used by {owner}: use another port", path)
     return list(problems.values())

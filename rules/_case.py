@@ -1,6 +1,6 @@
 """A reservation with what the server knows about it, and where its workloads run."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, Self, TypeVar
 
 import msgspec
@@ -105,13 +105,11 @@ class Found(msgspec.Struct, frozen=True):
     kind: WorkloadKind
     path: str  # its path, such as ``data_reservation.zdbs[0]``
     workload: Any
+    node_ids: tuple[str, ...] = ()  # the nodes that it runs on; only networks have several
 
-    @property
-    def node_ids(self) -> tuple[str, ...]:
-        """The nodes that it runs on. Only networks have several."""
-        if self.kind is WorkloadKind.network:
-            return tuple([resource.node_id for resource in self.workload.network_resources])
-        return (self.workload.node_id,)
+    def __post_init__(self) -> None:
+        places = self.workload.network_resources if self.kind is WorkloadKind.network else (self.workload,)
+        msgspec.structs.force_setattr(self, "node_ids", tuple([each.node_id for each in places]))
 
     def node_path(self, place: int) -> str:
         """Return the path of a node id."""
@@ -258,10 +256,7 @@ def workloads_of(data: Data) -> list[Found]:
     ]
 
 
-def placements_of(data: Data) -> tuple[Placement, ...]:
-    """Return where the workloads of a reservation run: each pair of workload and node, in the order of the model."""
-    return tuple(
-        Placement(found.workload.workload_id, int(found.kind), node_id)
-        for found in workloads_of(data)
-        for node_id in found.node_ids
-    )
+def placements_of(data: Data, workloads: Sequence[Found] = ()) -> tuple[Placement, ...]:
+    """Return each pair of a workload and its node, in the order of the model. The workloads may be known already."""
+    found = workloads or workloads_of(data)
+    return tuple([Placement(each.workload.workload_id, int(each.kind), on) for each in found for on in each.node_ids])

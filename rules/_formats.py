@@ -46,6 +46,7 @@ def is_inside(subnet: Range, reach: Range) -> bool:
     return subnet.prefixlen >= reach.prefixlen and subnet.network_address in reach
 
 
+@lru_cache(_CACHED)
 def is_private(reach: Range) -> bool:
     """Return whether all of a range is private (IPv4) or unique-local (IPv6)."""
     return any(is_inside(reach, private) for private in _PRIVATE)

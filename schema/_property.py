@@ -68,10 +68,14 @@ class FreeKind(Kind):
     """``dict``: an object with text keys; ``json``: any JSON value except a text, or JSON text."""
 
     def __init__(self, name: str, basis: type) -> None:
-        # Deeper data is left to `read`, which knows the depth of the value itself.
-        annotation = hooked_type(name, basis, lambda value: self.read_alone(value, MAXIMUM_DEPTH // 2))
-        super().__init__(name, annotation, {}, default=_parse, shows=copy.deepcopy)
+        super().__init__(name, hooked_type(name, basis, self._decoded), {}, default=_parse, shows=copy.deepcopy)
         self._basis = basis
+
+    def _decoded(self, value: object) -> Value:
+        """Convert what msgspec has decoded. Deeper data is left to `read`, which knows the depth of the value."""
+        if isinstance(value, dict) and {str}.issuperset(map(type, (*value, *value.values()))):
+            return value  # as an environment
+        return self.read_alone(value, MAXIMUM_DEPTH // 2)
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
         data = _parse(value) if isinstance(value, str) and self._basis is object else value
