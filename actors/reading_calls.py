@@ -251,7 +251,7 @@ class WorkloadsList(CallActor):
 def _poll(
     context: Context, reader: Reader, caller: Caller, page: Page, *, node_id: str, epoch: int = 0, cursor: int = 0
 ) -> list[tuple[Case, Workload]]:
-    """Return the workloads that a node has to run or delete, each with its reservation, in the order of these.
+    """Return the workloads that a node has to run or delete, each with its reservation, by reservation id.
 
     A page never splits a reservation: it always has the first one, and further ones if they fit. Queued workloads below
     the cursor take no room, as a node never asks for them again.

@@ -150,7 +150,7 @@ def document(collection: str, key: Key) -> bytes:
 
 @lru_cache(_REMEMBERED)
 def document_if_valid(collection: str, key: Key) -> bytes:
-    """Return the same, or no bytes for a key that no document can have."""
+    """Return the stored key of a document, or empty bytes if no document can have this key."""
     try:
         return document(collection, key)
     except InputError:

@@ -102,7 +102,7 @@ class Transaction(Reader):
         """
         check_body(body)
         document = Document(body, dict(unique or {}), dict(indexed or {}))
-        encoded = keys.document_if_valid(collection, key) or keys.document(collection, key)  # which says what is wrong
+        encoded = keys.document_if_valid(collection, key) or keys.document(collection, key)  # which raises the error
         earlier = self._document(collection, key)
         if unique or indexed or earlier:
             self._refuse_taken(collection, key, document)

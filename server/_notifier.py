@@ -16,7 +16,7 @@ from ..bcdb import Reader, Transaction
 from ..directory import Wishes, wishes_in
 from ..errors import WorkloadManagerError
 from ..rules import PURPOSE_OF, SIGNING, NextAction, tasks_of
-from ..web import TODO, sign_path
+from ..web import TASK_WORDS, sign_path
 from ..words import date
 from ._apprise import send
 from ._options import Http
@@ -109,7 +109,7 @@ class Notifier(pykka.ThreadingActor):
         found = {
             tid: {
                 (row.reservation_id, does)
-                for does in filter(partial(_wants, wish), TODO)
+                for does in filter(partial(_wants, wish), TASK_WORDS)
                 for row in self._tasks.by_actor.get((str(tid), does), ())
             }
             for tid, wish in wishes.items()
@@ -210,7 +210,7 @@ class Notifier(pykka.ThreadingActor):
         """Send a message about some topics, each with its deadline, and return whether the service took it."""
         parts, base, more = [], self._http.url.rstrip("/"), len(topics) - _MOST_LINES
         for (number, does), until in topics[:_MOST_LINES]:
-            words = TODO[does][1] if does in TODO else "It was declined, or not signed and paid in time"
+            words = TASK_WORDS[does][1] if does in TASK_WORDS else "It was declined, or not signed and paid in time"
             words = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
             purpose, due = PURPOSE_OF.get(does), f"Deadline: {date(until)}\n" if until else ""
             path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"

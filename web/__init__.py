@@ -2,7 +2,7 @@
 
 from ._app import NameRoute as NameRoute
 from ._app import dashboard_routes, missing_page
-from ._person import TODO as TODO  # for the server alone
+from ._person import TASK_WORDS as TASK_WORDS  # for the server alone
 from ._site import Site
 from ._site import sign_path as sign_path
 

@@ -17,7 +17,7 @@ from ._words import line_of, sum_of
 
 _MOST = 20
 """The things that are listed, the most urgent first."""
-TODO = {
+TASK_WORDS = {
     "sign_customer": ("person", "Sign the order", "Sign…"),
     "sign_provision": ("person", "Agree to the order of {customer}", "Agree…"),
     "sign_farmer": ("coin", "Confirm the payment of {customer}", "Confirm…"),
@@ -73,7 +73,7 @@ def person_page(visit: Visit) -> Facts:
 
 def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: ANN401 - an object of a schema
     """Yield the reservations that wait for one task of a person."""
-    icon, does, button = TODO[actor.does]
+    icon, does, button = TASK_WORDS[actor.does]
     for case in visit.cases(actor.reservations[:_MOST]):
         number, customer, (farmers, prices) = case.reservation.id, case.reservation.customer_tid, unpaid(case)
         purpose, until = PURPOSE_OF.get(actor.does), actor.until and next_deadline(case)
