@@ -34,13 +34,15 @@ from ._lost_nodes import give_up_node as give_up_node  # for the directory alone
 from ._meters import ELSEWHERE, Happened, Meter, Meters, RateLimit
 from ._meters import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
 from ._reading import Page, check_numbers, reserved_rooms
+from ._reading import catch_up as catch_up  # for the server alone
+from ._reading import current_tasks as current_tasks
 from ._repeats import LONGEST_KEY as LONGEST_KEY  # for the server alone
 from ._room import forget_rooms
 from ._runtime import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
+from ._tasks import Tasks as Tasks  # for the server alone
+from ._tasks import payments_of as payments_of
 from .clock_confirm import clock_warning
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
-from .reservations_attention import Tasks as Tasks  # for the server alone
-from .reservations_attention import payments_of as payments_of
 
 # Calls, and who makes them:
 __all__ = ["CALLS", "HOST", "NAMED", "Access", "Call", "CallActor", "Caller", "Page", "Request", "Role", "Schemas"]

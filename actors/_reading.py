@@ -1,7 +1,7 @@
 """Reads what is true now, in pages: deadlines that have passed count, even if the store refuses changes."""
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TypeVar
 
 from ..bcdb import Reader
@@ -9,7 +9,8 @@ from ..errors import InputError, Overloaded, Problem, Unavailable
 from ..rules import Room
 from ._changes import expire, expire_due
 from ._context import Context
-from ._room import add_all, add_new, rooms_in
+from ._room import MANY, add_all, add_new, rooms_in
+from ._tasks import Tasks
 
 T = TypeVar("T")
 
@@ -74,6 +75,23 @@ def reading(context: Context, *, rooms: bool = False) -> Iterator[Reader]:
         return
     with context.store.read() as reader:
         yield reader
+
+
+@contextmanager
+def current_tasks(context: Context) -> Iterator[Tasks]:
+    """Update the table of tasks, and keep it unchanged for a ``with`` block."""
+    with context.tasks.lock:
+        with reading(context) as reader:
+            context.tasks.update(reader, context.deadline_time())
+        yield context.tasks
+
+
+def catch_up(context: Context) -> None:
+    """Read what has changed into the table of tasks and the sums of room, so that their next use is quick."""
+    with current_tasks(context):
+        pass
+    with suppress(Overloaded, Unavailable):
+        add_new(context, leave=MANY)
 
 
 def reserved_rooms(context: Context) -> Mapping[str, Room]:

@@ -24,7 +24,7 @@ _ADDED: Key = 0
 _RULES = 2
 """The version of `reserved_by`. Raise it with each change there: sums of other versions are made again."""
 
-_MANY = 250
+MANY = 250
 """How many new reservations are added to the sums in one transaction."""
 
 _MOST_NEW = 10_000
@@ -38,7 +38,7 @@ def update_reserved_room(context: Context, transaction: Transaction, before: Cas
     """Update the sums after a change of a reservation. Most changes neither reserve nor free room."""
     if before is None:
         number = after.reservation.id
-        if number % _MANY == 0 and number - _last_added(transaction) > _MOST_NEW:
+        if number % MANY == 0 and number - _last_added(transaction) > _MOST_NEW:
             _add_some(context, transaction)
         return
     if before.reservation.results == after.reservation.results and before.is_over == after.is_over:
@@ -61,10 +61,10 @@ def forget_rooms(transaction: Transaction, collections: Iterable[str] = (ROOMS, 
             transaction.delete_document(collection, key)
 
 
-def add_new(context: Context) -> None:
-    """Add new reservations to the sums."""
+def add_new(context: Context, leave: int = 0) -> None:
+    """Add new reservations to the sums, if there are more than ``leave``."""
     with context.store.read() as reader:
-        is_behind = _last_added(reader) < reader.number("reservation")
+        is_behind = _last_added(reader) + leave < reader.number("reservation")
     while is_behind:
         is_behind = context.store.write(lambda transaction: _add_some(context, transaction))
 
@@ -101,7 +101,7 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
         return False
     if not added:
         forget_rooms(transaction, [ROOMS])  # those of an earlier version
-    last = min(added + _MANY, newest)
+    last = min(added + MANY, newest)
     rooms = defaultdict[str, Room](Room)
     for record in transaction.find(Filter(states=OPEN, from_id=added + 1, to_id=last)):
         case = context.documents.readable(record)

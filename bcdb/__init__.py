@@ -10,6 +10,7 @@ from ._files import is_database, is_folder, processes_of, store_exists, without_
 from ._lmdb_open import LAYOUT, MAP_SIZE
 from ._open import open_store
 from ._reader import Reader
+from ._recent import Changed
 from ._records import (
     EVERYTHING,
     Expected,
@@ -50,8 +51,8 @@ if TYPE_CHECKING:
 __all__ = ["MAP_SIZE", "Histogram", "Room", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]
 __all__ += ["is_database", "is_folder", "open_store", "processes_of", "store_exists", "without_password"]
 # Reading and writing:
-__all__ += ["EVERYTHING", "Change", "Expected", "Filter", "Hear", "Key", "Reader", "Record", "SignatureUse"]
-__all__ += ["Transaction", "next_origin", "origin_name", "stored_clock"]
+__all__ += ["EVERYTHING", "Change", "Changed", "Expected", "Filter", "Hear", "Key", "Reader", "Record"]
+__all__ += ["SignatureUse", "Transaction", "next_origin", "origin_name", "stored_clock"]
 # Maintenance:
 __all__ += ["LAYOUT", "Backup", "Compacted", "Contents", "Copy", "DatabaseExamination", "Examination", "Examined"]
 __all__ += ["OldReader", "OldWork", "Progress", "Promise", "Recognised", "Upgraded", "compact_store", "copy_store"]

@@ -14,6 +14,7 @@ from weakref import WeakSet
 import lmdb
 
 from ..errors import Conflict, Overloaded, Problem, Unavailable, WorkloadManagerError
+from ._recent import note_commit
 from ._records import StoreSize
 from ._tables import ENDED, TABLES, WritableView
 from ._transaction import TablesTransaction
@@ -98,6 +99,7 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
                         job.run(TablesTransaction(part))
                 except BaseException as error:  # noqa: BLE001 - the caller of the change gets it
                     job.fail(error)
+            note_commit(view, batch.changed)
 
     def copy(self, descriptor: int, *, compact: bool) -> None:
         """Copy a consistent state to an open file, and sync it. Others can read and write meanwhile."""

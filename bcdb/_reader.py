@@ -8,6 +8,7 @@ from itertools import islice
 from ..errors import InputError, Internal
 from ..released import with_released
 from . import _keys as keys
+from ._recent import Changed, changed_since
 from ._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Key, Record, SignatureUse, T, decode
 from ._tables import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
 
@@ -158,6 +159,13 @@ class Reader:
     def version(self, collection: str) -> int:
         """Return a number that rises with every change of a collection, and with `Store.rebuild`, for caches."""
         return self._counter(keys.version(collection))
+
+    def changed_since(self, commit: int | None) -> Changed:
+        """Return the reservations whose history grew after a commit, in any process, and the last commit.
+
+        Begin with None. The store knows the last 4,096 commits, and none before a `Store.load` or `Store.rebuild`.
+        """
+        return changed_since(self._view, commit)
 
     def last_backup(self) -> int:
         """Return the time of the last `Store.backup`, in seconds since 1970; 0 for never. It is not exported."""

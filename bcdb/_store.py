@@ -22,6 +22,7 @@ from ._check import check_tables, rebuild_tables
 from ._keys import OWN, read_document
 from ._lmdb import LmdbTables
 from ._reader import Reader, TablesReader
+from ._recent import changing_all
 from ._records import Expected, Key, Progress, Statistics, StoreSize, T, Vitals
 from ._tables import CLOSED, COUNTERS, DOCUMENTS, PENDING, TABLES, DraftView, View, WritableView
 from ._transaction import TablesTransaction, Transaction
@@ -239,7 +240,7 @@ class Store(AbstractContextManager["Store"], ABC):
         """Write in this thread, in a ``with`` block. If it waited for a change, that would be a deadlock."""
         self._refuse_unusable()
         self._refuse_deadlock()
-        with self._writable_view() as view:
+        with self._writable_view() as view, changing_all(view):
             self._alone_in = current_thread()
             try:
                 yield view

@@ -33,13 +33,17 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         with ThreadPoolExecutor(32) as pool:
             list(pool.map(lambda node: wm.nodes_add(node=node | {"total_resources": HARDWARE}), more))
         fill(lambda order: wm.reservation_register(reservation=order), world, stored)
+    begun = time.perf_counter()
     with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
         browser.timeout = httpx.Timeout(120)
+        yield limited(f"`serve` is ready, {stored:,} reservations wait", 60, [time.perf_counter() - begun])
         for who, tid in (("customer", world.customer_tid), ("farmer", world.farmer_tid)):
-            load = partial(_load, browser, f"/people/{tid}")
-            first, *later = (_elapsed(load) for _ in range(rounds + 1))
-            what = f"page of the {who}, {stored:,} reservations and {NODES:,} nodes (the first took {first:.1f} s)"
-            yield limited(what, 0.3, later)
+            load, found = partial(_load, browser, f"/people/{tid}"), []
+            for _ in range(rounds):
+                found.append(_elapsed(load))
+                with workloadmanager.start(path=folder / "store") as other:
+                    other.reservation_register(reservation=world.order())
+            yield limited(f"page of the {who}, {stored:,} reservations and {NODES:,} nodes, slowest", 0.3, [max(found)])
         found = [
             (
                 _elapsed(partial(_order_in_browser, browser, newcomer)),

@@ -2,7 +2,7 @@
 
 import logging
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 from threading import Thread
 from time import monotonic
@@ -11,7 +11,7 @@ from typing import TypeAlias
 import msgspec
 import pykka
 
-from ..actors import Context, RateLimit, Tasks, payments_of
+from ..actors import Context, RateLimit, Tasks, current_tasks, payments_of
 from ..bcdb import Reader, Transaction
 from ..directory import Wishes, wishes_in
 from ..errors import WorkloadManagerError
@@ -65,6 +65,23 @@ def _wants(wish: Wishes, does: str) -> bool:
     return _KIND_OF.get(does, "waits") in wish.about
 
 
+def _topics_of(tasks: Tasks, wishes: Mapping[int, Wishes]) -> dict[int, set[Topic]]:
+    """Return what each person wants to know of the current tasks."""
+    found = {
+        tid: {
+            (row.reservation_id, does)
+            for does in filter(partial(_wants, wish), TASK_WORDS)
+            for row in tasks.by_actor.get((str(tid), does), ())
+        }
+        for tid, wish in wishes.items()
+    }
+    for order in tasks.by_urgency[0]:
+        customer = order.customer_tid
+        if customer in wishes and _wants(wishes[customer], _ORDERED) and NextAction[order.state] in SIGNING:
+            found[customer].add((order.reservation_id, _ORDERED))
+    return found
+
+
 class Notifier(pykka.ThreadingActor):
     """Compares what waits with what people know, and tells them the rest.
 
@@ -78,7 +95,6 @@ class Notifier(pykka.ThreadingActor):
         super().__init__()
         self.threads: dict[str, Thread] = {}
         self._context, self._http = context, http
-        self._tasks = Tasks(context)
         self._looked = float("-inf")
         self._warnings = RateLimit(60)
 
@@ -104,20 +120,10 @@ class Notifier(pykka.ThreadingActor):
         with context.store.read() as reader:
             wishes = wishes_in(reader)
             sent = _read_sent(reader, wishes)
-        if wishes:
-            self._tasks.update(now)
-        found = {
-            tid: {
-                (row.reservation_id, does)
-                for does in filter(partial(_wants, wish), TASK_WORDS)
-                for row in self._tasks.by_actor.get((str(tid), does), ())
-            }
-            for tid, wish in wishes.items()
-        }
-        for order in self._tasks.by_urgency[0]:
-            customer = order.customer_tid
-            if customer in wishes and _wants(wishes[customer], _ORDERED) and NextAction[order.state] in SIGNING:
-                found[customer].add((order.reservation_id, _ORDERED))
+        if not wishes:
+            return
+        with current_tasks(context) as tasks:
+            found = _topics_of(tasks, wishes)
         waiting = defaultdict[str, dict[int, set[int]]](dict)
         for tid, told in sent.items():
             # Orders are noted also while messages wait, as they may fail meanwhile.
@@ -146,7 +152,7 @@ class Notifier(pykka.ThreadingActor):
     ) -> tuple[dict[Topic, int], set[Topic]]:
         """Return what somebody should know, each with its deadline, and the orders that failed.
 
-        The table of tasks can be half a minute old if another server changed the reservations, so this reads them.
+        It reads the reservations again, as they can change while a service is slow.
         """
         current, failed = dict[Topic, int](), set[Topic]()
         for case in filter(None, map(self._context.documents.readable, reader.get_each(reservation_ids))):

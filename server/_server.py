@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import pykka
 import uvloop
 
 from ..actors import RateLimit
@@ -24,6 +25,7 @@ from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
 from ..host import Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Login, Watch
+from ._catching_up import CatchUp
 from ._front import STOP_SECONDS, THREAD, Front, Names
 from ._listen import Certificate, Listener, listen
 from ._options import Gedis, Http
@@ -246,8 +248,8 @@ def _release_sockets() -> None:
 os.register_at_fork(after_in_child=_release_sockets)
 
 
-def start_server(options: tuple[Gedis, Http], runtime: Runtime) -> None:
-    """Start a server, with its actors for logins, health and metrics."""
+def start_server(options: tuple[Gedis, Http], patience: float, runtime: Runtime) -> None:
+    """Start a server with its actors. Wait up to ``patience`` seconds for the dashboard to read the reservations."""
     (gedis, http), manager = options, WorkloadManager(runtime)
     own, *others = runtime.loader.packages
     packages = [(f"{each.manifest.threebot}.{each.manifest.name}", each.actors) for each in others]
@@ -277,5 +279,7 @@ def start_server(options: tuple[Gedis, Http], runtime: Runtime) -> None:
         runtime.supervisor.start("_notify", Notifier, runtime.context, http, ticks=True)
     runtime.stopper.callback(server.stop)
     server.start()
-    if http.addresses:  # the first scan of all reservations takes seconds on a large grid: do it before a user asks
-        manager.actors["reservations_attention"].ask({}, block=False)
+    if http.listen:  # nodes are served meanwhile
+        first = runtime.supervisor.start("_catch_up", CatchUp, runtime.context, ticks=True).ask(None, block=False)
+        with contextlib.suppress(pykka.Timeout):
+            first.get(timeout=patience)

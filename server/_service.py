@@ -31,6 +31,7 @@ _SWITCH_INTERVAL = 1e-4
 releases the GIL at every read and write, and has to get it back."""
 _COLLECTION_THRESHOLD = 50_000
 """New objects before the garbage collector runs. Most objects of a request are freed without it."""
+_FIRST_READING = 60  # seconds that the service waits for its dashboard before it is ready; systemd allows 90
 _SPARE_FILES = 64  # open files besides the connections: the store, the log, the listening sockets
 
 
@@ -82,7 +83,7 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
         requests = _stop_requests(stack)
         _tune(stack)
         _raise_file_limit(gedis.limits.maximum_connections)
-        starter = server_starter(gedis, checked.http)
+        starter = server_starter(gedis, checked.http, _FIRST_READING)
         manager = start_host(
             configuration.store, configuration.settings, packages=configuration.packages, start_server=starter
         )
@@ -103,12 +104,12 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
     logger.info("stopped; everything that was answered is stored")
 
 
-def server_starter(gedis: object, http: object) -> Callable[[Runtime], None]:
+def server_starter(gedis: object, http: object, patience: float = 0) -> Callable[[Runtime], None]:
     """Check the options of a server, and return a function that starts it for a workload manager."""
     options = read_options(gedis, http)  # says what to install, before the import fails
     from ._server import start_server
 
-    return partial(start_server, options)
+    return partial(start_server, options, patience)
 
 
 def _report(ready: Ready) -> None:

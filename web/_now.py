@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 from ..actors import Happened
 from ..bcdb import Filter
-from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, tasks_of
+from ..rules import PURPOSE_OF, SIGNING, NextAction
 from ..words import DAY, HOUR, count, span
 from ._history import Line, lines_of
 from ._reservation import items_of
@@ -63,7 +63,7 @@ def now_page(visit: Visit) -> Facts:
         "is_empty": not any(getattr(counts, state.name) for state in NextAction),
         "states": [_state(visit, name) for name in ACTS],
         "counts": counts,
-        "actors": [row for each in shown if (row := _actor(visit, each))],
+        "actors": [_actor(visit, each) for each in shown],
         "is_all": is_all,
         "more": len(actors) - len(shown),
         "hours": _hours(visit),
@@ -97,8 +97,8 @@ _DOES = {
 """What people have to do, for one and for several reservations. All other tasks are those of nodes."""
 
 
-def _actor(visit: Visit, actor: Any) -> Actor | None:  # noqa: ANN401 - as above
-    """Return a row of the list of people and nodes that have to act; None if all signatures have arrived meanwhile."""
+def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
+    """Return a row of the list of people and nodes that have to act."""
     if actor.does not in _DOES:
         place, waits = visit.place(actor.who), "wait for" if actor.number > 1 else "waits for"
         farmer = f" Farmer: {visit.person(place.farmer_tid)}." if place.farmer_tid else ""
@@ -115,33 +115,21 @@ def _actor(visit: Visit, actor: Any) -> Actor | None:  # noqa: ANN401 - as above
         message = in_a_line(message, _MOST_MESSAGE) or "the node gave no reason"
         link = f"/reservations/{cases[0].reservation.id}"
         return Actor(kind, name, one.format(noun_of(kind)), (), message, "failed", is_urgent=True, link=link)
-    number, waiting = actor.number, _waiting(visit, cases, actor)
-    if len(waiting) < len(cases):  # changes by other processes are noticed late
-        waiting = _waiting(visit, visit.cases(actor.reservations), actor)
-        number += len(waiting) - len(actor.reservations)
-    if not waiting:
-        return None
-    first, purpose = waiting[0].reservation.id, PURPOSE_OF.get(actor.does)
+    first, purpose = cases[0].reservation.id, PURPOSE_OF.get(actor.does)
     link, button = (f"/remind?person={actor.who}", "Remind…") if purpose else (f"/reservations/{first}", "View")
     if purpose and actor.who == str(visit.caller.tid):
         link, button = sign_path(first, purpose, actor.who), "Sign…"
     return Actor(
         icon="person" if actor.does in ("sign_customer", "sign_provision", "sign_extend", "end") else "coin",
         who=name,
-        does=one if number == 1 else several.format(number),
-        reservations=[(case.reservation.id, line_of(case)) for case in waiting[:_MOST_TITLES]],
+        does=one if actor.number == 1 else several.format(actor.number),
+        reservations=[(case.reservation.id, line_of(case)) for case in cases],
         note="",
         due=_otherwise(visit, actor).removeprefix("becomes ") if actor.until else "",
         is_urgent=actor.urgent,
         link=link,
         button=button,
     )
-
-
-def _waiting(visit: Visit, cases: Sequence[Case], actor: Any) -> list[Case]:  # noqa: ANN401 - as above
-    """Return the reservations that still wait for a person."""
-    task, now = (actor.who, actor.does), visit.deadline_time
-    return [case for case in cases if task in {(each.who, each.does) for each in tasks_of(case, now=now)}]
 
 
 def _state(visit: Visit, name: str) -> Facts:

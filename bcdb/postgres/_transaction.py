@@ -15,6 +15,7 @@ import psycopg
 from psycopg import errors
 
 from .. import _keys as keys
+from .._recent import note_commit
 from .._records import Document, Record, encode
 from .._tables import COUNTERS, HISTORY, INDEX, RESERVATIONS, SIGNATURES, WritableView
 from .._transaction import TablesTransaction
@@ -82,7 +83,7 @@ class ChangingView(PostgresView, WritableView):
         """Clear the cache, and read the counters, which most changes need."""
         self.known.clear()
         # This waits for an answer. If the server hangs after that, the database releases its locks.
-        counters: dict[bytes, bytes] = dict(self.read("SELECT key, value FROM counter"))
+        counters: dict[bytes, bytes] = dict(self.read("SELECT key, value FROM counter WHERE key < %b", (keys.RING,)))
         self.known.update({(COUNTERS, key): value for key, value in counters.items()})
         self.known[LATEST] = b"".join(counters.get(name, bytes(8)) for name in (b"reservation", b"epoch"))
 
@@ -312,6 +313,7 @@ class PostgresCommitter(Committer):
                         raise
                     except BaseException as error:  # noqa: BLE001 - the caller of the change gets it
                         job.fail(error)
+            note_commit(view, batch.changed)
 
     def _was_stored(self, error: psycopg.Error) -> bool:
         """Return whether the last transaction was stored, also on the standbys that have to confirm it."""

@@ -1,7 +1,10 @@
 """Who has to act, so that reservations move on."""
 
 import pytest
-from world import EXPIRED, GUEST, HOST, NOW, OPERATOR, node, user
+from world import EXPIRED, GUEST, HOST, NOW, OPERATOR, World, node, user
+
+import workloadmanager
+from workloadmanager.actors import Documents
 
 
 @pytest.fixture
@@ -167,3 +170,31 @@ def test_the_order_of_urgency_follows_each_change_and_the_clock(world):
     reply = world.call("reservations_attention")
     assert [each.reservation_id for each in reply.waiting] == [failed.id, ids[1], ids[0]]
     assert reply.urgent == 1
+
+
+@pytest.fixture
+def read(monkeypatch):
+    """The ids of the reservations that are read for the table of tasks."""
+    ids, all_run = [], Documents.all_run
+    monkeypatch.setattr(Documents, "all_run", lambda self, record: ids.append(record.id) or all_run(self, record))
+    return ids
+
+
+def test_a_change_by_another_server_counts_at_once_and_nothing_else_is_read(new_database, read):
+    with World(path=new_database()) as world, workloadmanager.start(world.path, clock=world.clock) as other:
+        ids = [world.register(world.order(**in_days(number))).id for number in (2, 3, 4)]
+        assert [list(each.reservations) for each in other.reservations_attention().actors] == [ids]
+        read.clear()
+        world.call("sign_delete", caller=OPERATOR, reservation_id=ids[1])
+        assert [list(each.reservations) for each in other.reservations_attention().actors] == [[ids[0], ids[2]]]
+        assert read == [ids[1]]
+
+
+def test_neither_days_that_pass_nor_a_clock_that_steps_back_a_second_make_it_read_everything(world, read):
+    soon, _ = (world.register(world.order(**in_days(number))).id for number in (3, 20))
+    waiting(world)
+    read.clear()
+    for now in (NOW + 2 * 86400, NOW + 2 * 86400 - 1, NOW + 3 * 86400 - 60):
+        world.clock.now = now
+        urgent = world.call("reservations_attention").urgent
+    assert (urgent, read) == (1, [soon])

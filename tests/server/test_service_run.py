@@ -6,13 +6,16 @@ import resource
 import signal
 import socket
 import sys
+import time
 from dataclasses import replace
 from pathlib import Path
 
 import psycopg
 import pykka
 import pytest
+from world import World
 
+from workloadmanager.actors import Documents
 from workloadmanager.bcdb import open_store, without_password
 from workloadmanager.cli import main
 from workloadmanager.errors import InputError, Unavailable
@@ -63,6 +66,21 @@ def test_the_end_of_its_terminal_stops_it_in_order_unless_it_runs_under_nohup(ca
     finally:
         signal.signal(signal.SIGHUP, before)
     assert f"stopping after {stops}" in caplog.text
+
+
+def test_it_is_ready_when_its_dashboard_has_read_what_waits(tmp_path, monkeypatch):
+    with World(path=str(tmp_path)) as world:
+        world.clock.now = now = int(time.time())
+        made = world.register(world.order(expiration_provisioning=now + 3600, expiration_reservation=now + 7200))
+    read, seen, all_run = [], [], Documents.all_run
+    monkeypatch.setattr(Documents, "all_run", lambda self, record: read.append(record.id) or all_run(self, record))
+
+    def announce(_):
+        seen.extend(read)
+        signal.raise_signal(signal.SIGTERM)
+
+    serve(check(replace(HERE, store=str(tmp_path), http=("127.0.0.1:0",))), announce)
+    assert seen == [made.id]
 
 
 def test_a_key_that_others_may_read_is_warned_of_once(caplog, tmp_path):

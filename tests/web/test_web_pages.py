@@ -416,7 +416,6 @@ def test_a_reminder_leads_each_person_to_their_own_signature(own, look_alone, as
 
 @pytest.mark.slow
 def test_now_asks_for_no_signature_that_another_program_has_just_sent(tmp_path):
-    """The list of those who have to act is up to 30 seconds older than such changes."""
     program = """if True:
         import sys, workloadmanager
         path, now, signature, tid, number = sys.argv[1:]
