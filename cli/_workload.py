@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from enum import StrEnum
 from http import HTTPStatus
-from ipaddress import ip_address, ip_network
 from typing import Annotated, Any
 
 from typer import Argument, Option
@@ -76,9 +75,8 @@ def _place_of(session: Session, gwid: str) -> tuple[str, Record]:
         raise NotFound(f"{gwid} has no output: only containers and 0-db have one, while they run")
     others = manager.reservation_list(customer_tid=reply.reservation.customer_tid, state="deploy").reservations
     for each in (data, *(other.data_reservation for other in others)):  # another reservation can have its network
-        for resource in (resource for network in each.networks for resource in network.network_resources):
-            if resource.node_id == found.node_id and ip_address(own) in ip_network(resource.iprange, strict=False):
-                return rules.node_address(resource.iprange), each
+        if address := rules.node_address_beside(each, found.node_id, own):
+            return address, each
     raise NotFound(f"the network of {gwid} is not there any more")
 
 

@@ -20,7 +20,10 @@ _MOST = 32  # connections at a time, in each network
 _PATIENCE = 10.0  # seconds until a request is complete
 _PAUSE = 0.3  # seconds between two looks for more output
 _REQUEST = re.compile(r"GET /([0-9]+-[0-9]+)/log(?:\?(\S*))? HTTP/1")
-_HEAD = b"HTTP/1.1 %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
+_HEAD = (
+    b"HTTP/1.1 %s\r\nContent-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"
+    b"Cache-Control: no-store\r\nConnection: close\r\n\r\n"
+)
 _LAST = 5  # lines in the message about a container that ended
 _UNKNOWN = b"This network has no container with this output. Ask for /7-2/log, with ?lines=100 or ?follow.\n"
 

@@ -51,7 +51,7 @@ from ._formats import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alo
 from ._formats import IMAGE_NAME as IMAGE_NAME
 from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
-from ._networks import guests_of, node_address
+from ._networks import guests_of, node_address, node_address_beside
 from ._prices import Tariff, added_prices, check_prices, prices_of, refunds_of
 from ._prices import unpaid as unpaid
 from ._quorum import Quorum, quorum, signers_of
@@ -120,6 +120,7 @@ __all__ += ["user_bytes", "verifies", "verify", "verify_result", "with_signature
 __all__ += ["Answer", "Found", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms"]
 __all__ += ["added_prices", "check_document_size", "check_json", "check_other_reservations", "check_prices"]
 __all__ += ["check_private_keys", "check_registration", "continued_networks", "farmers_of", "guests_of", "node_address"]
+__all__ += ["node_address_beside"]
 __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "refunds_of", "same_data"]
 __all__ += ["warnings_of", "workloads_of"]
 # Nodes:

@@ -42,6 +42,15 @@ def node_address(subnet: str) -> str:
     return str(next(ip_network(subnet, strict=False).hosts()))
 
 
+def node_address_beside(data: Data, node_id: str, address: str) -> str:
+    """Return the address of a node in the network of an order that has an address on this node; empty if none has."""
+    own = formats.read_address(address)
+    for resource in (resource for network in data.networks for resource in network.network_resources):
+        if own and resource.node_id == node_id and own in ip_network(resource.iprange, strict=False):
+            return node_address(resource.iprange)
+    return ""
+
+
 def guests_of(data: Data) -> list[Peer]:
     """Return the peers that are no nodes: the computers of customers, each once."""
     resources = [resource for network in data.networks for resource in network.network_resources]

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 from urllib.parse import quote, unquote
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -180,9 +180,12 @@ class _Pages:
             template, facts, status = "refused", {"error": fault, "look": 0}, 500
         # Browsers keep what was typed into a form only if they may store its page.
         storing = {"cache-control": "private, no-cache"} if facts.pop("may_store", False) else {}
+        headers = {**_HEADERS, **storing}
+        if frames := " ".join(cast("list[str]", facts.get("frames", []))):
+            headers["content-security-policy"] += f"; connect-src 'self' {frames}; frame-src {frames}"
         template = str(facts.pop("template", template))
         text = self._environment.get_template(f"{template}.html").render(visit=visit, now=visit.now, **facts)
-        return HTMLResponse(text, status, {**_HEADERS, **storing})
+        return HTMLResponse(text, status, headers)
 
 
 async def _form(request: Request) -> QueryParams:

@@ -10,6 +10,7 @@ from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Price,
 from ..schema import NOT_SET
 from ..words import count, date, span
 from ._history import Line, lines_of, together
+from ._output import framed, outputs_of
 from ._reservations import Standing, standing_of
 from ._site import LATER, Facts, Visit, sign_path
 from ._words import ACTS, STATES, kinds_of, noun_of, sum_of, title_of
@@ -66,7 +67,6 @@ class Host(NamedTuple):
 
     node_id: str
     subnet: str
-    address: str  # in the network; empty for none
     items: Sequence[Item]
 
 
@@ -80,7 +80,7 @@ def reservation_page(visit: Visit) -> Facts:
     lines, items = lines_of(visit, case, reply.history), items_of(visit, case, never_ran=never_ran)
     standing, hosts = standing_of(visit, case), _hosts(items)
     headline, note = _waits(visit, case, standing, items)
-    words = {each.word for each in items}
+    words, outputs = {each.word for each in items}, outputs_of(visit, case)
     hidden = [] if data.signing_request_provision.signers else [Purpose.provision, Purpose.extend]  # nobody co-signs
     hidden += [] if rules.quorum(case, Purpose.extend_paid).needed else LATER  # nobody asked for a later end
     return {
@@ -100,6 +100,8 @@ def reservation_page(visit: Visit) -> Facts:
         "refunds": rules.refunds_of(case),
         "networks": [each.iprange for each in data.networks],
         "answers_at": rules.answers_at(data, rules.statuses_of(case)),
+        "outputs": outputs,
+        "frames": framed(visit, case, outputs),
         "has_guests": bool(rules.guests_of(data)),
         "hosts": hosts,
         "arcs": _arcs(hosts),
@@ -238,7 +240,7 @@ def _hosts(items: Sequence[Item]) -> list[Host]:
         on_it = [each for each in items if each.node_id == node_id]
         subnet = next((each.what for each in on_it if each.kind == "network"), "")
         others = [each for each in on_it if each.kind != "network"]
-        hosts.append(Host(node_id, subnet, rules.node_address(subnet) if subnet else "", others))
+        hosts.append(Host(node_id, subnet, others))
     return hosts
 
 

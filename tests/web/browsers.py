@@ -1,8 +1,10 @@
 """Chromium for tests, and what they find out with it: what a code says, and what keeps people out of a page."""
 
 import os
+import re
 import shutil
 import subprocess
+from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -23,20 +25,30 @@ AXE, READER = ("axe-core@4", "axe.min.js"), ("jsqr@1", "dist/jsQR.js")
 expect.set_options(timeout=PATIENCE)
 
 
-@pytest.fixture(scope="module")
-def browser():
-    """Chromium."""
+@contextmanager
+def chromium(*options):
+    """Run Chromium for a block."""
     with sync_playwright() as playwright:
-        started = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        started = playwright.chromium.launch(
+            executable_path=shutil.which("chromium"), args=["--no-proxy-server", *options]
+        )
         yield started
         started.close()
+
+
+@pytest.fixture(scope="module")
+def browser():
+    """Chromium, which reaches only this machine."""
+    with chromium("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost") as started:
+        yield started
 
 
 @pytest.fixture
 def open_page(browser):
     """Open a page in a browser of its own, as on another device: ``open_page(address, path)``.
 
-    The page has a list ``sent`` of its requests. A request to another host, or a failed script, fails the test.
+    The page has a list ``sent`` of its requests. A failed script fails the test, and so does a request to another
+    host outside the networks of orders.
     """
     contexts, complaints = [], []
 
@@ -47,7 +59,8 @@ def open_page(browser):
         page = context.new_page()
         page.sent = []
         page.on("request", lambda sent: page.sent.append(f"{sent.url} {sent.post_data}"))
-        page.on("request", lambda sent: None if address in sent.url else complaints.append(sent.url))
+        allowed = re.compile(rf"{re.escape(address)}|^http://10\.")
+        page.on("request", lambda sent: None if allowed.search(sent.url) else complaints.append(sent.url))
         page.on("pageerror", lambda error: complaints.append(str(error)))
         if path:
             page.goto(path)

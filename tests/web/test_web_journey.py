@@ -1,7 +1,7 @@
 """From an empty phonebook to a container that answers, with two phones, a mail server and a real node."""
 
 import re
-import socket
+from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -11,28 +11,32 @@ from real_node import Grid, make_image, until
 from receivers import serving_mail
 
 import workloadmanager
+from workloadmanager.node._programs import inside  # Python 3.11 has no function for this
 from workloadmanager.server import Gedis, Http
 
-from .browsers import PHONE, browser, download, expect, findings, join, open_page, read_code
+from .browsers import PHONE, chromium, download, expect, findings, join, open_page, read_code
 
-__all__ = ["browser", "open_page", "podman"]
+__all__ = ["open_page", "podman"]
 pytestmark = pytest.mark.slow
-PROGRAM = 'CMD ["sh","-c","echo ready to sing; exec httpd -f -p 80"]'
+PROGRAM = 'CMD ["sh","-c","echo ready to sing; exec httpd -f -v -p 80"]'
+CERTIFICATES = Path(__file__).parents[1] / "server/certificates"
+DEVICE = {**PHONE, "ignore_https_errors": True, "permissions": ["local-network-access"]}
 
 
 class NewGrid(Grid):
-    """A grid without people, farms or nodes, where everybody has to log in."""
-
-    def __init__(self, folder, mail):
-        self.mail = mail
-        super().__init__(folder, nodes=0)
+    """A grid without people, farms or nodes. Its server has a public address with TLS, and a mail server."""
 
     def _start_manager(self):
-        with socket.create_server(("127.0.0.1", 0)) as free:  # links in mails need the port before the start
-            self.url = f"http://127.0.0.1:{free.getsockname()[1]}"
-        gedis = Gedis(listen=self.address, closed=True)
-        http = Http(listen=self.url, url=self.url, title="Valley grid", notify={"mail": self.mail.url})
-        self.manager = self._stack.enter_context(workloadmanager.start(self.folder / "store", gedis=gedis, http=http))
+        host = self.add_host(9)
+        self.url = f"https://{host.address}"
+        files = {"tls_certificate": CERTIFICATES / "certificate.pem", "tls_key": CERTIFICATES / "key.pem"}
+        gedis = Gedis(listen=self.address, closed=True, **files)
+        with inside(f"/run/netns/{host.name}"):  # the threads that begin here stay there
+            self.mail = self._stack.enter_context(serving_mail())
+            http = Http(listen=f"{self.url}:443", url=self.url, title="Valley grid", notify={"mail": self.mail.url})
+            self.manager = self._stack.enter_context(
+                workloadmanager.start(self.folder / "store", gedis=gedis, http=http)
+            )
 
     def add_farm(self, farmer):
         """Add a farm with prices and a real node, as the operator does for a farmer."""
@@ -44,21 +48,23 @@ class NewGrid(Grid):
         self.manager.nodes_approve(node_id=node.node_id)
 
 
-@pytest.fixture(scope="module")
-def mail():
-    """The mail server. It has to start before the browser, which keeps an event loop running in this thread."""
-    with serving_mail() as server:
-        yield server
-
-
 @pytest.fixture
-def grid(podman, mail):  # noqa: ARG001 - it has to be there
+def grid(podman):  # noqa: ARG001 - it has to be there
     """The grid. Its ``laptop`` is the network of the customer's phone."""
     with TemporaryDirectory(prefix="grid-") as folder:
         Path(folder).chmod(0o711)  # users of containers have to pass through
         make_image(Path(folder), "local/choir:1", [PROGRAM], **{"index.html": "Welcome to the choir"})
-        with NewGrid(Path(folder), mail) as made:
+        with NewGrid(Path(folder), nodes=0) as made:
             yield made
+
+
+@pytest.fixture
+def browser(grid):
+    """Chromium in the network of the phones."""
+    with ExitStack() as stack:
+        with inside(f"/run/netns/{grid.laptop.name}"):
+            started = stack.enter_context(chromium())
+        yield started
 
 
 def tap(page, name):
@@ -68,7 +74,7 @@ def tap(page, name):
 
 def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     assert grid.manager.phonebook.list() == []
-    farmer = open_page(grid.url, **PHONE)
+    farmer = open_page(grid.url, **DEVICE)
     join(farmer, "Ingrid")
     tap(farmer, "Continue")
     tap(farmer, "Messages to you")
@@ -81,7 +87,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     tap(farmer, "Log out")
     grid.add_farm("Ingrid")
 
-    customer = open_page(grid.url, **PHONE)
+    customer = open_page(grid.url, **DEVICE)
     join(customer, "Kofi")
     tap(customer, "Continue")
     tap(customer, "Order…")
@@ -94,7 +100,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
 
     recipients, subject, text = grid.mail.next()
     assert (recipients, subject) == (["ingrid@example.org"], "Order 1: Confirm the payment of the customer")
-    farmer.goto(re.search(r"http://\S+", text)[0])
+    farmer.goto(re.search(r"https://\S+", text)[0])
     tap(farmer, "Log in as Ingrid")
     expect(farmer.get_by_role("heading", name="Were you paid for this?")).to_be_visible()
     tap(farmer, "Confirm the payment")
@@ -106,11 +112,21 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     assert read_code(customer) == file.read_text()
     assert findings(customer) == []
     reach = customer.get_by_role("region", name="How to reach it")
-    address, output = (reach.get_by_role("link", name=name).get_attribute("href") for name in ("http://", "Last lines"))
-    assert grid.laptop.fetch(address) == ""
+    address, output = reach.get_by_role("link", name="http://"), reach.get_by_title("Output of 1-")
+    assert grid.laptop.fetch(address.inner_text()) == ""
+    expect(reach.get_by_text("They appear here when this device is connected")).to_be_visible()
+    expect(output).to_be_hidden()
     grid.laptop.run("wg-quick", "up", file)
     try:
-        assert until(lambda: grid.laptop.fetch(address), "the answer of the container") == "Welcome to the choir"
-        assert "ready to sing" in until(lambda: grid.laptop.fetch(output), "its output")
+        expect(output.content_frame.get_by_text("ready to sing")).to_be_visible()
+        expect(reach.get_by_text("They appear here")).to_be_hidden()
+        assert findings(customer) == []
+        visitor = customer.context.new_page()
+        visitor.goto(address.get_attribute("href"))
+        expect(visitor.get_by_text("Welcome to the choir")).to_be_visible()
+        visitor.close()
+        expect(output.content_frame.get_by_text("response:200")).to_be_visible()  # the line about this visit
+        read = "frame => fetch(frame.src).then(reply => reply.text(), () => frame.contentDocument)"
+        assert output.evaluate(read) is None, "a script of the server can read the output"
     finally:
         grid.laptop.run("wg-quick", "down", file)

@@ -239,8 +239,44 @@ def test_who_ordered_reads_how_to_reach_what_runs(own, look_alone):
     own.report(f"{made.id}-2", own.north)
     page = look_alone(f"/reservations/{made.id}")
     assert "sudo wg-quick up FILE" in page
-    assert f"Then it answers at: http://10.1.1.10 Last lines of its output {made.id}-2" in page
+    assert "Then it answers at: http://10.1.1.10 Last lines of its output" in page
     assert f"http://10.1.1.1/{made.id}-2/log?lines=100" in page.links
+
+
+def test_only_the_page_of_its_customer_may_load_from_the_network_of_an_order(own, ask_alone):
+    """From the beginning, as the page stays open until the order runs."""
+    theirs, other = (own.register(own.every_kind(), customer_tid=each.tid) for each in (own.mallory, own.alice))
+    login = {"authorization": "Bearer mallory-0123456789-abcdef"}
+    mine, foreign = (
+        ask_alone("GET", f"/reservations/{each.id}", headers=login).headers["content-security-policy"]
+        for each in (theirs, other)
+    )
+    assert mine == f"{foreign}; connect-src 'self' http://10.1.1.1; frame-src http://10.1.1.1"
+    assert "http" not in foreign
+
+
+def test_a_container_in_the_network_of_another_order_has_its_output(own, ask_alone):
+    first = own.every_kind()
+    own.bring("deploy", first)
+    container = first["containers"][0] | {"workload_id": 1, "volumes": []}
+    container["network_connection"] = [container["network_connection"][0] | {"ipaddress": "10.1.1.11"}]
+    made = own.bring("deploy", own.order(containers=[container], volumes=[]))
+    own.report(f"{made.id}-1", own.north)
+    assert f'data-from="http://10.1.1.1/{made.id}-1/log?lines=10"' in ask_alone("GET", f"/reservations/{made.id}").text
+
+
+def test_output_in_a_network_of_ipv6_has_only_a_link(own, ask_alone):
+    order = own.every_kind()
+    order |= {"kubernetes": []}
+    (network,), (container,) = order["networks"], order["containers"]
+    network["iprange"], container["network_connection"][0]["ipaddress"] = "fd00:1::/48", "fd00:1:0:1::10"
+    for number, resource in enumerate(network["network_resources"], 1):
+        resource["iprange"] = f"fd00:1:0:{number}::/64"
+    made = own.bring("deploy", order)
+    own.report(f"{made.id}-2", own.north)
+    text = ask_alone("GET", f"/reservations/{made.id}").text
+    assert f'href="http://[fd00:1:0:1::1]/{made.id}-2/log?lines=100"' in text
+    assert "<iframe" not in text
 
 
 @pytest.mark.parametrize(

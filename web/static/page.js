@@ -21,7 +21,7 @@ function localize() {
 }
 
 Idiomorph.defaults.callbacks.beforeAttributeUpdated = name => name !== "value";  // updates keep typed text
-Idiomorph.defaults.callbacks.beforeNodeMorphed = place => place.id !== "device";  // and what only this browser knows
+Idiomorph.defaults.callbacks.beforeNodeMorphed = place => !place.matches?.("#device, .output");  // and what only this browser knows
 
 // Browsers have six connections for a server. So one window has the stream, and tells the others what it notices.
 const others = new BroadcastChannel(`events of ${root}`);

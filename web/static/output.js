@@ -1,0 +1,20 @@
+// Shows the last lines of a container's output. Its node sends them through the customer's tunnel, not through the server.
+// They are in a frame, so no script can read them: the node could not tell this page from that of a stranger.
+"use strict";
+
+async function showOutput(place) {
+  const {from, order, isCustomer} = place.dataset, frame = $("iframe", place), hint = $(".soft", place);
+  if (document.hidden || !(isCustomer || localStorage[`order ${order}`])) return;  // other devices are not in its network
+  if (place.isAsking || frame.matches(":hover") || document.activeElement === frame) return;  // somebody reads
+  place.isAsking = true;
+  hint.hidden = !frame.hidden;
+  const answers = await fetch(from, {mode: "no-cors", cache: "no-store"}).then(() => true, () => false);
+  if (answers) frame.src = from;
+  [frame.hidden, hint.hidden, place.isAsking] = [!answers, answers, false];
+}
+
+const showOutputs = () => $$(".output[data-from]").forEach(showOutput);
+addEventListener("visibilitychange", showOutputs);  // as after a visit to the app that connects
+addEventListener("page", () => $(".output iframe:not([hidden])") || showOutputs());
+setInterval(showOutputs, 10000);
+showOutputs();
