@@ -19,14 +19,14 @@ _SIGNED = {
 }
 _DID = {
     "reservation_register": "registered it",
-    "sign_customer": "signed as the customer",
+    "sign_customer": "signed the order",
     "sign_extend": "agreed to the later end",
     "sign_extend_paid": "confirmed the payment of the later end",
-    "workload_retry": "wanted a failed workload to be tried again",
+    "workload_retry": "wanted a failed part to be tried again",
     "payment_returned": "has a payment back",
     "nodes_remove": "gave up a node",
-    "workloads_list": "polled again after it was given up",
-    ASSUMED: "had a day to remove a workload, and never reports that",
+    "workloads_list": "came back after it was given up",
+    ASSUMED: "had a day to remove a part, and never reports that",
 }
 _PASSED = {
     "invalid": "passed before everybody had signed",
@@ -89,7 +89,7 @@ def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tup
     if entry.call == "deadline":
         return _PASSED[entry.to_state], False, ""
     if entry.call == "workload_deleted" or entry.from_state == "delete":
-        return "removed a workload", False, "removed"
+        return "removed a part", False, "removed"
     if result is None:
         return "reported", False, "reported on"
     if int(result.state) == ResultState.error:
@@ -133,4 +133,4 @@ def _one_line(lines: Sequence[Line]) -> Line:
     who = f"{len(nodes)} nodes" if len(nodes) > 1 else lines[0].who
     does = "run" if lines[0].alike == "runs" and len(nodes) > 1 else lines[0].alike
     moved = next((line.to for line in lines if line.to), "")
-    return Line(lines[-1].at, who, f"{does} {count(len(lines), 'workload')}", moved)
+    return Line(lines[-1].at, who, f"{does} {count(len(lines), 'part')}", moved)

@@ -32,8 +32,8 @@ _WORDS = {
 }
 """The mark and the words for each status of a workload, and for cases that the statuses do not tell apart."""
 _TITLES = {
-    Purpose.customer: "Customer",
-    Purpose.provision: "Co-signers",
+    Purpose.customer: "Order",
+    Purpose.provision: "Others who agree",
     Purpose.farmer: "Payment",
     Purpose.extend: "Later end",
     Purpose.extend_paid: "Payment of the later end",
@@ -142,12 +142,12 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
         reason = f"it {reason}" if reason else "not everybody signed in time"
         return f"It became invalid: {reason}", "It will not run. You can order it again."
     if case.state is NextAction.deleted:
-        return "It is deleted", "No workload is left on any node."
+        return "It is deleted", "Nothing of it is left on any node."
     if case.state is NextAction.delete:
         return f"Waits for {standing.waits_for}", "It stays in this state until every node has reported."
     if failed := [each for each in items if each.mark == "bad"]:
         first, running = failed[0], sum(each.word == "running" for each in items)
-        others = f"{running} of {count(len(items), 'workload')} run{'s' * (running == 1)}."
+        others = f"{running} of {count(len(items), 'part')} run{'s' * (running == 1)}."
         return f"The {noun_of(first.kind)} {first.id} failed", f"{first.message or 'The node gave no reason'}. {others}"
     progress = next((f"{each.id}: {each.message}. " for each in items if each.word == _WORDS["working"][1]), "")
     headline = "Everything runs" if standing.part == "all run" else f"Waits for {standing.waits_for}"
@@ -258,7 +258,7 @@ def _signing(visit: Visit, case: Case, purpose: Purpose, lines: Sequence[Line]) 
         answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
         when = {each.tid: each.epoch for each in answers}
     elif purpose is Purpose.customer:
-        when = {reservation.customer_tid: next((line.at for line in lines if line.what == "signed as the customer"), 0)}
+        when = {reservation.customer_tid: next((line.at for line in lines if line.what == "signed the order"), 0)}
     else:
         when = {each.tid: each.epoch for each in getattr(reservation, f"signatures_{purpose}")}
     signers = [

@@ -13,8 +13,8 @@ _MOST_TITLE = 80
 
 ACTS = {
     "create": "customer signs",
-    "sign": "co-signers agree",
-    "pay": "farmers confirm",
+    "sign": "others agree",
+    "pay": "it is paid",
     "deploy": "nodes run it",
     "delete": "nodes remove it",
 }

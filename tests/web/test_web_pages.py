@@ -301,7 +301,7 @@ def test_beside_a_failed_workload_only_those_run_that_were_reported(own, look_al
     made = own.bring("deploy", own.order(volumes=volumes))
     own.report(f"{made.id}-1", own.north, "error", message="the disk is broken")
     own.report(f"{made.id}-2", own.north)
-    assert "the disk is broken. 1 of 3 workloads runs." in look_alone(f"/reservations/{made.id}")
+    assert "the disk is broken. 1 of 3 parts runs." in look_alone(f"/reservations/{made.id}")
     assert "1 reservation needs a look." in look_alone("/")
 
 

@@ -126,7 +126,7 @@ def test_a_failed_disk_is_tried_again_after_a_word_about_its_data(own, look_alon
         answer = ask_alone("POST", retry, data={"id": str(running.id)}, **operator)
         assert (answer.status_code, answer.headers["location"]) == (303, path)
     assert [each.to_delete for each in own.polled(own.north, running)] == [True]
-    assert "the operator wanted a failed workload to be tried again" in look_alone(path)
+    assert "the operator wanted a failed part to be tried again" in look_alone(path)
 
 
 def test_a_container_is_tried_again_without_questions(own, look_alone, ask_alone):

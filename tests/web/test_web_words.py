@@ -10,6 +10,7 @@ from world import NOW
 ALICE = {"authorization": "Bearer alice-0123456789-abcdef"}
 DAYS = {"expiration_provisioning": NOW + 86400, "expiration_reservation": NOW + 30 * 86400}
 ORDER = {"image": "https://hub.example/shop.flist", "size": "1", "room": "1", "signer": "bob.3bot", "do": "review"}
+APART = '<p class="crumbs">.*?</p>|<details id="terminal".*?</details>|<pre.*?</pre>'
 WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines": "1", "ssh_keys": "none", "signer": ""}
 
 
@@ -31,7 +32,7 @@ def read(own):
         response = server("POST" if form else "GET", path, headers=ALICE, data=form)
         assert response.status_code == 200, path
         main = re.search("<main.*</main>", response.text, re.DOTALL)[0]
-        shown = re.sub(r'<details id="terminal".*?</details>|<pre.*?</pre>|<[^>]*>', " ", main, flags=re.DOTALL)
+        shown = re.sub(rf"{APART}|<[^>]*>", " ", main, flags=re.DOTALL)
         return re.sub(r"(north|south|named) farm|Workload manager|https://\S+", "", unescape(shown))  # names
 
     yield words
@@ -49,6 +50,8 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(own, read, glossary)
     paths += [f"/reservations/{new.id}/{sign}customer", f"/reservations/{lost.id}/returned?from={own.frank.tid}"]
     acts = ("extend", f"{sign}extend&until={NOW + 60 * 86400}", f"{sign}delete", "retry?workload=3")
     pages = {path: read(path) for path in (*paths, *(f"/reservations/{running.id}/{act}" for act in acts))}
+    waiting = [own.bring(state, own.every_kind(**alone)) for state in ("sign", "pay")]
+    pages |= {f"order {each.id}": read(f"/reservations/{each.id}") for each in (new, *waiting, running, lost)}
     pages["review"] = read("/order", **ORDER)
     pages["mistakes"] = read("/order", **WRONG)
     assert "Order this?" in pages["review"]
