@@ -31,13 +31,16 @@ _PACE, _AHEAD = 360, 3600  # seconds that each message uses up, and how many can
 _MOST_LINES = 50
 _LAST = 2  # seconds for the messages that are being sent when the server stops
 _SENT = "notification_sent"
-_ORDERED = "ordered"
+_ORDERED, _ASKED = "ordered", "asked"
+_IF_REFUSED = {_ORDERED: "It was declined, or not signed and paid in time", _ASKED: "The later end was declined"}
+"""What a customer waits for: that an order runs, or runs longer. It is noted silently, and told only if it fails."""
+_ANSWERS = ("sign_extend", "sign_extend_paid")
 
-_KIND_OF = {"look": "fails", _ORDERED: "fails", "end": "ends"}
+_KIND_OF = {"look": "fails", "end": "ends"} | dict.fromkeys(_IF_REFUSED, "fails")
 """What the wishes of users call the tasks; all others wait for the user."""
 
 Topic: TypeAlias = tuple[int, str]
-"""A reservation and a task of somebody; or `_ORDERED` for its customer while it waits to run."""
+"""A reservation and a task of somebody; or a key of `_IF_REFUSED` for its customer."""
 
 
 class Sent(msgspec.Struct, frozen=True, array_like=True):
@@ -75,10 +78,12 @@ def _topics_of(tasks: Tasks, wishes: Mapping[int, Wishes]) -> dict[int, set[Topi
         }
         for tid, wish in wishes.items()
     }
+    asked = {row.reservation_id for (_, does), rows in tasks.by_actor.items() if does in _ANSWERS for row in rows}
     for order in tasks.by_urgency[0]:
-        customer = order.customer_tid
-        if customer in wishes and _wants(wishes[customer], _ORDERED) and NextAction[order.state] in SIGNING:
-            found[customer].add((order.reservation_id, _ORDERED))
+        customer, number = order.customer_tid, order.reservation_id
+        awaits = _ORDERED if NextAction[order.state] in SIGNING else _ASKED if number in asked else ""
+        if awaits and customer in wishes and _wants(wishes[customer], awaits):
+            found[customer].add((number, awaits))
     return found
 
 
@@ -128,7 +133,7 @@ class Notifier(pykka.ThreadingActor):
         for tid, told in sent.items():
             # Orders are noted also while messages wait, as they may fail meanwhile.
             changed = {
-                number for number, does in found[tid] ^ told.topics if does == _ORDERED or told.allows_message(now)
+                number for number, does in found[tid] ^ told.topics if does in _IF_REFUSED or told.allows_message(now)
             }
             if changed and told.until <= now:
                 waiting[wishes[tid].service][tid] = changed
@@ -150,7 +155,7 @@ class Notifier(pykka.ThreadingActor):
     def _read_topics(
         self, reader: Reader, tid: int, wish: Wishes, reservation_ids: Iterable[int], now: int
     ) -> tuple[dict[Topic, int], set[Topic]]:
-        """Return what somebody should know, each with its deadline, and the orders that failed.
+        """Return what somebody should know, each with its deadline, and the orders and later ends that failed.
 
         It reads the reservations again, as they can change while a service is slow.
         """
@@ -165,6 +170,10 @@ class Notifier(pykka.ThreadingActor):
                     current[number, _ORDERED] = 0
                 elif case.state is NextAction.invalid:
                     failed.add((number, _ORDERED))
+                elif any(task.does in _ANSWERS for task in tasks):
+                    current[number, _ASKED] = 0
+                elif any(each.number == len(case.terms.requests) for each in case.terms.declined):
+                    failed.add((number, _ASKED))
         return current, failed
 
     def _tell(self, tid: int, wish: Wishes, reservation_ids: Collection[int]) -> bool:
@@ -175,7 +184,7 @@ class Notifier(pykka.ThreadingActor):
             current, failed = self._read_topics(reader, tid, wish, sorted(reservation_ids), now)
         changed = current.keys() ^ {each for each in told.topics if each[0] in reservation_ids}
         # That an order begins or ceases to wait is only noted, unless it failed.
-        news = sorted(each for each in changed if each in (failed if each[1] == _ORDERED else current))
+        news = sorted(each for each in changed if each in (failed if each[1] in _IF_REFUSED else current))
         if told.until > now:
             return False
         known = msgspec.structs.replace(told, topics=told.topics ^ (changed - set(news)))
@@ -216,7 +225,7 @@ class Notifier(pykka.ThreadingActor):
         """Send a message about some topics, each with its deadline, and return whether the service took it."""
         parts, base, more = [], self._http.url.rstrip("/"), len(topics) - _MOST_LINES
         for (number, does), until in topics[:_MOST_LINES]:
-            words = TASK_WORDS[does][1] if does in TASK_WORDS else "It was declined, or not signed and paid in time"
+            words = TASK_WORDS[does][1] if does in TASK_WORDS else _IF_REFUSED[does]
             words = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
             purpose, due = PURPOSE_OF.get(does), f"Deadline: {date(until)}\n" if until else ""
             path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"

@@ -55,7 +55,6 @@ def test_servers_on_one_database_send_each_message_once(new_database, hooks):
         for _ in range(5):
             orders.append(grid.bring("sign"))
             look(first, second)
-            grid.clock.now += 30  # so that both have read the changes of the other
             look(second, first)
         told = [hooks.messages.get(timeout=30)[1] for _ in orders]
         assert told == [f"Order {order.id}: {AGREE}" for order in orders]
@@ -137,6 +136,20 @@ def test_a_customer_is_told_what_fails_and_what_ends_soon(grid, mail):
     look(notifier)
     told = {mail.next()[1] for _ in range(2)}
     assert told == {f"Order {running.id}: Extend it, or copy your data", f"Order {running.id}: Look at what failed"}
+
+
+def test_a_customer_is_told_of_a_later_end_only_if_it_is_declined(grid, mail):
+    notifier, running = grid.notifier(mail=mail.url), grid.bring("deploy")
+    grid.wish(grid.alice, about=["fails"])
+    for days, answer in enumerate(("decline", "extend-paid", "decline"), 1):
+        until = grid.clock.now + days * 86400
+        grid.extend(running, until)
+        look(notifier)
+        grid.answer(answer, running, grid.frank, until=until)
+        look(notifier)
+        if answer == "decline":
+            assert mail.next()[1] == f"Order {running.id}: The later end was declined"
+        assert mail.is_empty()
 
 
 def test_of_several_servers_one_sends_each_message(grid, hooks):
