@@ -3,7 +3,7 @@
 import asyncio
 import hashlib
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
@@ -155,10 +155,16 @@ class _Pages:
                 return self._site.log_in(request, secret, RedirectResponse(after, 303, _HEADERS))
             except WorkloadManagerError as error:
                 problem = error.message
+        return self._login_page(after, problem)
+
+    def _login_page(self, after: str, problem: str, typed: Sequence[tuple[str, str]] = ()) -> Response:
+        """Return the login page. After a login with a key, it sends the ``typed`` fields to the page ``after``."""
         context = self._site.context
         joins = context.settings.newcomers and isinstance(context.phonebook, Phonebook)
-        text = self._environment.get_template("login.html").render(problem=problem, after=after, joins=joins)
-        return HTMLResponse(text, 403 if problem else 200, _HEADERS)
+        facts = {"problem": problem, "after": after, "joins": joins, "typed": typed}
+        return HTMLResponse(
+            self._environment.get_template("login.html").render(facts), 403 if problem else 200, _HEADERS
+        )
 
     def _answer(self, request: Request, form: QueryParams | None, template: str, make: _Page) -> Response:
         try:
@@ -166,6 +172,9 @@ class _Pages:
         except WorkloadManagerError:  # a wrong secret, or too many failed logins
             return _to_login(request)
         if visit.caller.role is Role.stranger:
+            if form and template == "order" and "hx-request" not in request.headers:
+                typed = [*(each for each in form.multi_items() if each[0] != "do"), ("do", "review")]
+                return self._login_page("/order", "You were logged out. Log in to go on with your order.", typed)
             return _to_login(request)
         status = 200
         try:

@@ -60,6 +60,9 @@ async function logIn(name, of) {
   }
 }
 
+// Leave the login page: with the form that was sent after its session had ended, if there is one.
+const goOn = () => $("#typed") ? $("#typed").submit() : location.assign($("#enter").dataset.next);
+
 // Make a key for a new name, add both to the phonebook, and log in.
 async function join(of) {
   join.seed ||= hex(crypto.getRandomValues(new Uint8Array(32)));  // the same after a lost reply, as the name may be taken by now
@@ -124,7 +127,7 @@ async function list() {
   $("#keys").hidden = !lines.length;
   $("#keys ul").replaceChildren(...lines.map(([name, {key, of = `${name.slice(0, 16)}…`}]) => {
     const line = document.createElement("li"), acts = {};
-    if ($("#enter")) acts["Log in"] = async () => { await logIn(name, of); location.assign($("#enter").dataset.next); };
+    if ($("#enter")) acts["Log in"] = async () => { await logIn(name, of); goOn(); };
     else {
       if (key?.extractable) acts["Show…"] = () => show(name);
       acts.Remove = async () => {
@@ -185,7 +188,7 @@ if (canSign && $("#enter")) list().then(number => {
   if ($("#join")) $("#join").hidden = !!number;
   $("[method=post] .first").classList.toggle("first", !number && !$("#join"));
   on($("#join"), () => join($("#name").value.trim()));
-  on(form, async () => { const of = form.of.value.trim(); await logIn(await store(form.seed.value.trim(), of), of); location.assign($("#enter").dataset.next); });
+  on(form, async () => { const of = form.of.value.trim(); await logIn(await store(form.seed.value.trim(), of), of); goOn(); });
   if (!location.hash) return;
   const {seed, of} = parsed(location.hash);  // nobody is logged in without a click, as the link may be that of somebody else
   history.replaceState(null, "", location.pathname + location.search);
