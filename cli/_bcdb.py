@@ -25,7 +25,7 @@ Replace = Annotated[bool, Option("--replace", help="Replace another grid's reser
 Folder = Annotated[str, Argument(metavar="FOLDER", help="A new folder.")]
 Compact = Annotated[bool, Option("--compact", help="Leave out unused space.")]
 LAST = "Make it in a new folder inside FOLDER, and keep only so many there."
-Last = Annotated[int, Option("--keep", min=0, help=LAST)]
+Last = Annotated[int | None, Option("--keep", min=1, help=LAST)]
 NoVerify = Annotated[bool, Option("--no-verify", help="Do not check the copy.")]
 Backup = Annotated[str, Argument(metavar="BACKUP", help="A backup, or an archive.")]
 Keep = Annotated[str | None, Option(metavar="FOLDER", help="Keep the old version in this new folder.")]
@@ -103,7 +103,7 @@ def copy(session: Session, source: Source, target: Target, *, replace: Replace =
 
 @command("bcdb backup", "backups/monday", "backups/tuesday --compact", "backups --keep 7")
 def backup(
-    session: Session, folder: Folder, *, compact: Compact = False, no_verify: NoVerify = False, keep: Last = 0
+    session: Session, folder: Folder, *, compact: Compact = False, no_verify: NoVerify = False, keep: Last = None
 ) -> None:
     """Copy the store into a new folder, while it is in use.
 

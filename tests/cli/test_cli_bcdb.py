@@ -65,6 +65,8 @@ def test_only_the_last_backups_are_kept(cli, deployed):
     kept = sorted(str(path.relative_to(deployed)) for path in (deployed / "backups").iterdir())
     assert kept == ["backups/2026-01-02T030405Z", made, "backups/by hand"]
     assert cli("bcdb", "restore", made, "--store", "new").status == 0
+    assert "--keep" in cli("bcdb", "backup", "other", "--keep", "0").err
+    assert not (deployed / "other").exists()
 
 
 def test_the_new_backup_is_kept_after_a_clock_was_ahead(cli, deployed):
