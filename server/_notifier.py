@@ -7,6 +7,7 @@ from functools import partial
 from threading import Thread
 from time import monotonic
 from typing import TypeAlias
+from zlib import crc32
 
 import msgspec
 import pykka
@@ -51,10 +52,15 @@ class Sent(msgspec.Struct, frozen=True, array_like=True):
     failures: int = 0  # since the last message
     paced: int = 0  # the time up to which messages are used up
     retry: int = 0  # when a service that failed is tried again
+    tried: int = 0  # the `_digest` of the address that failed; another one is tried at once
 
-    def allows_message(self, now: int) -> bool:
+    def allows_message(self, wish: Wishes, now: int) -> bool:
         """Return whether the next message can be sent: neither a failure nor too many messages were just before."""
-        return self.retry <= now and self.paced + _PACE <= now + _AHEAD
+        return (self.retry <= now or self.tried != _digest(wish)) and self.paced + _PACE <= now + _AHEAD
+
+
+def _digest(wish: Wishes) -> int:
+    return crc32(f"{wish.service} {wish.address}".encode())
 
 
 def _read_sent(reader: Reader, tids: Iterable[int]) -> dict[int, Sent]:
@@ -132,9 +138,8 @@ class Notifier(pykka.ThreadingActor):
         waiting = defaultdict[str, dict[int, set[int]]](dict)
         for tid, told in sent.items():
             # Orders are noted also while messages wait, as they may fail meanwhile.
-            changed = {
-                number for number, does in found[tid] ^ told.topics if does in _IF_REFUSED or told.allows_message(now)
-            }
+            may_send = told.allows_message(wishes[tid], now)
+            changed = {number for number, does in found[tid] ^ told.topics if does in _IF_REFUSED or may_send}
             if changed and told.until <= now:
                 waiting[wishes[tid].service][tid] = changed
         for service in waiting.keys() & context.services.keys():
@@ -188,7 +193,7 @@ class Notifier(pykka.ThreadingActor):
         if told.until > now:
             return False
         known = msgspec.structs.replace(told, topics=told.topics ^ (changed - set(news)))
-        if not (news and told.allows_message(now)):
+        if not (news and told.allows_message(wish, now)):
             if known != told:
                 self._replace(tid, told, known)
             return False
@@ -200,7 +205,7 @@ class Notifier(pykka.ThreadingActor):
         after = Sent(known.topics ^ set(message), paced=max(told.paced, now) + _PACE)
         if not is_sent:
             pause = _RETRY * 2 ** min(told.failures, _MOST_DOUBLED)
-            after = msgspec.structs.replace(known, retry=now + pause, failures=told.failures + 1)
+            after = msgspec.structs.replace(known, retry=now + pause, failures=told.failures + 1, tried=_digest(wish))
             self._warn(f"{wish.service} did not take a message to user {tid}; the next try is in {pause} s")
         self._replace(tid, claimed, after)
         return is_sent and len(news) > len(message)

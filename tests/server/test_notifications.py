@@ -209,6 +209,17 @@ def test_a_mail_server_that_is_away_delays_no_other_service(grid, mail, hooks):
     assert mail.next()[1] == f"Order {order.id}: {AGREE}"
 
 
+def test_an_address_that_is_corrected_is_tried_at_once(grid, mail):
+    notifier, order = grid.notifier(mail=mail.url), grid.bring("sign")
+    grid.wish(grid.bob, address="bib@example.org")
+    mail.is_away = True
+    look(notifier)
+    mail.is_away = False
+    grid.wish(grid.bob, address="bob@example.org")
+    look(notifier)
+    assert mail.next()[:2] == (["bob@example.org"], f"Order {order.id}: {AGREE}")
+
+
 def test_an_order_that_fails_while_messages_wait_is_told_later(grid, mail):
     """Also if it began while the mail server was away."""
     notifier = grid.notifier(mail=mail.url)
