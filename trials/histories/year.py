@@ -5,14 +5,14 @@ It knows by itself the true time, for how long the manager was off, who signed a
 - nothing is deleted that is paid for, unless its customer gave it up,
 - what is over is deleted, only later by the time for which the manager was off, and by three days for a farmer who has
   not answered a request,
-- whoever is named by ``reservations_attention`` can do what it says,
+- whoever is named by ``reservations_attention`` can do what it says, and a new server would name the same,
 - each payment bought time, or is named until its customer has it back.
 """
 
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from random import Random
 from typing import Any
@@ -21,6 +21,7 @@ from histories.orders import GRACE
 from world import NOW, World, node
 
 import workloadmanager
+from workloadmanager.actors import current_tasks
 from workloadmanager.bcdb import Timekeeper
 from workloadmanager.errors import WorkloadManagerError
 
@@ -205,6 +206,7 @@ class Year:
             for number in each.reservations
             if each.who in self.machines or self.is_awake(int(each.who))
         ]
+        self.check_tasks()
         if asked:
             self.do(*self.random.choice(asked))
 
@@ -366,6 +368,14 @@ class Year:
         latest = order.paid[farmer] + GRACE * is_asked + self.times.lag + HOUR
         assert self.times.now <= latest, f"workload {gwid} runs on, and is paid until {order.paid[farmer]}"
         assert not order.is_given_up, f"workload {gwid} runs on, though its deletion was signed"
+
+    def check_tasks(self):
+        """Check that the table of tasks, which has followed each change, is the one that a new server would make."""
+        context = self.world.manager._runtime.context
+        with current_tasks(context) as kept, current_tasks(replace(context)) as new:
+            if kept.now == new.now:  # a table stays a few seconds ahead of a clock that steps back
+                assert kept.by_urgency == new.by_urgency
+                assert {who: rows for who, rows in kept.by_actor.items() if rows} == new.by_actor
 
     def check_money(self, order):
         """Check that the payments whose time never began are named."""
