@@ -145,7 +145,7 @@ def reading(both: Both) -> Iterator[tuple[str, int, int, Make, tuple[Side, Side]
 
 
 def growth(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
-    """Compare a store with many reservations with one that has a thousand."""
+    """Compare a store with many reservations with one that has a thousand, both in the system's file cache."""
     counts = (stored, 1000)
     managers = [workloadmanager.start(path=folder / str(count)) for count in counts]
     worlds = [World(wm) for wm in managers]
@@ -172,10 +172,19 @@ def growth(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     )
     for what, callers, times, make, perform in work:
         large, small = (partial(perform, wm) for wm in managers)
+        _read_into_memory(folder)
         found = by_turns(rounds, callers, times, make, (large, small))
         yield compared(f"{what}, {stored:,} stored beside 1,000", [(a[0], b[0]) for a, b in found], "≤ 1.50")
     for wm in managers:
         wm.stop()
+
+
+def _read_into_memory(folder: Path) -> None:
+    """Read the stores in a folder. The system may have dropped pages of the large one while it was filled."""
+    for path in folder.glob("*/data.mdb"):
+        with path.open("rb") as file:
+            while file.read(2**24):
+                pass
 
 
 def start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
