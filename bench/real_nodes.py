@@ -45,6 +45,7 @@ def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
             yield from _measure(folder, rounds)
     finally:
         run("ip", "netns", "delete", SPACE)
+        run("umount", folder / "storage/overlay", check=False)  # podman sometimes leaves its storage mounted
 
 
 def _measure(folder: Path, rounds: int) -> Iterator[Row]:
