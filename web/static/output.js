@@ -8,7 +8,8 @@ async function showOutput(place) {
   if (place.isAsking || frame.matches(":hover") || document.activeElement === frame) return;  // somebody reads
   place.isAsking = true;
   hint.hidden = !frame.hidden;
-  const answers = await fetch(from, {mode: "no-cors", cache: "no-store"}).then(() => true, () => false);
+  const signal = AbortSignal.timeout(8000);  // without the tunnel, a request can hang for minutes
+  const answers = await fetch(from, {mode: "no-cors", cache: "no-store", signal}).then(() => true, () => false);
   if (answers) frame.src = from;
   [frame.hidden, hint.hidden, place.isAsking] = [!answers, answers, false];
 }
