@@ -42,7 +42,7 @@ def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     run("ip", "netns", "add", SPACE)
     try:
         with inside(f"/run/netns/{SPACE}"):  # the rules of the node's firewall are not for this machine
-            yield from _measure(folder, rounds)
+            yield from _measure(folder, min(rounds, CONTAINERS - 2))  # each round leaves a container
     finally:
         run("ip", "netns", "delete", SPACE)
         run("umount", folder / "storage/overlay", check=False)  # podman sometimes leaves its storage mounted
