@@ -60,7 +60,9 @@ def grid(podman):  # noqa: ARG001 - it has to be there
 
 @pytest.fixture
 def browser(grid):
-    """Chromium in the network of the phones."""
+    """Chromium in the network of the phones. It cancels requests if an address appears, as that of a new link does."""
+    settled = "ip -6 address show dev eth0 scope link -tentative"
+    until(lambda: "inet6" in grid.laptop.run(*settled.split()), "the address of the link")
     with ExitStack() as stack:
         with inside(f"/run/netns/{grid.laptop.name}"):
             started = stack.enter_context(chromium())
