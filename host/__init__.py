@@ -28,6 +28,7 @@ from ._manifest import (
     read_manifest,
 )
 from ._runtime import Calls, PackageContext, Runtime, ServerFigures
+from ._start import Periodic as Periodic  # for the server alone
 from ._start import default_path, read_fields, read_settings, start_host
 from ._toml_file import TomlFile
 

@@ -123,28 +123,35 @@ def _start_actors(loaded: Loaded, supervisor: Supervisor, context: Context, *, a
         (supervisor.start if at_once else supervisor.start_later)(name, actor_class, context)
 
 
-class Sweep(pykka.ThreadingActor):
+class Periodic(pykka.ThreadingActor):
+    """Calls a function for each message. If it fails, this logs ``failure`` once a minute."""
+
+    def __init__(self, context: Context, work: Callable[[Context], object], failure: str) -> None:
+        super().__init__()
+        self._work, self._failure = partial(work, context), failure
+        self._warnings = RateLimit(60)
+
+    def on_receive(self, _message: object) -> None:
+        """Call the function. The message is ignored."""
+        try:
+            self._work()
+        except WorkloadManagerError as error:
+            if self._warnings.take() is not None:
+                logger.warning("%s, trying again: %s", self._failure, error)
+
+
+class Sweep(Periodic):
     """Applies the deadlines that have passed, at its start and with each message.
 
     Lists and polls apply deadlines as well (``docs/states.md``, "Deadlines").
     """
 
     def __init__(self, context: Context) -> None:
-        super().__init__()
-        self._context = context
-        self._warnings = RateLimit(60)
+        super().__init__(context, expire_due, "deadlines could not be applied")
 
     def on_start(self) -> None:
         """Apply what became due while nothing ran."""
         self.on_receive(None)
-
-    def on_receive(self, _message: object) -> None:
-        """Apply all due deadlines. The message is ignored."""
-        try:
-            expire_due(self._context)
-        except WorkloadManagerError as error:
-            if self._warnings.take() is not None:
-                logger.warning("deadlines could not be applied, trying again: %s", error)
 
 
 class HostSettings(NamedTuple):

@@ -20,12 +20,11 @@ from typing import TYPE_CHECKING, Any
 import pykka
 import uvloop
 
-from ..actors import RateLimit
+from ..actors import RateLimit, catch_up
 from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
-from ..host import Runtime, ServerFigures, WorkloadManager, info_of
+from ..host import Periodic, Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Login, Watch
-from ._catching_up import CatchUp
 from ._front import STOP_SECONDS, THREAD, Front, Names
 from ._listen import Certificate, Listener, listen
 from ._options import Gedis, Http
@@ -280,6 +279,7 @@ def start_server(options: tuple[Gedis, Http], patience: float, runtime: Runtime)
     runtime.stopper.callback(server.stop)
     server.start()
     if http.listen:  # nodes are served meanwhile
-        first = runtime.supervisor.start("_catch_up", CatchUp, runtime.context, ticks=True).ask(None, block=False)
+        failure = "the dashboard cannot read the changes"
+        actor_ref = runtime.supervisor.start("_catch_up", Periodic, runtime.context, catch_up, failure, ticks=True)
         with contextlib.suppress(pykka.Timeout):
-            first.get(timeout=patience)
+            actor_ref.ask(None, timeout=patience)
