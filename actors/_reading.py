@@ -9,7 +9,7 @@ from ..errors import InputError, Overloaded, Problem, Unavailable
 from ..rules import Room
 from ._changes import expire, expire_due
 from ._context import Context
-from ._room import MANY, add_all, add_new, rooms_in
+from ._room import BATCH, add_all, add_new, rooms_in
 from ._tasks import Tasks
 
 T = TypeVar("T")
@@ -87,11 +87,11 @@ def current_tasks(context: Context) -> Iterator[Tasks]:
 
 
 def catch_up(context: Context) -> None:
-    """Read what has changed into the table of tasks and the sums of room, so that their next use is quick."""
+    """Update the table of tasks and the sums of reserved room, so that the next page does not have to."""
     with current_tasks(context):
         pass
     with suppress(Overloaded, Unavailable):
-        add_new(context, leave=MANY)
+        add_new(context, leave=BATCH)
 
 
 def reserved_rooms(context: Context) -> Mapping[str, Room]:

@@ -24,7 +24,7 @@ _ADDED: Key = 0
 _RULES = 2
 """The version of `reserved_by`. Raise it with each change there: sums of other versions are made again."""
 
-MANY = 250
+BATCH = 250
 """How many new reservations are added to the sums in one transaction."""
 
 _MOST_NEW = 10_000
@@ -38,7 +38,7 @@ def update_reserved_room(context: Context, transaction: Transaction, before: Cas
     """Update the sums after a change of a reservation. Most changes neither reserve nor free room."""
     if before is None:
         number = after.reservation.id
-        if number % MANY == 0 and number - _last_added(transaction) > _MOST_NEW:
+        if number % BATCH == 0 and number - _last_added(transaction) > _MOST_NEW:
             _add_some(context, transaction)
         return
     if before.reservation.results == after.reservation.results and before.is_over == after.is_over:
@@ -101,7 +101,7 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
         return False
     if not added:
         forget_rooms(transaction, [ROOMS])  # those of an earlier version
-    last = min(added + MANY, newest)
+    last = min(added + BATCH, newest)
     rooms = defaultdict[str, Room](Room)
     for record in transaction.find(Filter(states=OPEN, from_id=added + 1, to_id=last)):
         case = context.documents.readable(record)

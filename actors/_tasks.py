@@ -1,4 +1,4 @@
-"""The table of who has to act on which reservation, which the dashboard and the notifications share."""
+"""The table of who has to act on which reservation. The dashboard and the notifier share it."""
 
 from bisect import bisect_left, insort
 from collections import defaultdict
@@ -20,7 +20,7 @@ PAY = "pay"
 """The task of customers to pay what farmers have to confirm."""
 _CONFIRM = ("sign_farmer", "sign_extend_paid")
 _EVER = 2**63  # a time at which all tasks have begun
-_JITTER = 5  # seconds that a clock can step back without a new table
+_JITTER = 5  # seconds; if the clock steps back further, the table is rebuilt
 
 
 class TaskRow(NamedTuple):
@@ -66,8 +66,8 @@ class Tasks:
         self.by_actor = defaultdict[tuple[str, str], list[TaskRow]](list)
         self.by_urgency: tuple[list[Waiting], list[Waiting]] = ([], [])
         self._rows: dict[int, list[tuple[list[Any], Any]]] = {}  # the rows of each reservation, with their lists
-        self._turn_of: dict[int, int] = {}  # when the next task of a reservation begins, or becomes urgent
-        self._turns: list[tuple[int, int]] = []  # the same as a heap, which also has outdated times
+        self._changes_at: dict[int, int] = {}  # when the next task of a reservation begins, or becomes urgent
+        self._timers: list[tuple[int, int]] = []  # the same as a heap, which also has outdated times
 
     def update(self, reader: Reader, now: int) -> None:
         """Read what any process has changed, and what begins or becomes urgent by now."""
@@ -79,7 +79,7 @@ class Tasks:
         else:
             self.now = max(now, self.now)
             drafted = [number for number, _ in reader.appended] if isinstance(reader, Transaction) else []
-            self._read_again(reader, {*ids, *drafted, *self._turned()})
+            self._read_again(reader, {*ids, *drafted, *self._due()})
         self._commit, self.totals = commit, reader.totals()
 
     def _read_all(self, reader: Reader) -> None:
@@ -102,16 +102,16 @@ class Tasks:
             for rows, row in self._note(reader, record):
                 insort(rows, row)
 
-    def _turned(self) -> Iterator[int]:
+    def _due(self) -> Iterator[int]:
         """Yield the reservations with a task that has begun, or become urgent, since the last update."""
-        while self._turns and self._turns[0][0] <= self.now:
-            time, reservation_id = heappop(self._turns)
-            if self._turn_of.get(reservation_id) == time:
-                del self._turn_of[reservation_id]
+        while self._timers and self._timers[0][0] <= self.now:
+            time, reservation_id = heappop(self._timers)
+            if self._changes_at.get(reservation_id) == time:
+                del self._changes_at[reservation_id]
                 yield reservation_id
 
     def _note(self, reader: Reader, record: Record) -> list[tuple[list[Any], Any]]:
-        """Remember the rows and the next turn of a reservation. Return the rows, each with the list to put it in."""
+        """Return the rows of a reservation, each with its list. Remember them, and when they change next."""
         documents = self._documents
         since = cache(lambda: documents.history.since(reader.history(record.id)))
         tasks: Sequence[Task] = ()
@@ -119,10 +119,10 @@ class Tasks:
             tasks = [ends_soon(record.customer_tid, record.epoch, record.deadline)]
         elif case := documents.readable(record):
             tasks = tasks_of(case, since, now=_EVER)
-        turn = min((time for task in tasks for time in (task.begins, task.urgent_from) if time > self.now), default=0)
-        if turn and turn != self._turn_of.get(record.id):
-            self._turn_of[record.id] = turn
-            heappush(self._turns, (turn, record.id))
+        first = min((time for task in tasks for time in (task.begins, task.urgent_from) if time > self.now), default=0)
+        if first and first != self._changes_at.get(record.id):
+            self._changes_at[record.id] = first
+            heappush(self._timers, (first, record.id))
         if rows := list(self._rows_of(record, tasks, since)):
             self._rows[record.id] = rows
         return rows

@@ -31,7 +31,7 @@ def note_commit(view: WritableView, reservation_ids: Iterable[int]) -> None:
 
 @contextmanager
 def changing_all(view: WritableView) -> Iterator[None]:
-    """Let a block change any reservation, or clear the store. The commits before it are out of reach afterwards."""
+    """Wrap a block that can change any reservation. Afterwards, `changed_since` has no ids for earlier commits."""
     number = _last(view) + KEPT + 1
     yield
     view.put(COUNTERS, keys.LAST_COMMIT, keys.ID.pack(number))

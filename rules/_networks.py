@@ -43,7 +43,7 @@ def node_address(subnet: str) -> str:
 
 
 def node_address_beside(data: Data, node_id: str, address: str) -> str:
-    """Return the address of a node in the network of an order that has an address on this node; empty if none has."""
+    """Return a node's own address in the subnet that contains ``address``; empty if the order has no such subnet."""
     own = formats.read_address(address)
     for resource in (resource for network in data.networks for resource in network.network_resources):
         if own and resource.node_id == node_id and own in ip_network(resource.iprange, strict=False):

@@ -34,7 +34,7 @@ _LAST = 2  # seconds for the messages that are being sent when the server stops
 _SENT = "notification_sent"
 _ORDERED, _ASKED = "ordered", "asked"
 _IF_REFUSED = {_ORDERED: "It was declined, or not signed and paid in time", _ASKED: "The later end was declined"}
-"""What a customer waits for: that an order runs, or runs longer. It is noted silently, and told only if it fails."""
+"""The messages for an order and for a later end that fail. The customer gets no message while they wait."""
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
 _KIND_OF = {"look": "fails", "end": "ends"} | dict.fromkeys(_IF_REFUSED, "fails")

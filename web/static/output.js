@@ -1,5 +1,5 @@
 // Shows the last lines of a container's output. Its node sends them through the customer's tunnel, not through the server.
-// They are in a frame, so no script can read them: the node could not tell this page from that of a stranger.
+// A frame shows them, and no script can read it. CORS would let every website read them.
 "use strict";
 
 async function showOutput(place) {
