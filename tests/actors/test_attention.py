@@ -4,7 +4,7 @@ import pytest
 from world import EXPIRED, GUEST, HOST, NOW, OPERATOR, World, node, user
 
 import workloadmanager
-from workloadmanager.actors import Documents
+from workloadmanager.actors import Documents, catch_up, current_tasks
 
 
 @pytest.fixture
@@ -188,6 +188,19 @@ def test_a_change_by_another_server_counts_at_once_and_nothing_else_is_read(new_
         world.call("sign_delete", caller=OPERATOR, reservation_id=ids[1])
         assert [list(each.reservations) for each in other.reservations_attention().actors] == [[ids[0], ids[2]]]
         assert read == [ids[1]]
+
+
+def test_after_catching_up_a_page_has_nothing_left_to_read_or_write(world, read):
+    context = world.context()
+    for _ in range(251):  # the sums of room wait for more than 250
+        world.register()
+    catch_up(context)
+    read.clear()
+    before = world.content()
+    with current_tasks(context) as tasks:
+        assert (len(tasks.by_urgency[0]), read) == (251, [])
+    world.call("nodes_find")
+    assert world.content() == before
 
 
 def test_neither_days_that_pass_nor_a_clock_that_steps_back_a_second_make_it_read_everything(world, read):

@@ -51,6 +51,9 @@ def test_a_customer_reads_and_follows_the_output_of_containers(grid, follow):
 
     until(lambda: here.laptop.fetch(log) == "the shop opens\nand closes\nbread", "the first lines")
     assert here.laptop.fetch(f"{log}?lines=2") == "and closes\nbread"
+    assert "X-Content-Type-Options: nosniff" in here.laptop.fetch(log, "--include"), (
+        "a website could run it as a script"
+    )
     for url in ("http://10.10.1.1", "http://10.10.1.1/1-9/log", f"{log}?lines=many", f"{log}/../../../node.key"):
         assert here.laptop.fetch(url, "--path-as-is", "-w", "%{http_code} %{content_type}").endswith(
             "404 text/plain; charset=utf-8"

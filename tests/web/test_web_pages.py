@@ -265,6 +265,23 @@ def test_a_container_in_the_network_of_another_order_has_its_output(own, ask_alo
     assert f'data-from="http://10.1.1.1/{made.id}-1/log?lines=10"' in ask_alone("GET", f"/reservations/{made.id}").text
 
 
+@pytest.mark.parametrize(("number", "frames"), [(5, 5), (6, 0)])
+def test_with_more_than_five_containers_the_output_has_only_links(own, ask_alone, number, frames):
+    order = own.every_kind() | {"volumes": [], "zdbs": [], "kubernetes": []}
+    (container,), ids = order["containers"], range(2, number + 2)
+    (connection,) = container["network_connection"]
+    order["containers"] = [
+        container
+        | {"workload_id": each, "volumes": [], "network_connection": [connection | {"ipaddress": f"10.1.1.{each}"}]}
+        for each in ids
+    ]
+    made = own.bring("deploy", order)
+    for each in ids:
+        own.report(f"{made.id}-{each}", own.north)
+    text = ask_alone("GET", f"/reservations/{made.id}").text
+    assert (text.count("/log?lines=100"), text.count("<iframe")) == (number, frames)
+
+
 def test_output_in_a_network_of_ipv6_has_only_a_link(own, ask_alone):
     order = own.every_kind()
     order |= {"kubernetes": []}
