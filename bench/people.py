@@ -37,7 +37,7 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
         browser.timeout = httpx.Timeout(120)
         yield limited(f"`serve` is ready, {stored:,} reservations wait", 60, [time.perf_counter() - begun])
-        for who, tid in (("customer", world.customer_tid), ("farmer", world.farmer_tid)):
+        for who, tid in (("customer", world.customer_tid), ("farmer", world.farmer_tid), ("newcomer", newcomer)):
             load, found = partial(_load, browser, f"/people/{tid}"), []
             for _ in range(rounds):
                 found.append(_elapsed(load))
