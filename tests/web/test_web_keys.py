@@ -167,6 +167,7 @@ def test_a_session_that_ends_while_somebody_orders_loses_nothing(device):
     expect(page.get_by_text("You are logged out.")).to_be_attached()
     page.get_by_role("button", name="Review the order").click()
     expect(page.get_by_text("Log in to go on with your order.")).to_be_visible()
+    expect(page.get_by_label("Your secret")).to_be_hidden()  # only a login with a key keeps the order
     page.get_by_role("button", name="Log in as Radia").click()
     expect(page.get_by_role("heading", name="Order this?")).to_be_visible()
     page.context.clear_cookies()
