@@ -258,8 +258,6 @@ def test_an_archive_that_the_disk_does_not_take_is_named_and_removed(registered)
     assert not (registered / "grid.archive").exists()
 
 
-@pytest.mark.slow
-@pytest.mark.usefixtures("ctrl_c")
 @pytest.mark.parametrize("line", [("user", "list", "--store"), ("user", "add", "dora", "--no-passphrase", "--keys")])
 def test_a_path_that_the_system_refuses_is_named(cli, line):
     finished = cli(*line, 300 * "x")
@@ -268,6 +266,8 @@ def test_a_path_that_the_system_refuses_is_named(cli, line):
     assert "File name too long" in finished.err
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("ctrl_c")
 def test_ctrl_c_is_quiet(registered):
     watch = [*COMMAND, "reservation", "watch", "1"]
     with subprocess.Popen(watch, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=registered) as process:
