@@ -52,6 +52,16 @@ from ._formats import IMAGE_NAME as IMAGE_NAME
 from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from ._networks import guests_of, node_address, node_address_beside
+from ._options import (
+    SEALABLE,
+    ContainerReport,
+    File,
+    Healthcheck,
+    RegistryLogin,
+    WorkloadOptions,
+    options_in,
+    unseal_options,
+)
 from ._prices import Tariff, added_prices, check_prices, prices_of, refunds_of
 from ._prices import unpaid as unpaid
 from ._quorum import Quorum, quorum, signers_of
@@ -123,6 +133,9 @@ __all__ += ["check_private_keys", "check_registration", "continued_networks", "f
 __all__ += ["node_address_beside"]
 __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "refunds_of", "same_data"]
 __all__ += ["warnings_of", "workloads_of"]
+# The options of containers:
+__all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
+__all__ += ["unseal_options"]
 # Nodes:
 __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Room", "check_room"]
 __all__ += ["container_room", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]

@@ -1,0 +1,95 @@
+"""The options of containers and volumes: what a reservation says of them beside the models (``docs/options.md``).
+
+The models keep their md5, so options travel in the list ``options`` of the signed text. Their names are Compose's.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Any, Literal
+
+import msgspec
+
+from ..errors import InputError
+
+Condition = Literal["service_started", "service_healthy", "service_completed_successfully"]
+
+
+class _Part(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """A field that this version does not know is refused, never ignored."""
+
+
+class Healthcheck(_Part, frozen=True):
+    """How to tell that a container works. What is empty or 0 comes from the image, or else is Docker's default."""
+
+    test: tuple[str, ...] = ()  # CMD and a command, CMD-SHELL and a script, or NONE
+    interval: float = 0  # seconds, as are the next three
+    timeout: float = 0
+    start_period: float = 0
+    start_interval: float = 0
+    retries: int = 0
+
+
+class File(_Part, frozen=True):
+    """A small file in a container."""
+
+    content: bytes  # base64 in JSON
+    mode: int = 0o644
+
+
+class RegistryLogin(_Part, frozen=True):
+    """The customer's login at the registry of a private image."""
+
+    username: str
+    password: str
+
+
+class WorkloadOptions(_Part, frozen=True):
+    """The options of one workload. A volume has only a name."""
+
+    workload_id: int = 0
+    name: str = ""  # unique in the reservation
+    aliases: tuple[str, ...] = ()
+    entrypoint: tuple[str, ...] | None = None  # replaces the image's entry point, and clears its command
+    command: tuple[str, ...] | None = None  # replaces the image's command
+    user: str = ""  # USER or USER:GROUP, by name or number
+    working_dir: str = ""
+    init: bool = False
+    shm_size: int = 0  # bytes
+    tmpfs: tuple[str, ...] = ()  # PATH or PATH:OPTIONS, as /run:size=16m,mode=755
+    files: Mapping[str, File] = {}  # by their path in the container
+    healthcheck: Healthcheck | None = None
+    depends_on: Mapping[str, Condition] = {}  # by the name of a container on the same node
+    restart: Literal["always", "no", "on-failure"] = "always"
+    millicores: int = 0  # what it reserves and pays, if that is less than the whole cores of its capacity
+    registry_login: RegistryLogin | None = None  # only inside ``sealed``
+    sealed: str = ""  # a JSON object with fields of `SEALABLE`, sealed to the node
+
+
+SEALABLE = ("entrypoint", "command", "files", "healthcheck", "registry_login")
+"""The options that can be secret."""
+
+
+def options_in(content: Mapping[str, Any]) -> WorkloadOptions:
+    """Return the options in the ``content`` of a workload, as a node gets it. What is sealed stays so."""
+    return msgspec.convert(content.get("options", {}), WorkloadOptions)
+
+
+def unseal_options(options: WorkloadOptions, unseal: Callable[[str], str]) -> WorkloadOptions:
+    """Return options with what was sealed in them. The server cannot check that part, so this raises `InputError`."""
+    if not options.sealed:
+        return options
+    try:
+        hidden = msgspec.json.decode(unseal(options.sealed), type=WorkloadOptions)
+    except msgspec.DecodeError as error:
+        raise InputError(f"its sealed options cannot be read: {error}") from error
+    fields = {name: value for name in SEALABLE if (value := getattr(hidden, name)) is not None}
+    return msgspec.structs.replace(options, **fields | {"files": {**options.files, **hidden.files}, "sealed": ""})
+
+
+class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What a node says of a container in the ``data_json`` of a result, beside its addresses; also if it failed."""
+
+    image_digest: str = ""  # as sha256:…; empty before the pull, and from nodes that do not tell it
+    ports: tuple[str, ...] = ()  # what the image exposes, as 80/tcp
+    http_ports: tuple[int, ...] = ()  # where HTTP answered
+    image_volumes: tuple[str, ...] = ()  # the image's VOLUME folders without a volume: their data is in its root
+    done: bool = False  # whether it is a job that ended with code 0
