@@ -35,6 +35,19 @@ window.BarcodeDetector = class {
   }
 };"""
 """A camera that sees the element ``seen``, and what reads codes on phones."""
+FIREFOX_129 = """
+const {put} = IDBObjectStore.prototype;
+IDBObjectStore.prototype.put = function (value, name) {
+  if ([value, ...Object.values(value)].some(each => each instanceof CryptoKey))
+    throw new DOMException("The object could not be cloned.", "DataCloneError");
+  return put.call(this, value, name);
+};
+crypto.subtle.exportKey = async () => { throw new DOMException("The operation failed.", "OperationError"); };"""
+"""What the oldest Firefox of the manual cannot do with a key that was made of a seed: store it, and export it."""
+STORE_AS_RELEASED = """async ([seed, name, of]) => {
+  const key = await crypto.subtle.importKey("pkcs8", bytes(PKCS8 + seed), "Ed25519", true, ["sign"]);
+  await keys("readwrite", all => all.put({key, of}, name));
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -78,6 +91,28 @@ def test_a_new_customer_joins_with_a_name_and_logs_out_and_in(world, device):
     expect(page.locator("#keys")).to_be_hidden()
     page.get_by_role("button", name="Log out").click()
     expect(page.get_by_role("button", name="Join")).to_be_visible()
+
+
+def test_a_browser_that_can_neither_store_nor_export_its_keys_joins_and_logs_in_again(world, device):
+    page = device("")
+    page.add_init_script(FIREFOX_129)
+    page.goto("/login")
+    file = json.loads(join(page, "Nina"))
+    assert Key.from_hex(file["seed"]).public_key == world.manager.phonebook.find("Nina").pubkey
+    page.context.clear_cookies()
+    page.goto("/login")
+    page.get_by_role("button", name="Log in as Nina").click()
+    expect(page.get_by_role("heading", name="Nothing waits for you")).to_be_visible()
+
+
+def test_a_key_that_a_released_version_stored_logs_in_and_gives_its_file(world, device):
+    page, key = device("/login"), world.bob.key
+    page.evaluate(STORE_AS_RELEASED, [key.seed_hex(), key.public_key, "bob.3bot"])
+    page.reload()
+    page.get_by_role("button", name="Log in as bob.3bot").click()
+    page.get_by_role("link", name="account").click()
+    page.get_by_role("button", name="Show… the key of bob.3bot").click()
+    assert json.loads(download(page))["seed"] == key.seed_hex()
 
 
 def test_a_phone_logs_in_with_the_code_that_another_browser_shows(device):

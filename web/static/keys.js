@@ -5,15 +5,21 @@ const bytes = text => new Uint8Array(text.match(/../g).map(each => parseInt(each
 const unpacked = text => hex(Uint8Array.from(atob(text.replace(/-/g, "+").replace(/_/g, "/")), each => each.charCodeAt()));
 const PKCS8 = "302e020100300506032b657004220420";  // the header before the seed of an Ed25519 key
 const result = request => new Promise((found, failed) => { request.onsuccess = () => found(request.result); request.onerror = () => failed(request.error); });
+const imported = seed => crypto.subtle.importKey("pkcs8", bytes(PKCS8 + seed), "Ed25519", false, ["sign"]);
 const canSign = isSecureContext && !!crypto.subtle;
 
-// The keys stored in this browser, by public key: {key, of}, where `of` is the name of its owner.
+// The keys stored in this browser, by public key: {seed, of}, where `of` is the name of its owner.
+// Firefox 129 cannot store a CryptoKey of Ed25519. Older entries have one, as {key, of} or by itself.
 async function keys(mode, operation) {
   const opening = indexedDB.open("workloadmanager", 1);
   opening.onupgradeneeded = () => opening.result.createObjectStore("keys");
   return result(operation((await result(opening)).transaction("keys", mode).objectStore("keys")));
 }
-const keyOf = async name => { const found = await keys("readonly", store => store.get(name)); return found?.key ?? found; };  // older ones have no name
+async function keyOf(name) {
+  const found = await keys("readonly", store => store.get(name));
+  return found?.seed ? imported(found.seed) : found?.key ?? found;
+}
+const library = file => import($("link[rel=stylesheet]").href.replace("page.css", file));
 const signed = async (key, text) => hex(await crypto.subtle.sign("Ed25519", key, new TextEncoder().encode(text)));
 
 const SILENT = "The server does not answer. Try again in a moment.";
@@ -45,10 +51,11 @@ function parsed(text) {
 // Store a key, and return its public half. Its owner can be known already.
 async function store(seed, of, owner = "") {
   if (!/^[0-9a-f]{64}$/i.test(seed)) throw new Error("A key has 64 letters and digits: 0 to 9, and a to f.");
-  const key = await crypto.subtle.importKey("pkcs8", bytes(PKCS8 + seed), "Ed25519", true, ["sign"]);
-  const name = unpacked((await crypto.subtle.exportKey("jwk", key)).x);
+  await imported(seed);  // a browser that cannot sign keeps no key
+  const {getPublicKeyAsync} = await library("noble-ed25519-3.2.0.mjs");  // not every browser finds it from a seed
+  const name = hex(await getPublicKeyAsync(bytes(seed)));
   if (owner && owner !== name) throw new Error("This is the key of somebody else.");
-  await keys("readwrite", all => all.put({key, of: of.replace(/[\u2068\u2069]/g, "")}, name));
+  await keys("readwrite", all => all.put({seed: seed.toLowerCase(), of: of.replace(/[\u2068\u2069]/g, "")}, name));
   return name;
 }
 
@@ -80,7 +87,7 @@ async function join(of) {
 
 // Show a key as a code for another device, and offer its file.
 async function show(name) {
-  const {key, of} = await keys("readonly", all => all.get(name)), seed = unpacked((await crypto.subtle.exportKey("jwk", key)).d);
+  const {key, of, seed = unpacked((await crypto.subtle.exportKey("jwk", key)).d)} = await keys("readonly", all => all.get(name));
   const file = {format: "workloadmanager-key/1", name: of, public_key: name, created: Math.floor(Date.now() / 1000), seed};
   const save = $("#shown a[download]");
   save.href = URL.createObjectURL(new Blob([JSON.stringify(file)]));
@@ -92,7 +99,7 @@ async function show(name) {
 }
 
 async function draw(canvas, text) {
-  const {generate} = await import(`${$("link[rel=stylesheet]").href.replace("page.css", "lean-qr-2.7.4.mjs")}`);
+  const {generate} = await library("lean-qr-2.7.4.mjs");
   generate(text).toCanvas(canvas, {off: [255, 255, 255]});
 }
 
@@ -125,11 +132,11 @@ async function list() {
   const names = await keys("readonly", all => all.getAllKeys()), found = await keys("readonly", all => all.getAll());
   const lines = names.map((name, place) => [name, found[place]]).filter(([, {of}]) => of || !$("#enter"));
   $("#keys").hidden = !lines.length;
-  $("#keys ul").replaceChildren(...lines.map(([name, {key, of = `${name.slice(0, 16)}…`}]) => {
+  $("#keys ul").replaceChildren(...lines.map(([name, {seed, key, of = `${name.slice(0, 16)}…`}]) => {
     const line = document.createElement("li"), acts = {};
     if ($("#enter")) acts["Log in"] = async () => { await logIn(name, of); goOn(); };
     else {
-      if (key?.extractable) acts["Show…"] = () => show(name);
+      if (seed || key?.extractable) acts["Show…"] = () => show(name);
       acts.Remove = async () => {
         if (!confirm(`Remove the key of ${of}? Without its file, or another device that has it, it is lost.`)) return;
         await keys("readwrite", all => all.delete(name));
