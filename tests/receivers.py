@@ -6,10 +6,11 @@ import queue
 import threading
 from contextlib import contextmanager
 from email import message_from_bytes, policy
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import unquote
 
-from aiosmtpd.smtp import SMTP
+from aiosmtpd.smtp import SMTP, AuthResult
 
 WAIT = 30
 
@@ -20,12 +21,18 @@ class MailServer:
     def __init__(self):
         self.port = 0
         self.is_away = False
+        self.passwords = []
         self._mails = queue.SimpleQueue()
 
     @property
     def url(self):
         """The server as a service for notifications."""
         return f"mailto://127.0.0.1:{self.port}/?from=grid@example.org&to={{address}}"
+
+    def take_login(self, _server, _session, _envelope, _mechanism, login):
+        """Keep the password."""
+        self.passwords.append(login.password.decode())
+        return AuthResult(success=True)
 
     async def handle_RCPT(self, _server, _session, envelope, address, _options):  # noqa: N802 - the name is aiosmtpd's
         """Take all recipients, unless the server is away."""
@@ -50,10 +57,11 @@ class MailServer:
 
 
 @contextmanager
-def serving_mail():
-    """Run a server for a ``with`` block."""
+def serving_mail(tls=None):
+    """Run a server for a ``with`` block. With the context ``tls``, it offers STARTTLS, and takes any login."""
     mails, loop = MailServer(), asyncio.new_event_loop()
-    server = loop.run_until_complete(loop.create_server(lambda: SMTP(mails, loop=loop), "127.0.0.1", 0))
+    protocol = partial(SMTP, mails, loop=loop, tls_context=tls, authenticator=mails.take_login)
+    server = loop.run_until_complete(loop.create_server(protocol, "127.0.0.1", 0))
     mails.port = server.sockets[0].getsockname()[1]
     thread = threading.Thread(target=loop.run_forever)
     thread.start()

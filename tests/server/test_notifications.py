@@ -1,7 +1,9 @@
 """People are told what waits for them, fails or ends soon, by a real mail server and a web server of the test."""
 
+import ssl
 import threading
 from functools import partial
+from pathlib import Path
 
 import pytest
 from receivers import serving_hooks, serving_mail
@@ -311,6 +313,20 @@ def test_an_address_that_could_be_more_than_one_is_refused(shared, service, addr
 @pytest.mark.parametrize("scheme", ["mailgun", "o365", "postmark", "sendgrid", "sendpulse"])
 def test_other_services_for_mail_take_mail_addresses(scheme):
     assert url_for(f"{scheme}://account/{{address}}", "bob@example.org") == f"{scheme}://account/bob%40example.org"
+
+
+@pytest.mark.filterwarnings("ignore:Session.login_data is deprecated")  # aiosmtpd uses it itself
+@pytest.mark.parametrize(("option", "passwords"), [("", []), ("&verify=no", ["mail-word"])])
+def test_a_mail_server_whose_certificate_nobody_signed_gets_the_password_only_on_request(grid, option, passwords):
+    certificates = Path(__file__).with_name("certificates")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificates / "certificate.pem", certificates / "key.pem")
+    with serving_mail(tls) as unknown:
+        notifier = grid.notifier(mail=unknown.url.replace("mailto://", "mailtos://grid:mail-word@") + option)
+        grid.wish(grid.bob)
+        grid.bring("sign")
+        look(notifier)
+    assert unknown.passwords == passwords
 
 
 def test_each_kind_of_address_arrives_as_it_is(grid, mail, hooks):
