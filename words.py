@@ -8,7 +8,7 @@ _UNITS = {DAY: "d", HOUR: "h", 60: "min", 1: "s"}
 _NOT_SET = 2**31 - 1  # as in `workloadmanager.schema`, which is slow to load
 
 
-def count(number: int, noun: str, several: str = "") -> str:
+def count(number: float, noun: str, several: str = "") -> str:
     """Return ``1 node`` or ``2 nodes``. ``several`` is the plural if it does not only add an s."""
     return f"{number:,} {noun if number == 1 else several or f'{noun}s'}"
 

@@ -33,7 +33,7 @@ from ._documents import Documents, History
 from ._lost_nodes import give_up_node as give_up_node  # for the directory alone
 from ._meters import ELSEWHERE, Happened, Meter, Meters, RateLimit
 from ._meters import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
-from ._reading import Page, check_numbers, reserved_rooms
+from ._reading import Page, check_numbers, reserved_on_nodes, reserved_rooms
 from ._reading import catch_up as catch_up  # for the server alone
 from ._reading import current_tasks as current_tasks
 from ._repeats import LONGEST_KEY as LONGEST_KEY  # for the server alone
@@ -51,7 +51,7 @@ __all__ += ["sees_queues", "takes_part"]
 # What they work with:
 __all__ += ["ELSEWHERE", "Context", "Directory", "Documents", "Farm", "Happened", "History", "ManyNodes", "ManyUsers"]
 __all__ += ["Meter", "Meters", "Node", "Phonebook", "RateLimit", "User", "clock_warning", "expire_due"]
-__all__ += ["forget_rooms", "reserved_rooms"]
+__all__ += ["forget_rooms", "reserved_on_nodes", "reserved_rooms"]
 # The runtime:
 __all__ += ["Actor", "ActorStopped", "AsyncReply", "ErrorDetails", "Inbox", "Reply", "ask_async", "ask_into"]
 # Released names:

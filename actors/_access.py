@@ -11,7 +11,7 @@ import msgspec
 from ..bcdb import next_origin, origin_name
 from ..errors import InputError, PermissionDenied, Problem, SchemaError
 from ..models import FOLDER
-from ..rules import Case, Purpose, signers_of, without_secrets
+from ..rules import Case, Purpose, signers_of, with_fields, without_secrets
 from ..schema import Block, Blocks, Reference, Registry, Schema, read_blocks
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
@@ -241,7 +241,7 @@ def as_seen_by(caller: Caller, case: Case) -> Case:
     """
     if caller.role in _TRUSTED or (caller.role is Role.user and takes_part(case, caller.tid)):
         return case
-    return case.holding(without_secrets(case.reservation))
+    return with_fields(case, reservation=without_secrets(case.reservation), options=())
 
 
 def handed_out(caller: Caller, case: Case) -> Case:

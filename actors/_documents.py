@@ -8,7 +8,7 @@ import msgspec
 
 from ..bcdb import Record
 from ..errors import InputError, Internal
-from ..rules import Case, NextAction, Placement, Progress, Reservation, ResultState, Terms, next_deadline
+from ..rules import Case, NextAction, Options, Placement, Progress, Reservation, ResultState, Terms, next_deadline
 from ..schema import Registry, Schema
 from ._access import add_replies
 
@@ -45,10 +45,28 @@ class _Body(msgspec.Struct, frozen=True, array_like=True):
     # These are left out if they are empty:
     progress: tuple[Progress, ...] = ()
     terms: Terms = Terms()
+    options: Options = ()
+
+
+class _NamedBody(_Body, frozen=True, array_like=False, forbid_unknown_fields=True):
+    """The body of a reservation with options. Versions without them refuse a map, but would drop the end of a list."""
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(_Body).decode
+_decode_list, _decode_map = msgspec.msgpack.Decoder(_Body).decode, msgspec.msgpack.Decoder(_NamedBody).decode
+
+
+def _decode(body: bytes) -> _Body:
+    return _decode_map(body) if body < b"\x90" else _decode_list(body)  # short maps begin with 8x, short lists with 9x
+
+
+def _body_of(case: Case, reservation: msgspec.Raw) -> object:
+    parts = (case.farmers, case.placements, case.reporters, reservation)
+    if case.options:
+        return _NamedBody(*parts, case.progress, case.terms, case.options)
+    if case.terms != Terms():
+        return (*parts, case.progress, case.terms)
+    return (*parts, case.progress) if case.progress else parts
 
 
 class _State(msgspec.Struct):
@@ -80,11 +98,6 @@ class Documents:
         """Return the record of a case for the store."""
         reservation = case.reservation
         stored = msgspec.Raw(self.reservation.encode(cast("msgspec.Struct", reservation)))
-        parts: tuple[object, ...] = (case.farmers, case.placements, case.reporters, stored)
-        if case.terms != Terms():
-            parts = (*parts, case.progress, case.terms)
-        elif case.progress:
-            parts = (*parts, case.progress)
         return Record(
             id=reservation.id,
             state=int(reservation.next_action),
@@ -92,7 +105,7 @@ class Documents:
             customer_tid=reservation.customer_tid,
             deadline=next_deadline(case),
             node_ids=tuple(dict.fromkeys(placement.node_id for placement in case.placements)),
-            body=_encode(parts),
+            body=_encode(_body_of(case, stored)),
         )
 
     def case(self, record: Record) -> Case:
@@ -104,7 +117,7 @@ class Documents:
             raise _unreadable(record.id) from error
         if len(body.reporters) != len(reservation.results):
             raise _unreadable(record.id)
-        return Case(reservation, body.farmers, body.placements, body.reporters, body.progress, body.terms)
+        return Case(reservation, body.farmers, body.placements, body.reporters, body.progress, body.terms, body.options)
 
     def signed_text(self, record: Record) -> str:
         """Return the json text of a reservation, which signatures cover. Raises `Internal` if it is damaged."""

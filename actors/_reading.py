@@ -9,7 +9,7 @@ from ..errors import InputError, Overloaded, Problem, Unavailable
 from ..rules import Room
 from ._changes import expire, expire_due
 from ._context import Context
-from ._room import BATCH, add_all, add_new, rooms_in
+from ._room import BATCH, Reserved, add_all, add_new, rooms_in
 from ._tasks import Tasks
 
 T = TypeVar("T")
@@ -95,7 +95,12 @@ def catch_up(context: Context) -> None:
 
 
 def reserved_rooms(context: Context) -> Mapping[str, Room]:
-    """Return the reserved room of each node. Nodes without any can be absent."""
+    """Return the reserved room of each node, without the roots of containers. Nodes without any can be absent."""
+    return {node_id: each.room for node_id, each in reserved_on_nodes(context).items()}
+
+
+def reserved_on_nodes(context: Context) -> Mapping[str, Reserved]:
+    """Return the reserved room of each node, and the number of its containers. Nodes without any can be absent."""
     with reading(context, rooms=True) as reader:
         add_all(context, reader)
         return rooms_in(reader)

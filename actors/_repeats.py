@@ -1,13 +1,14 @@
 """Idempotency keys, which detect repeated registrations."""
 
 import hashlib
+import json
 from itertools import islice
 
 import msgspec
 
 from ..bcdb import Reader, Transaction
 from ..errors import Conflict, InputError
-from ..rules import Reservation
+from ..rules import Options, Reservation
 from ._access import Caller
 from ._context import Context
 
@@ -38,7 +39,7 @@ class Repeat:
     another caller.
     """
 
-    def __init__(self, context: Context, key: str, reservation: Reservation, who: Caller) -> None:
+    def __init__(self, context: Context, key: str, reservation: Reservation, options: Options, who: Caller) -> None:
         if len(key) > LONGEST_KEY or not (key.isascii() and key.isprintable()):
             raise InputError(f"must be 1 to {LONGEST_KEY} printable ASCII characters", path="idempotency_key")
         self._key = key
@@ -46,7 +47,7 @@ class Repeat:
             self._place = f"{who}\n{reservation.customer_tid}\n{key}"
             self._customer_tid = reservation.customer_tid
             self._today = context.clock() // _DAY
-            self._digest = _digest(context, reservation)
+            self._digest = _digest(context, reservation, options)
 
     def find(self, reader: Reader) -> int | None:
         """Return the id of the reservation; None if there is none. `Conflict` if the key was used for another one."""
@@ -74,11 +75,13 @@ class Repeat:
             transaction.put_document(_KEYS, self._place, use, indexed={"day": self._today})
 
 
-def _digest(context: Context, reservation: Reservation) -> bytes:
+def _digest(context: Context, reservation: Reservation, options: Options) -> bytes:
     model = context.documents.data
     asked = model.to_dict(reservation.data_reservation)
     for name in ("expiration_provisioning", "expiration_reservation"):
         asked.pop(name)
+    if options:
+        asked["options"] = json.dumps(msgspec.to_builtins(options))
     return hashlib.sha256(msgspec.msgpack.encode((reservation.customer_tid, asked))).digest()
 
 

@@ -6,22 +6,24 @@ of a reservation update the sums in the same transaction.
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 import msgspec
 
 from ..bcdb import Filter, Key, Reader, Transaction
 from ..errors import Problem
-from ..rules import NOTHING, OPEN, Case, Data, Hardware, Room, check_room, reserved_by, total_of, workloads_of
+from ..rules import NOTHING, OPEN, Case, KnownEntries, Room, WorkloadKind, check_room, reserving, rooms_of, total_of
 from ._context import Context
 from ._held import HELD
 
-ROOMS = "reserved_room"
+ROOMS = "node_reserved"
 """The collection with the sums, by node id."""
+_EARLIER_ROOMS = "reserved_room"  # the sums of earlier versions, which make them again if they are missing
 
 _ADDED: Key = 0
-"""The key of the document that says which reservations are in the sums. Earlier versions read it from archives, too."""
+"""The key of the document that says which reservations are in the sums."""
 
-_RULES = 2
+_RULES = 3
 """The version of `reserved_by`. Raise it with each change there: sums of other versions are made again."""
 
 BATCH = 250
@@ -30,8 +32,33 @@ BATCH = 250
 _MOST_NEW = 10_000
 """Above this number of new reservations, registrations add some to the sums, so that the next use is not too slow."""
 
+_UNLIMITED = 2**60
+
+
+class Reserved(NamedTuple):
+    """What reservations keep on a node. Roots are counted apart, as the node can change their size."""
+
+    room: Room = NOTHING
+    containers: int = 0
+
+    def plus(self, other: "Reserved", times: int = 1) -> "Reserved":
+        """Return the sum."""
+        return Reserved(self.room.plus(other.room, times), self.containers + other.containers * times)
+
+    def with_roots(self, root: Room) -> Room:
+        """Return the room with a root for each container."""
+        return self.room.plus(root, self.containers)
+
+
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(Room).decode
+_decode = msgspec.msgpack.Decoder(Reserved).decode
+
+
+def _count(sums: defaultdict[str, Reserved], case: Case, times: int = 1) -> None:
+    """Add what a reservation keeps to some sums, or subtract it."""
+    for found in reserving(case):
+        for node_id, room in rooms_of([found]):
+            sums[node_id] = sums[node_id].plus(Reserved(room, int(found.kind is WorkloadKind.container)), times)
 
 
 def update_reserved_room(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
@@ -44,17 +71,18 @@ def update_reserved_room(context: Context, transaction: Transaction, before: Cas
     if before.reservation.results == after.reservation.results and before.is_over == after.is_over:
         return
     if after.reservation.id <= _last_added(transaction):
-        earlier, now = reserved_by(before), reserved_by(after)
-        more = {each: now.get(each, NOTHING).minus(earlier.get(each, NOTHING)) for each in {**earlier, **now}}
+        more = defaultdict[str, Reserved](Reserved)
+        _count(more, before, -1)
+        _count(more, after)
         _add(transaction, more)
 
 
-def rooms_in(reader: Reader) -> Mapping[str, Room]:
+def rooms_in(reader: Reader) -> Mapping[str, Reserved]:
     """Return the sums by node id."""
     return {str(key): _decode(stored) for key, stored in reader.documents(ROOMS) if key != _ADDED}
 
 
-def forget_rooms(transaction: Transaction, collections: Iterable[str] = (ROOMS, HELD)) -> None:
+def forget_rooms(transaction: Transaction, collections: Iterable[str] = (ROOMS, _EARLIER_ROOMS, HELD)) -> None:
     """Delete what nodes are known to hold: the sums of room, names and ports. The next use finds it out again."""
     for collection in collections:
         for key, _ in transaction.documents(collection):
@@ -69,17 +97,28 @@ def add_new(context: Context, leave: int = 0) -> None:
         is_behind = context.store.write(lambda transaction: _add_some(context, transaction))
 
 
-def check_free(context: Context, reader: Reader, data: Data, hardware: Mapping[str, Hardware]) -> list[Problem]:
-    """Find the workloads of a new reservation that do not fit into the free room, unless overbooking is allowed."""
-    if context.settings.overbooking == "allow":
+def counts_free_room(context: Context, known: KnownEntries) -> bool:
+    """Return whether `check_free` needs the sums for a new reservation."""
+    return context.settings.overbooking == "refuse" or any(each.root_size for each in known.availability.values())
+
+
+def check_free(context: Context, reader: Reader, known: KnownEntries) -> list[Problem]:
+    """Find the workloads of a new reservation that do not fit into the free room.
+
+    Where overbooking is allowed, only the disks of nodes with a ``root_size`` are checked: they allocate them at once.
+    """
+    if not counts_free_room(context, known):
         return []
     add_all(context, reader)
-    stored = reader.get_documents(ROOMS, hardware)
-    free = {
-        node_id: total_of(amount).minus(_decode(stored[node_id]) if node_id in stored else NOTHING)
-        for node_id, amount in hardware.items()
-    }
-    return list(check_room(workloads_of(data), free, _find_another))
+    stored, roots, free = reader.get_documents(ROOMS, known.hardware), known.roots(), {}
+    for node_id, hardware in known.hardware.items():
+        reserved = _decode(stored[node_id]) if node_id in stored else Reserved()
+        left = total_of(hardware).minus(reserved.with_roots(roots.get(node_id, NOTHING)))
+        if context.settings.overbooking == "refuse":
+            free[node_id] = left
+        elif node_id in roots:
+            free[node_id] = left._replace(cpu=_UNLIMITED, memory=_UNLIMITED)
+    return list(check_room(known.needs.workloads, free, _find_another, roots))
 
 
 def add_all(context: Context, reader: Reader) -> None:
@@ -100,28 +139,27 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
     if added == newest:
         return False
     if not added:
-        forget_rooms(transaction, [ROOMS])  # those of an earlier version
+        forget_rooms(transaction, [ROOMS, _EARLIER_ROOMS])  # those of an earlier version
     last = min(added + BATCH, newest)
-    rooms = defaultdict[str, Room](Room)
+    rooms = defaultdict[str, Reserved](Reserved)
     for record in transaction.find(Filter(states=OPEN, from_id=added + 1, to_id=last)):
-        case = context.documents.readable(record)
-        for node_id, room in reserved_by(case).items() if case else ():
-            rooms[node_id] = rooms[node_id].plus(room)
+        if case := context.documents.readable(record):
+            _count(rooms, case)
     _add(transaction, rooms)
-    transaction.put_document(ROOMS, _ADDED, _encode((last, 0, _RULES)))  # earlier versions need the second number
+    transaction.put_document(ROOMS, _ADDED, _encode((last, _RULES)))
     return last < newest
 
 
-def _add(transaction: Transaction, rooms: Mapping[str, Room]) -> None:
+def _add(transaction: Transaction, rooms: Mapping[str, Reserved]) -> None:
     """Add room to the sums of some nodes."""
     stored = transaction.get_documents(ROOMS, rooms)
     for node_id, room in rooms.items():
-        known = _decode(stored[node_id]) if node_id in stored else NOTHING
+        known = _decode(stored[node_id]) if node_id in stored else Reserved()
         transaction.put_document(ROOMS, node_id, _encode(known.plus(room)))
 
 
 def _last_added(reader: Reader) -> int:
     """Return the highest id in the sums; 0 if there are none, or another version of the rules made them."""
     stored = reader.document(ROOMS, _ADDED)
-    last, _, *rules = [0, 0] if stored is None else msgspec.msgpack.decode(stored, type=list[int])
-    return last if rules == [_RULES] else 0
+    last, rules = (0, 0) if stored is None else msgspec.msgpack.decode(stored, type=tuple[int, int])
+    return last if rules == _RULES else 0

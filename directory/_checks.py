@@ -16,7 +16,7 @@ import msgspec
 from ..bcdb import Key, Reader, Transaction
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..models.documents import FarmEntry, Interface, NodeEntry, Price, PublicInterface
-from ..rules import IMAGES, WorkloadKind, node_key
+from ..rules import IMAGES, WorkloadKind, is_registry, node_key
 from ..schema import NOT_SET, shown
 
 T = TypeVar("T")
@@ -137,6 +137,18 @@ def offer_problems(kinds: Sequence[str], images: Sequence[str]) -> Iterator[Prob
         yield Problem("names no kind of workloads", "kinds")
     if WorkloadKind.container.name in kinds and not images:
         yield Problem("is empty; a node that runs containers takes docker, flist or both", "images")
+
+
+def feature_problems(
+    features: list[str], root_size: int, architecture: str, registries: list[str]
+) -> Iterator[Problem]:
+    """Yield the problems of what a node offers to containers. Features that this version does not know are fine."""
+    for name, value in (("features", features), ("architecture", architecture), ("registries", registries)):
+        yield from value_problems(name, value, name)
+    yield from _limit_problems(0, 2**20, f"0 to {2**20} GiB", root_size, "root_size")
+    for position, each in enumerate(registries[:MOST_IN_A_LIST]):
+        if not is_registry(each):
+            yield Problem(f"must be HOST or HOST:PORT, not {shown(each)}", f"registries[{position}]")
 
 
 def farm_problems(farm: FarmEntry) -> Iterator[Problem]:

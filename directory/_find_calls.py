@@ -1,15 +1,17 @@
 """The calls that read nodes, and find nodes with room."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from math import ceil, floor
 from operator import itemgetter
+from typing import Any
 
 import msgspec
 from msgspec.structs import astuple
 
-from ..actors import Context, Page, check_numbers, reserved_rooms
+from ..actors import Context, Page, check_numbers, reserved_on_nodes
 from ..errors import InputError
 from ..models.documents import Amount, Location, NodeEntry
-from ..rules import AVAILABLE, NOTHING, Availability, Room, total_of
+from ..rules import AVAILABLE, NOTHING, Availability, Room, cores_of, root_room, total_of
 from ..schema import NOT_SET
 from ._calls import EntryCall, is_located
 from ._checks import LONGEST_NODE_ID
@@ -28,7 +30,7 @@ class NodeRoom(msgspec.Struct, gc=False):
     location: Location
     total_resources: Amount
     used_resources: Amount
-    reserved: Room = NOTHING  # the reserved amount
+    reserved: Room = NOTHING  # the reserved amount, with the roots of containers
     seen: int = 0  # when it last polled or updated its entry, in seconds since 1970
     is_silent: bool = False  # whether that was over 20 minutes ago
     availability: Availability = AVAILABLE  # which orders it takes
@@ -43,13 +45,18 @@ class NodeRoom(msgspec.Struct, gc=False):
         """The use by running workloads, as reported by the node."""
         return total_of(self.used_resources)
 
+    @property
+    def root(self) -> Room:
+        """What the root of each container takes."""
+        return root_room(self.availability.root_size, self.total_resources.sru)
+
 
 _decode = msgspec.msgpack.Decoder(NodeRoom).decode
 
 
 def rooms_of_nodes(context: Context, farm_id: int = 0) -> list[NodeRoom]:
     """Return the room of the nodes of a farm, or of all nodes, sorted by id."""
-    reserved, now = reserved_rooms(context), context.clock()
+    reserved, now = reserved_on_nodes(context), context.clock()
     polled = {node_id: now - int(silence) for silence, node_id in context.meters.polls.silences()}
     with context.store.read() as reader:
         nodes = [_decode(stored) for _, stored in reader.documents("node")]
@@ -57,21 +64,22 @@ def rooms_of_nodes(context: Context, farm_id: int = 0) -> list[NodeRoom]:
     if farm_id:
         nodes = [node for node in nodes if node.farm_id == farm_id]
     for node in nodes:
-        node.reserved = reserved.get(node.node_id, NOTHING)
         node.availability = availability.get(node.node_id, AVAILABLE)
+        if kept := reserved.get(node.node_id):
+            node.reserved = kept.with_roots(node.root) if node.availability.root_size else kept.room
         node.seen = max(node.updated, node.availability.seen, polled.get(node.node_id, 0))
         node.is_silent = now - node.seen > ENTRY_SILENCE
     return nodes
 
 
 def nodes_with_room(
-    context: Context, wanted: Room, farm_id: int = 0, city: str = "", country: str = ""
+    context: Context, wanted: Room, farm_id: int = 0, city: str = "", country: str = "", containers: int = 0
 ) -> Iterator[NodeRoom]:
-    """Return the nodes that have some room, the best first."""
+    """Return the nodes that have some room, and room for the roots of some containers, the best first."""
     fitting = [
         (rank, node)
         for node in rooms_of_nodes(context, farm_id)
-        if is_located(node.location, city, country) and (rank := _rank(node, wanted))
+        if is_located(node.location, city, country) and (rank := _rank(node, wanted, containers))
     ]
     return (node for _, node in sorted(fitting, key=itemgetter(0)))
 
@@ -82,10 +90,10 @@ def rooms_together(nodes: Sequence[NodeRoom]) -> tuple[Room, Room, Room]:
         total_of(Amount(*_sums(astuple(getattr(node, part)) for node in nodes)))
         for part in ("total_resources", "used_resources")
     )
-    return total, Room(*_sums(node.reserved for node in nodes)), used
+    return total, NOTHING.plus(Room(*_sums(node.reserved for node in nodes))), used  # `plus` rounds the cores
 
 
-def _sums(amounts: Iterable[Sequence[int]]) -> Iterable[int]:
+def _sums(amounts: Iterable[Sequence[Any]]) -> Iterable[Any]:
     return map(sum, zip(*amounts, strict=True))
 
 
@@ -178,14 +186,16 @@ class NodesFind(EntryCall):
     Errors: ``input`` for numbers below 0.
 
     ```in
-    cpu = (I)       # the virtual cores that it needs
-    memory = (I)    # MiB of memory
-    hdd = (I)       # GiB of hard disk
-    ssd = (I)       # GiB of solid-state disk
-    country = (S)   # only in this country, ignoring case
-    city = (S)      # only in this city, ignoring case
-    farm_id = (I)   # only in this farm; 0 for all
-    limit = (I)     # the maximum number; 0 for all
+    cpu = (I)          # the virtual cores that it needs
+    memory = (I)       # MiB of memory
+    hdd = (I)          # GiB of hard disk
+    ssd = (I)          # GiB of solid-state disk
+    country = (S)      # only in this country, ignoring case
+    city = (S)         # only in this city, ignoring case
+    farm_id = (I)      # only in this farm; 0 for all
+    limit = (I)        # the maximum number; 0 for all
+    millicores = (I)   # the cores in thousandths, instead of cpu
+    containers = (I)   # how many containers it has; each takes the root_size of the node, too
     ```
 
     ```out
@@ -204,11 +214,14 @@ class NodesFind(EntryCall):
         city: str = "",
         farm_id: int = 0,
         limit: int = 0,
+        millicores: int = 0,
+        containers: int = 0,
     ) -> object:
-        wanted = Room(cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
-        check_numbers(**wanted._asdict(), farm_id=farm_id, limit=limit)
+        amounts = {"memory": memory, "hdd": hdd, "ssd": ssd}
+        check_numbers(cpu=cpu, **amounts, farm_id=farm_id, limit=limit, millicores=millicores, containers=containers)
+        wanted = Room(cores_of(millicores) or cpu, **amounts)
         page, chosen = Page(limit, self._request.page_bytes), []
-        for node in page.filled_from(nodes_with_room(self._context, wanted, farm_id, city, country)):
+        for node in page.filled_from(nodes_with_room(self._context, wanted, farm_id, city, country, containers)):
             chosen.append(node)
             page.take(1, _SIZE)
         names = self._directory.names_of([node.node_id for node in chosen])
@@ -223,7 +236,7 @@ class NodesFind(EntryCall):
                 "country": node.location.country,
                 "known": any(node.total),
                 "total": _amounts(node.total),
-                "reserved": _amounts(node.reserved),
+                "reserved": _amounts(node.reserved, ceil),
                 "used": _amounts(node.used),
                 "free": _amounts(node.total.minus(node.reserved)),
                 "seen": node.seen,
@@ -232,23 +245,30 @@ class NodesFind(EntryCall):
                 "public_ip6": node.availability.public_ip6,
                 "approved": not node.availability.waits,
                 "paused": node.availability.paused,
+                "features": list(node.availability.features),
+                "root_size": node.availability.root_size,
+                "architecture": node.availability.architecture,
+                "registries": list(node.availability.registries),
             }
             for node in chosen
         ]
         return self._output.convert({"nodes": nodes}, parsed=True)
 
 
-def _amounts(room: Room) -> dict[str, int]:
+def _amounts(room: Room, whole: Callable[[float], int] = floor) -> dict[str, int]:
     """Return amounts for the reply. They are limited to valid numbers, as some nodes report wrong units."""
-    return {name: min(max(amount, 0), NOT_SET - 1) for name, amount in room._asdict().items()}
+    amounts = {**room._asdict(), "cpu": whole(room.cpu), "millicores": room.millicores}
+    return {name: min(max(amount, 0), NOT_SET - 1) for name, amount in amounts.items()}
 
 
-def _rank(node: NodeRoom, wanted: Room) -> tuple[bool, bool, bool, float, str] | None:
+def _rank(node: NodeRoom, wanted: Room, containers: int) -> tuple[bool, bool, bool, float, str] | None:
     """Return the sort key of a node, lowest first, or None if it has no room."""
     total, taken = node.total, 0.0  # the largest share that is taken, including the request
     is_known = any(total)
+    if containers and node.availability.root_size:
+        wanted = wanted.plus(node.root, containers)
     for capacity, reserved, amount in zip(total, node.reserved, wanted, strict=True):
-        if is_known and amount and reserved + amount > capacity:
+        if is_known and amount and round(reserved + amount, 3) > capacity:
             return None
         if capacity and (amount or not any(wanted)):
             taken = max(taken, (reserved + amount) / capacity)

@@ -12,7 +12,7 @@ from ..errors import InputError, NotFound, PermissionDenied
 from ..models.documents import Amount, Interface, NodeEntry, Proof
 from ..rules import with_fields
 from ._calls import UPDATED, EntryCall
-from ._checks import errors_by_argument, offer_problems, refuse, value_problems
+from ._checks import errors_by_argument, feature_problems, offer_problems, refuse, value_problems
 from ._entries import change_availability
 
 _MOST_PROOFS = 16
@@ -207,24 +207,43 @@ class NodesAddProof(_NodeCall):
 class NodesOffer(_NodeCall):
     """Set which orders a node takes. Nodes make this call at their start and after each change.
 
-    Registration refuses other orders for the node. Nodes that never made an offer take all orders.
+    Registration refuses other orders for the node. Nodes that never made an offer take all orders without options.
+
+    The feature ``options`` says that it understands all options and ``hosts`` in the content of a workload;
+    ``networks``, that a container joins all its networks. Other features are kept, and returned by `nodes_find`.
 
     Errors: ``input`` for an unknown kind or form, all at once; ``not_found``; ``permission`` for other nodes and users.
 
     ```in
-    node_id = (S)      # the node
-    kinds = (LS)       # the kinds of workloads that it runs: container, volume, network, zdb, kubernetes
-    images = (LS)      # the forms of image addresses: docker for docker://…, flist for all others
-    public_ip6 = (B)   # whether containers can have public IPv6 addresses
+    node_id = (S)        # the node
+    kinds = (LS)         # the kinds of workloads that it runs: container, volume, network, zdb, kubernetes
+    images = (LS)        # the forms of image addresses: docker for docker://…, flist for all others
+    public_ip6 = (B)     # whether containers can have public IPv6 addresses
+    features = (LS)      # what else it can do: options, networks
+    root_size = (I)      # the GiB that the root of each container takes, on SSD if it has any; counted, not priced
+    architecture = (S)   # of its processor, as images name it: amd64, arm64
+    registries = (LS)    # the private hosts that it pulls images from, each HOST or HOST:PORT
     ```
     """
 
     def nodes_offer(
-        self, *, node_id: str, kinds: list[str], images: list[str] | None = None, public_ip6: bool = False
+        self,
+        *,
+        node_id: str,
+        kinds: list[str],
+        images: list[str] | None = None,
+        public_ip6: bool = False,
+        features: list[str] | None = None,
+        root_size: int = 0,
+        architecture: str = "",
+        registries: list[str] | None = None,
     ) -> Future[object]:
-        node_id, images = acting_node(self._caller, node_id), images or []
-        refuse(offer_problems(kinds, images))
-        offer = {"kinds": tuple(kinds), "images": tuple(images), "public_ip6": public_ip6}
+        node_id = acting_node(self._caller, node_id)
+        images, features, registries = images or [], features or [], registries or []
+        refuse([*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)])
+        lists = {"kinds": kinds, "images": images, "features": features, "registries": registries}
+        offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
+        offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
 
         def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())

@@ -30,7 +30,7 @@ _numbers = itertools.count(1)
 _HOST_COLLECTIONS = (
     *("user", "user_change", "user_notification", "notification_sent", "farm", "node", "node_availability"),
     *("node_lost", "node_moved", "node_name", "node_proof", "node_held", "deadline_clock", "registration_keys"),
-    *("reservation_metadata", "reservation_refund", "reserved_room"),
+    *("reservation_metadata", "reservation_refund", "reserved_room", "node_reserved"),
 )
 
 

@@ -52,21 +52,29 @@ from ._formats import IMAGE_NAME as IMAGE_NAME
 from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from ._networks import guests_of, node_address, node_address_beside
-from ._options import (
-    SEALABLE,
-    ContainerReport,
-    File,
-    Healthcheck,
-    RegistryLogin,
-    WorkloadOptions,
-    options_in,
-    unseal_options,
-)
+from ._offers import AVAILABLE, IMAGES, Availability, image_form
+from ._option_checks import MAX_FILES_BYTES
+from ._option_reading import are_options, options_of, read_options, unseal_options
+from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
+from ._options import Options as Options
 from ._prices import Tariff, added_prices, check_prices, prices_of, refunds_of
 from ._prices import unpaid as unpaid
 from ._quorum import Quorum, quorum, signers_of
 from ._registration import check_document_size, check_json, check_registration, same_data
-from ._room import NOTHING, Hardware, Room, check_room, container_room, reserved_by, rooms_of, total_of
+from ._registries import is_registry, may_pull_from, registry_of
+from ._room import (
+    NOTHING,
+    Hardware,
+    Room,
+    check_room,
+    container_room,
+    cores_of,
+    reserved_by,
+    reserving,
+    rooms_of,
+    root_room,
+    total_of,
+)
 from ._settings import Settings
 from ._signatures import (
     FORMS,
@@ -102,15 +110,11 @@ from ._status import (
     with_progress,
 )
 from ._surroundings import (
-    AVAILABLE,
-    IMAGES,
-    Availability,
     KnownEntries,
     Lookups,
     check_other_reservations,
     continued_networks,
     farmers_of,
-    image_form,
     needs,
     owners_of,
     warnings_of,
@@ -135,11 +139,12 @@ __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "
 __all__ += ["warnings_of", "workloads_of"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
-__all__ += ["unseal_options"]
+__all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
 # Nodes:
 __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Room", "check_room"]
 __all__ += ["container_room", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]
-__all__ += ["rooms_of", "total_of", "turn_of"]
+__all__ += ["cores_of", "reserving", "rooms_of", "root_room", "total_of", "turn_of"]
+__all__ += ["is_registry", "may_pull_from", "registry_of"]
 # The status for people:
 __all__ += ["SECRET_FIELDS", "Progress", "Task", "WorkloadStatus", "answers_at", "ends_soon"]
 __all__ += ["statuses_of", "summary_of", "tasks_of", "waits_for", "who_signs", "why_invalid", "with_progress"]

@@ -9,6 +9,7 @@ from ..errors import PermissionDenied
 from ..models.documents import Data, Reservation, Result
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
+from ._options import Options, WorkloadOptions
 
 GRACE = 3 * 86400
 """The seconds for which workloads run on after their end while their farmer has not answered a request."""
@@ -106,6 +107,7 @@ class Found(msgspec.Struct, frozen=True):
     path: str  # its path, such as ``data_reservation.zdbs[0]``
     workload: Any
     node_ids: tuple[str, ...] = ()  # the nodes that it runs on; only networks have several
+    options: WorkloadOptions | None = None  # its entry in the options, if it has one
 
     def __post_init__(self) -> None:
         places = self.workload.network_resources if self.kind is WorkloadKind.network else (self.workload,)
@@ -126,6 +128,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     reporters: tuple[str, ...] = ()  # the node that sent each result: ``reporters[i]`` sent ``reservation.results[i]``
     progress: tuple[Progress, ...] = ()  # what nodes do for pending workloads, if they said it
     terms: Terms = Terms()  # what was agreed on since its registration
+    options: Options = ()  # those of its signed text
 
     @property
     def state(self) -> NextAction:
@@ -247,10 +250,11 @@ def is_deletion(result: Result | None) -> bool:
     return result is not None and result.state == ResultState.deleted
 
 
-def workloads_of(data: Data) -> list[Found]:
-    """Return every workload of a reservation's data, in the order of the model."""
+def workloads_of(data: Data, options: Options = ()) -> list[Found]:
+    """Return every workload of a reservation's data with its options, in the order of the model."""
+    by_id = {each.workload_id: each for each in options} if options else {}
     return [
-        Found(kind, f"data_reservation.{family}[{position}]", workload)
+        Found(kind, f"data_reservation.{family}[{position}]", workload, (), by_id.get(workload.workload_id))
         for family, kind in _FAMILIES.items()
         for position, workload in enumerate(getattr(data, family))
     ]

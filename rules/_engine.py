@@ -11,6 +11,7 @@ from . import _events as events
 from ._case import Answer, Case, Placement, QueueRow, Step, Terms, is_deletion, with_fields
 from ._enums import NextAction, Purpose
 from ._formats import format_gwid
+from ._options import Options
 from ._quorum import Quorum, quorum, signers_of
 from ._running import is_known, refusal
 from ._settings import Settings
@@ -25,6 +26,7 @@ def open_case(
     placements: Sequence[Placement],
     customer_signed: bool,
     terms: Terms = Terms(),  # noqa: B008 - it is frozen
+    options: Options = (),
 ) -> Step:
     """Create the case of a new reservation that passed `check_registration`. The caller sets id and epoch.
 
@@ -39,7 +41,8 @@ def open_case(
         signatures_delete=[],
         results=[],
     )
-    case, event = Case(clean, tuple(farmers), tuple(placements), terms=terms), events.Registered(customer_signed)
+    case = Case(clean, tuple(farmers), tuple(placements), terms=terms, options=options)
+    event = events.Registered(customer_signed)
     return _follow(case, _row(None, case, event, 0), event, 0)
 
 

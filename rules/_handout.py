@@ -5,7 +5,7 @@ from typing import Any, cast
 import msgspec
 
 from ..errors import NotFound
-from ..models.documents import Workload
+from ..models.documents import Container, Workload
 from ..schema import NOT_SET, Schema, to_dict
 from ..schema import SECRET_FIELDS as SECRETS
 from ._case import Case, Document, Found, with_fields, workloads_of
@@ -31,7 +31,8 @@ def hand_out(case: Case, node_id: str, workload_schema: Schema) -> list[Workload
     if case.state < NextAction.deploy or case.state is NextAction.invalid:
         return []
     wanted = {placement.workload_id for placement in case.not_yet_deleted() if node_id in ("", placement.node_id)}
-    found = [each for each in workloads_of(case.reservation.data_reservation) if each.workload.workload_id in wanted]
+    workloads = workloads_of(case.reservation.data_reservation, case.options)
+    found = [each for each in workloads if each.workload.workload_id in wanted]
     envelopes = [_envelope(case, each, node_id, workload_schema, is_polled=node_id != "") for each in found]
     return sorted(envelopes, key=turn_of) if len(envelopes) > 1 else envelopes
 
@@ -48,7 +49,7 @@ def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: 
     Raises:
         NotFound: the reservation has no such workload.
     """
-    for found in workloads_of(case.reservation.data_reservation):
+    for found in workloads_of(case.reservation.data_reservation, case.options):
         if found.workload.workload_id == workload_id:
             return _envelope(case, found, node_id, workload_schema)
     raise NotFound(f"there is no workload {format_gwid(case.reservation.id, workload_id)}", next_step="workload list")
@@ -87,7 +88,22 @@ def _content(case: Case, found: Found, node_id: str) -> dict[str, Any]:
         for mount in content["volumes"]:
             if local := local_workload_id(mount["volume_id"]):
                 mount["volume_id"] = format_gwid(reservation_id, local)
+        if case.options:
+            content["hosts"] = _hosts(case, found.workload)
+    if found.options:
+        content["options"] = msgspec.json.decode(msgspec.json.encode(found.options))
     return content
+
+
+def _hosts(case: Case, container: Container) -> dict[str, list[str]]:
+    """Return the names of the containers that share a network with a container, by their addresses there."""
+    names = {each.workload_id: [*filter(None, [each.name]), *each.aliases] for each in case.options}
+    networks, hosts = {each.network_id for each in container.network_connection}, dict[str, list[str]]()
+    for other in case.reservation.data_reservation.containers:
+        for connection in other.network_connection if names.get(other.workload_id) else ():
+            if connection.network_id in networks:
+                hosts.setdefault(connection.ipaddress, []).extend(names[other.workload_id])
+    return hosts
 
 
 SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature"}  # ``json`` has all of the data
@@ -95,12 +111,15 @@ SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature"}  # ``json`
 
 
 def without_secrets(document: Document) -> Document:
-    """Return a copy of a reservation or a workload's envelope in which every field of `SECRET_FIELDS` is empty."""
+    """Return a copy of a reservation or a workload's envelope in which every field of `SECRET_FIELDS` is empty.
+
+    So are the options of a workload, and the names of the containers beside it.
+    """
     return cast("Document", _cleared("", document))
 
 
 def _cleared(name: str, part: object) -> object:
-    if name in SECRET_FIELDS:
+    if name in SECRET_FIELDS or name in ("options", "hosts"):  # these two are in the content of an envelope
         return type(part)()
     if isinstance(part, msgspec.Struct):
         return with_fields(part, **{each: _cleared(each, getattr(part, each)) for each in part.__struct_fields__})

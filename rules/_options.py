@@ -3,12 +3,12 @@
 The models keep their md5, so options travel in the list ``options`` of the signed text. Their names are Compose's.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, Literal
 
 import msgspec
 
-from ..errors import InputError
+OPTIONS_PATH = "data_reservation.options"  # in mistakes, whether they came there or in the signed text
 
 Condition = Literal["service_started", "service_healthy", "service_completed_successfully"]
 
@@ -64,6 +64,9 @@ class WorkloadOptions(_Part, frozen=True):
     sealed: str = ""  # a JSON object with fields of `SEALABLE`, sealed to the node
 
 
+Options = tuple[WorkloadOptions, ...]
+"""The options of a reservation: an entry for each workload that has some."""
+
 SEALABLE = ("entrypoint", "command", "files", "healthcheck", "registry_login")
 """The options that can be secret."""
 
@@ -71,18 +74,6 @@ SEALABLE = ("entrypoint", "command", "files", "healthcheck", "registry_login")
 def options_in(content: Mapping[str, Any]) -> WorkloadOptions:
     """Return the options in the ``content`` of a workload, as a node gets it. What is sealed stays so."""
     return msgspec.convert(content.get("options", {}), WorkloadOptions)
-
-
-def unseal_options(options: WorkloadOptions, unseal: Callable[[str], str]) -> WorkloadOptions:
-    """Return options with what was sealed in them. The server cannot check that part, so this raises `InputError`."""
-    if not options.sealed:
-        return options
-    try:
-        hidden = msgspec.json.decode(unseal(options.sealed), type=WorkloadOptions)
-    except msgspec.DecodeError as error:
-        raise InputError(f"its sealed options cannot be read: {error}") from error
-    fields = {name: value for name in SEALABLE if (value := getattr(hidden, name)) is not None}
-    return msgspec.structs.replace(options, **fields | {"files": {**options.files, **hidden.files}, "sealed": ""})
 
 
 class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -40,10 +40,8 @@ def prices_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], 
     monthly = defaultdict[Tariff, Decimal](Decimal)
     for node_id, room in rooms if tariffs else ():
         if tariff := tariffs.get(node_id):
-            memory = Decimal(room.memory) / 1024
-            monthly[tariff] += (
-                tariff.cru * room.cpu + tariff.mru * memory + tariff.hru * room.hdd + tariff.sru * room.ssd
-            )
+            cores, memory = Decimal(room.millicores) / 1000, Decimal(room.memory) / 1024
+            monthly[tariff] += tariff.cru * cores + tariff.mru * memory + tariff.hru * room.hdd + tariff.sru * room.ssd
     return tuple(
         Price(each.farm_id, each.farmer_tid, _for(month, seconds), each.currency, each.account, f"{month:f}")
         for each, month in sorted(monthly.items())

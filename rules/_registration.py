@@ -18,9 +18,11 @@ from . import _formats as formats
 from ._case import Found, workloads_of
 from ._enums import WorkloadKind
 from ._networks import check_networks
+from ._offers import check_availability, check_option_support
+from ._option_checks import check_options
 from ._room import check_room, total_of
 from ._settings import Settings
-from ._surroundings import KnownEntries, check_availability
+from ._surroundings import KnownEntries
 
 _LONGEST_NODE_ID = 255  # the maximum length of a node id in bytes of UTF-8, as it is a key in the store
 _LARGEST = {WorkloadKind.volume: 2**20, WorkloadKind.zdb: 2**20, WorkloadKind.kubernetes: 255}
@@ -40,7 +42,7 @@ def check_registration(
     """Check a new reservation, without looking at other reservations.
 
     The reservation has both ``json`` and ``data_reservation``. ``surroundings`` has the entries of phonebook and
-    directory that it `needs`.
+    directory that it `needs`, and its options.
     """
     data, known = reservation.data_reservation, surroundings.keys.keys()
     found = surroundings.needs.workloads or workloads_of(data)
@@ -51,10 +53,12 @@ def check_registration(
         *_signing_request(data.signing_request_delete, "signing_request_delete", 1, known, settings),
         *_workload_ids(found, settings.maximum_workloads),
         *(problem for each in found for problem in _workload(each, by_id, surroundings, settings)),
+        *(_options(surroundings, found, by_id) if surroundings.needs.options else ()),
         *check_room(
             found,
             {node_id: total_of(each) for node_id, each in surroundings.hardware.items()},
             lambda there, _: f"but its node has {there}",
+            surroundings.roots(),
         ),
         *check_networks(data),
         *_expirations(data, now, settings),
@@ -73,6 +77,11 @@ def check_document_size(
     """Check the size of a reservation or a result; ``what`` names it in the message."""
     limit = settings.maximum_document_bytes
     return [Problem(f"{what} has {size} bytes; the most is {limit}", path)] if size > limit else []
+
+
+def _options(known: KnownEntries, workloads: Sequence[Found], by_id: Mapping[int, Found]) -> Iterator[Problem]:
+    yield from check_options(known.needs.options, by_id)
+    yield from check_option_support(workloads, known.availability)
 
 
 def _user(tid: int, known: Collection[int], path: str) -> Iterator[Problem]:

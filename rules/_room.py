@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from types import MappingProxyType
 from typing import NamedTuple, Protocol
 
 from ..errors import Problem
@@ -28,34 +29,57 @@ class Hardware(Protocol):
 class Room(NamedTuple):
     """An amount of each resource: virtual cores, memory in MiB, and disks in GiB."""
 
-    cpu: int = 0
+    cpu: int | float = 0  # a fraction is exact to a thousandth
     memory: int = 0
     hdd: int = 0
     ssd: int = 0
 
-    def plus(self, other: Room) -> Room:
-        """Return the sum."""
-        return Room(self.cpu + other.cpu, self.memory + other.memory, self.hdd + other.hdd, self.ssd + other.ssd)
+    @property
+    def millicores(self) -> int:
+        """The cores in thousandths."""
+        return round(self.cpu * 1000)
+
+    def plus(self, other: Room, times: int = 1) -> Room:
+        """Return the sum with another room, or with several of them."""
+        cpu = self.cpu + other.cpu * times
+        return Room(
+            cpu if isinstance(cpu, int) else cores_of(round(cpu * 1000)),
+            self.memory + other.memory * times,
+            self.hdd + other.hdd * times,
+            self.ssd + other.ssd * times,
+        )
 
     def minus(self, other: Room) -> Room:
         """Return the difference, which can be negative."""
-        return Room(self.cpu - other.cpu, self.memory - other.memory, self.hdd - other.hdd, self.ssd - other.ssd)
+        return self.plus(other, -1)
 
 
 NOTHING = Room()
 """No room at all."""
 
 
-def container_room(capacity: Mapping[str, int]) -> Room:
+def cores_of(millicores: int) -> int | float:
+    """Return thousandths of cores as cores: 0.25, or 2 rather than 2.0."""
+    return millicores / 1000 if millicores % 1000 else millicores // 1000
+
+
+def root_room(root_size: int, ssd: int) -> Room:
+    """Return what the root of a container takes on a node with ``ssd`` GiB of SSD: SSD if it has any, else HDD."""
+    return Room(ssd=root_size) if ssd else Room(hdd=root_size)
+
+
+def container_room(capacity: Mapping[str, int], millicores: int = 0) -> Room:
     """Return the cores and the memory that a container gets: one core and 1 GiB for what is 0 or not set.
 
-    ``capacity`` is the field of that name, as plain data.
+    ``capacity`` is the field of that name, as plain data. With the ``millicores`` of its options, the cores are those
+    that it reserves and pays.
     """
-    return Room(_set(capacity["cpu"]) or _CORES_BY_DEFAULT, _set(capacity["memory"]) or _MEMORY_BY_DEFAULT)
+    cores = cores_of(millicores) if 0 < millicores < NOT_SET else _set(capacity["cpu"]) or _CORES_BY_DEFAULT
+    return Room(cores, _set(capacity["memory"]) or _MEMORY_BY_DEFAULT)
 
 
 def room_of(found: Found) -> Room:
-    """Return what a workload reserves on its node.
+    """Return what a workload reserves on its node, and pays for.
 
     A container reserves its `container_room`. A kubernetes machine of size n has n cores, n times 2 GiB
     of memory and n times 50 GiB on a solid-state disk. A network reserves nothing.
@@ -63,7 +87,8 @@ def room_of(found: Found) -> Room:
     workload = found.workload
     match found.kind:
         case WorkloadKind.container:
-            return container_room({"cpu": workload.capacity.cpu, "memory": workload.capacity.memory})
+            capacity = {"cpu": workload.capacity.cpu, "memory": workload.capacity.memory}
+            return container_room(capacity, found.options.millicores if found.options else 0)
         case WorkloadKind.volume:
             return _on_disk(workload.type, workload.size)
         case WorkloadKind.zdb:
@@ -87,16 +112,21 @@ def reserved_by(case: Case) -> Mapping[str, Room]:
     It reserves room from its registration until it is invalid or deleted. A workload that its node reported as deleted
     reserves nothing; a failed one can be tried again.
     """
-    reservation = case.reservation
-    if case.is_over:
-        return {}
-    # The id of the workload is enough: only networks are on several nodes, and they take no room.
-    ended = {result.workload_id for result in reservation.results if result.state == ResultState.deleted}
-    workloads, rooms = workloads_of(reservation.data_reservation), dict[str, Room]()
-    left = [each for each in workloads if format_gwid(reservation.id, each.workload.workload_id) not in ended]
-    for node_id, room in rooms_of(left):
+    rooms: dict[str, Room] = {}
+    for node_id, room in rooms_of(reserving(case)):
         rooms[node_id] = rooms.get(node_id, NOTHING).plus(room)
     return rooms
+
+
+def reserving(case: Case) -> list[Found]:
+    """Return the workloads of a reservation that count in `reserved_by`."""
+    reservation = case.reservation
+    if case.is_over:
+        return []
+    # The id of the workload is enough: only networks are on several nodes, and they take no room.
+    ended = {result.workload_id for result in reservation.results if result.state == ResultState.deleted}
+    workloads = workloads_of(reservation.data_reservation, case.options)
+    return [each for each in workloads if format_gwid(reservation.id, each.workload.workload_id) not in ended]
 
 
 def total_of(hardware: Hardware) -> Room:
@@ -105,7 +135,10 @@ def total_of(hardware: Hardware) -> Room:
 
 
 def check_room(
-    workloads: Sequence[Found], there: Mapping[str, Room], tell: Callable[[str, Room], str]
+    workloads: Sequence[Found],
+    there: Mapping[str, Room],
+    tell: Callable[[str, Room], str],
+    roots: Mapping[str, Room] = MappingProxyType({}),
 ) -> Iterator[Problem]:
     """Find the workloads that do not fit on their nodes, together with the workloads before them.
 
@@ -113,23 +146,30 @@ def check_room(
         workloads: those of one reservation.
         there: the room of the nodes; other nodes are not checked.
         tell: returns the end of a message, given the amount on the node, and what the workloads need there so far.
+        roots: what the root of each container takes, by node.
     """
     needed: dict[str, Room] = {}
     for found in workloads:
         node_id = getattr(found.workload, "node_id", "")  # a network has none, and needs no room
         if node_id not in there:
             continue
-        room = room_of(found)
+        room, is_container = room_of(found), found.kind is WorkloadKind.container
+        if is_container and node_id in roots:
+            room = room.plus(roots[node_id])
         needed[node_id] = together = needed.get(node_id, NOTHING).plus(room)
         for name, own, wanted, most in zip(Room._fields, room, together, there[node_id], strict=True):
             if own and wanted > most:
                 others = " with the workloads before it" if wanted > own else ""
-                field = f"capacity.{name}" if found.kind is WorkloadKind.container else "size"
+                field = f"capacity.{name}" if is_container else "size"
+                if is_container and name in ("hdd", "ssd"):
+                    field, others = "node_id", f" for its root{others}"
+                elif others and getattr(roots.get(node_id, NOTHING), name):
+                    others += " and the roots of its containers"
                 reason = tell(_in_words(name, max(most, 0)), together)
                 yield Problem(f"needs {_in_words(name, wanted)}{others}, {reason}", f"{found.path}.{field}")
 
 
-def _in_words(resource: str, amount: int) -> str:
+def _in_words(resource: str, amount: float) -> str:
     """Return an amount of a resource, as ``10 GiB of hard disk``."""
     return "1 core" if (resource, amount) == ("cpu", 1) else f"{amount} {_UNITS[resource]}"
 

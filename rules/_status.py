@@ -129,12 +129,14 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     status: str  # waiting (not in deploy yet), pending (its node has not reported yet), ok, error, deleted or lost
     message: str = ""  # the message of the node: with its result, or what it does while this is pending
     address: str = ""  # where it can be reached: an IP address, for a zdb with its port; empty if there is none
+    name: str = ""  # of a container or volume, if its options give it one
 
 
 def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
     """Return the status of each workload on each of its nodes, in the order of the model."""
     state, found, addresses = case.state, [], _addresses_of(case.reservation.data_reservation)
     progress = {(workload_id, node_id): message for workload_id, node_id, message in case.progress}
+    names = {each.workload_id: each.name for each in case.options}
     for placement, result in case.reports():
         workload_id, _, node_id = placement
         if node_id in case.terms.lost and not is_deletion(result):
@@ -149,7 +151,8 @@ def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
             status = ResultState(result.state).name
         message = progress.get((workload_id, node_id)) or (result.message if result else "")
         address = (status == "ok" and result and _reported_address(result)) or addresses.get(workload_id, "")
-        found.append(WorkloadStatus(format_gwid(case.reservation.id, workload_id), node_id, status, message, address))
+        gwid = format_gwid(case.reservation.id, workload_id)
+        found.append(WorkloadStatus(gwid, node_id, status, message, address, names.get(workload_id, "")))
     return tuple(found)
 
 

@@ -1,7 +1,6 @@
 """The things that a reservation refers to: users, nodes with their offers, and volumes and networks of others."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from shlex import quote
 
 import msgspec
 
@@ -11,74 +10,14 @@ from ..released import warn
 from ..schema import NOT_SET
 from ..words import moment
 from ._case import Case, Found, placements_of, workloads_of
-from ._enums import NextAction, WorkloadKind
+from ._enums import NextAction
 from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
+from ._offers import Availability
+from ._options import Options
 from ._prices import Tariff
-from ._room import Hardware
+from ._room import Hardware, Room, root_room
 from ._settings import Settings
-
-IMAGES = ("docker", "flist")
-"""The forms of the address of an image: ``docker`` begins with ``docker://``, ``flist`` is any other."""
-
-_OTHERS = "workloadmanager node list shows what other nodes offer"
-
-
-class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Which orders a node takes. By default it takes all, as nodes without an offer do."""
-
-    kinds: tuple[str, ...] = ()  # the kinds of workloads that it runs; empty without an offer
-    images: tuple[str, ...] = ()  # the forms of image addresses that it takes, from `IMAGES`
-    public_ip6: bool = False  # whether its containers can have public IPv6 addresses
-    waits: bool = False  # whether it waits for approval, and gets no orders
-    paused: bool = False  # whether its farmer paused it, so that it gets no new orders
-    seen: int = 0  # when it polled, in seconds since 1970; stored at its first poll, and then every hour
-
-    @property
-    def offer(self) -> str:
-        """The offer in words, as ``container (docker), volume``, or ``everything``."""
-        if self.public_ip6 and {*self.kinds, *self.images} == {*WorkloadKind.__members__, *IMAGES}:
-            return "everything"
-        images = ", ".join((*self.images, *["public IPv6"] * self.public_ip6))
-        return ", ".join(f"{kind} ({images})" if kind == "container" else kind for kind in self.kinds) or "everything"
-
-
-AVAILABLE = Availability()
-"""A node that takes all orders."""
-
-
-def image_form(address: str) -> str:
-    """Return the form of the address of an image, from `IMAGES`."""
-    return "docker" if address.startswith("docker://") else "flist"
-
-
-def check_availability(found: Found, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
-    """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
-    for place, node_id in enumerate(found.node_ids) if nodes else ():
-        node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(place), found.kind.name
-        if node.waits:
-            advice = f"workloadmanager node approve {quote(node_id)}"
-            yield Problem(f"node {node_id!r} gets no orders until its farmer approves it: {advice}", path)
-        elif node.paused:
-            yield Problem(f"node {node_id!r} gets no new orders, as its farmer paused it; {_OTHERS}", path)
-        if node.kinds and kind not in node.kinds:
-            message = f"node {node_id!r} does not run workloads of kind {kind}, only {', '.join(node.kinds)}; {_OTHERS}"
-            yield Problem(message, path)
-        elif node.kinds and found.kind is WorkloadKind.container:
-            yield from _check_container(found.workload, found.path, node)
-
-
-def _check_container(container: Container, path: str, node: Availability) -> Iterator[Problem]:
-    form = image_form(container.flist)
-    if container.flist and form not in node.images:
-        wanted = "flists, as https://hub.grid.tf/example/web.flist"
-        if form == "flist":
-            wanted = "images whose address begins with docker://, as docker://docker.io/library/nginx:1.27"
-        yield Problem(f"its node takes only {wanted}", f"{path}.flist")
-    for place, connection in enumerate(container.network_connection):
-        if connection.public_ip6 and not node.public_ip6:
-            message = f"its node has no public IPv6 addresses for containers; {_OTHERS}"
-            yield Problem(message, f"{path}.network_connection[{place}].public_ip6")
 
 
 class Lookups(msgspec.Struct, frozen=True):
@@ -89,6 +28,7 @@ class Lookups(msgspec.Struct, frozen=True):
     node_ids: frozenset[str] = frozenset()  # nodes to look up in the directory
     reservation_ids: frozenset[int] = frozenset()  # other reservations whose volumes it mounts
     network_nodes: frozenset[str] = frozenset()  # nodes on which it uses networks of other reservations
+    options: Options = ()  # as they were sent, with their mistakes
 
 
 class KnownEntries(msgspec.Struct, frozen=True):
@@ -110,11 +50,19 @@ class KnownEntries(msgspec.Struct, frozen=True):
             warn("Surroundings(known_tids=…, volumes=…)", "needs and keys", 3)
             msgspec.structs.force_setattr(self, "keys", {**dict.fromkeys(self.known_tids, b""), **self.keys})
 
+    def roots(self) -> dict[str, Room]:
+        """Return the room that the root of each container takes, for the nodes that count it."""
+        return {
+            node_id: root_room(offer.root_size, self.hardware[node_id].sru)
+            for node_id, offer in self.availability.items()
+            if offer.root_size and node_id in self.hardware
+        }
 
-def needs(reservation: Reservation) -> Lookups:
-    """Return what has to be looked up to check a reservation."""
+
+def needs(reservation: Reservation, options: Options = ()) -> Lookups:
+    """Return what has to be looked up to check a reservation with the options of its signed text."""
     data = reservation.data_reservation
-    found = workloads_of(data)
+    found = workloads_of(data, options)
     tids = {reservation.customer_tid, *data.signing_request_provision.signers, *data.signing_request_delete.signers}
     tids.update([each.workload.farmer_tid for each in found])
     node_ids = {node_id for each in found for node_id in each.node_ids}
@@ -124,6 +72,7 @@ def needs(reservation: Reservation) -> Lookups:
         node_ids=frozenset(node_ids - {""}),
         reservation_ids=frozenset(gwid.reservation_id for _, _, gwid in _mounted_gwids(data)),
         network_nodes=frozenset(member.node_id for member in _foreign_members(data)),
+        options=options,
     )
 
 

@@ -13,12 +13,24 @@ from secrets import token_urlsafe
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
+from msgspec.structs import asdict
 from starlette.datastructures import QueryParams
 
 from ..directory import nodes_with_room
 from ..drafts import DATA, PAYING, Container, Wish, complete, default_image, draft_of, farms_with_room
 from ..errors import InputError, WorkloadManagerError
-from ..rules import Price, Purpose, Room, Terms, open_case, placements_of, prices_of, signed_bytes, with_signature
+from ..rules import (
+    Price,
+    Purpose,
+    Room,
+    Terms,
+    cores_of,
+    open_case,
+    placements_of,
+    prices_of,
+    signed_bytes,
+    with_signature,
+)
 from ._order_form import PARTS, OrderForm, fields_of, person_of
 from ._sign import afterwards, signing, words_of
 from ._site import Facts, Redirect, Visit, sign_path
@@ -110,15 +122,18 @@ def _calls(visit: Visit) -> Any:  # noqa: ANN401 - what drafts need of a workloa
     return SimpleNamespace(directory=visit.site.context.directory, nodes_find=partial(_nodes_find, visit), **calls)
 
 
-def _nodes_find(visit: Visit, *, farm_id: int = 0, country: str = "", **room: int) -> SimpleNamespace:
+def _nodes_find(
+    visit: Visit, *, farm_id: int = 0, country: str = "", millicores: int = 0, containers: int = 0, **room: int
+) -> SimpleNamespace:
     """Do what the call of this name does, in a tenth of its time: of several farms, with a few nodes of each."""
     nodes, numbers = [], Counter[int]()
-    for node in nodes_with_room(visit.site.context, Room(**room), farm_id, country=country):
+    wanted = Room(**room)._replace(cpu=cores_of(millicores)) if millicores else Room(**room)
+    for node in nodes_with_room(visit.site.context, wanted, farm_id, country=country, containers=containers):
         numbers[node.farm_id] += 1
         if farm_id or numbers[node.farm_id] <= _MOST:
-            offer, free = node.availability, Room(*[max(amount, 0) for amount in node.total.minus(node.reserved)])
-            facts = {"kinds": offer.kinds, "images": offer.images, "approved": not offer.waits, "paused": offer.paused}
-            facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "seen": node.seen, "location": node.location}
+            offer, free = node.availability, Room._make(max(amount, 0) for amount in node.total.minus(node.reserved))
+            facts = asdict(offer) | {"approved": not offer.waits, "seen": node.seen}
+            facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "location": node.location}
             nodes.append(SimpleNamespace(known=any(node.total), total=node.total, free=free, **facts))
     return SimpleNamespace(nodes=nodes)
 

@@ -112,13 +112,13 @@ def test_a_workload_that_failed_keeps_its_room_as_it_can_be_tried_again(world: W
     refused(world, disks(world, 1))
 
 
-def test_the_sums_have_the_form_that_earlier_versions_read_from_an_archive(world: World) -> None:
-    """Lists of numbers: one for each node, and under 0 one that begins with the last id."""
-    one = world.bring("deploy", disks(world, 60))
+def test_an_archive_has_no_outdated_sums_for_earlier_versions_to_read(world: World) -> None:
+    """They keep theirs in another collection, and make them again if it is empty."""
+    world.manager.store.write(lambda store: store.put_document("reserved_room", 0, msgpack.packb((7, 0, 2))))
+    world.bring("deploy", disks(world, 60))
     world.call("nodes_find")
     with world.manager.store.read() as reader:
-        sums = {key: msgpack.unpackb(body) for key, body in reader.documents("reserved_room")}
-    assert (sums.keys(), sums[0][:2]) == ({0, world.north.node_id}, [one.id, 0])
+        assert not list(reader.documents("reserved_room"))
 
 
 def test_a_node_that_did_not_tell_what_it_has_refuses_nothing(world: World) -> None:

@@ -95,14 +95,13 @@ def test_a_container_without_capacity_gets_one_core_and_one_gibibyte(world, capa
 
 
 def test_sums_that_an_earlier_version_made_by_other_rules_are_made_again(world):
-    """It reserved nothing for a container without capacity, and had another document for what is in the sums."""
+    """Here it reserved nothing for a container without capacity."""
     one = world.bring("deploy", container(world, {}))
     right = reserved(world)
 
     def as_before(transaction):
-        transaction.delete_document("reserved_room", 2)
-        transaction.put_document("reserved_room", 0, msgspec.msgpack.encode((one.id, 0, 1)))
-        transaction.put_document("reserved_room", world.north.node_id, msgspec.msgpack.encode((0, 0, 10, 0)))
+        transaction.put_document("node_reserved", 0, msgspec.msgpack.encode((one.id, 1)))
+        transaction.put_document("node_reserved", world.north.node_id, msgspec.msgpack.encode(((0, 0, 10, 0), 0)))
 
     world.manager.store.write(as_before)
     assert reserved(world) == right
@@ -122,7 +121,7 @@ def test_a_store_of_an_earlier_version_is_counted_when_somebody_asks(world):
     with open_store(":memory:") as store:
         copy_store(world.manager.store, store)
         for key in [key for key, _ in _sums(store)]:
-            store.write(lambda transaction, key=key: transaction.delete_document("reserved_room", key))
+            store.write(lambda transaction, key=key: transaction.delete_document("node_reserved", key))
         copy_store(store, world.manager.store, replace=True)
     assert reserved(world) == right
     world.register(world.every_kind())
@@ -147,10 +146,10 @@ def test_what_another_version_writes_without_booking_is_noticed(world):
     right = reserved(world)
 
     def undo(transaction):
-        for key, _ in list(transaction.documents("reserved_room")):
-            transaction.delete_document("reserved_room", key)
+        for key, _ in list(transaction.documents("node_reserved")):
+            transaction.delete_document("node_reserved", key)
         for key, body in before:
-            transaction.put_document("reserved_room", key, body)
+            transaction.put_document("node_reserved", key, body)
 
     world.manager.store.write(undo)
     assert reserved(world) == right
@@ -164,4 +163,4 @@ def test_no_number_is_below_zero(world):
 
 def _sums(store):
     with store.read() as reader:
-        return list(reader.documents("reserved_room"))
+        return list(reader.documents("node_reserved"))

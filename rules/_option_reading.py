@@ -1,0 +1,140 @@
+"""Reads options from a signed text, from plain data, and from what was sealed. Each mistake has its path."""
+
+from collections.abc import Callable, Mapping
+from functools import cache
+from typing import Any, Literal, TypeVar, get_args, get_origin
+
+import msgspec
+
+from ..errors import InputError, Problem
+from ..schema import brief, closest
+from ._option_checks import check_fields
+from ._options import OPTIONS_PATH, SEALABLE, Options, WorkloadOptions
+
+Part = TypeVar("Part", bound=msgspec.Struct)
+
+_EXPECTED: Mapping[object, str] = {
+    str: "a string",
+    int: "a whole number",
+    float: "a number of seconds",
+    bool: "true or false",
+    bytes: "base64 text",
+    tuple: "a list of strings",
+}
+
+
+def options_of(json: str) -> Options:
+    """Return the options in the signed text of a reservation; none if the text is empty. What is sealed stays so.
+
+    Raises:
+        InputError: the text is not a JSON object, or its options cannot be read.
+    """
+    listed = _object_of(json or "{}", "json").get("options")
+    options, problems = read_options(listed if are_options(listed) else None)
+    InputError.raise_if_any(problems)
+    return options
+
+
+def are_options(value: object) -> bool:
+    """Return whether the field ``options`` of a signed text is about workloads. Some clients sign their own."""
+    return isinstance(value, list) and any(isinstance(each, Mapping) and "workload_id" in each for each in value)
+
+
+def read_options(listed: object) -> tuple[Options, list[Problem]]:
+    """Read the list ``options``, and return its entries with all mistakes of form.
+
+    A field that is null or cannot be read has its default, so that the others can still be checked.
+    """
+    if listed is None:
+        return (), []
+    if not isinstance(listed, list | tuple):
+        return (), [Problem("must be a list, with an object for each workload that has options", OPTIONS_PATH)]
+    options, problems = [], list[Problem]()
+    for position, entry in enumerate(listed):
+        path = f"{OPTIONS_PATH}[{position}]"
+        options.append(_read_part(WorkloadOptions, entry, path, problems) or WorkloadOptions())
+        if isinstance(entry, Mapping | WorkloadOptions) and _plain(entry).get("workload_id") in (None, 0):
+            problems.append(Problem("is not set; it is the id of a container or volume", f"{path}.workload_id"))
+    return tuple(options), problems
+
+
+def unseal_options(
+    options: WorkloadOptions, unseal: Callable[[str], str], content: Mapping[str, Any] | None = None
+) -> WorkloadOptions:
+    """Return options with what was sealed in them, checked as registration checks the others.
+
+    ``content`` is the container as its node gets it. With it, its entry point and its mounts are compared, too.
+
+    Raises:
+        InputError: what was sealed has mistakes, or replaces something that the signers read.
+    """
+    if not options.sealed:
+        return options
+    fields, problems = _object_of(unseal(options.sealed), "sealed"), list[Problem]()
+    hidden = _read_part(WorkloadOptions, fields, "sealed", problems) or WorkloadOptions()
+    given = {name: getattr(hidden, name) for name in msgspec.to_builtins(hidden)}
+    for name in given:
+        if name not in SEALABLE:
+            problems.append(Problem(f"cannot be sealed; only {', '.join(SEALABLE)} can", f"sealed.{name}"))
+        elif hidden.files.keys() & options.files.keys() if name == "files" else getattr(options, name) is not None:
+            problems.append(Problem("is given both sealed and in the clear; leave out one", f"sealed.{name}"))
+    whole = msgspec.structs.replace(options, **given | {"files": {**options.files, **hidden.files}, "sealed": ""})
+    container = content or {}
+    mountpoints = [mount["mountpoint"] for mount in container.get("volumes", ())]
+    InputError.raise_if_any([*problems, *check_fields(whole, "sealed", container.get("entrypoint", ""), mountpoints)])
+    return whole
+
+
+def _object_of(text: str, path: str) -> dict[str, Any]:
+    try:
+        return msgspec.json.decode(text, type=dict[str, Any])
+    except (ValueError, RecursionError) as error:
+        raise InputError.of([Problem("is not the JSON text of an object", path)]) from error
+
+
+def _plain(value: Any) -> Any:  # noqa: ANN401 - what a client sent
+    return msgspec.structs.asdict(value) if isinstance(value, msgspec.Struct) else value
+
+
+@cache
+def _fields_of(kind: type[msgspec.Struct]) -> dict[str, msgspec.structs.FieldInfo]:
+    return {field.name: field for field in msgspec.structs.fields(kind)}
+
+
+def _read_part(kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
+    """Read an object field by field, as msgspec stops at the first mistake. Return None if too much is missing."""
+    given, known, read = _plain(value), _fields_of(kind), dict[str, object]()
+    if not isinstance(given, Mapping):
+        problems.append(Problem(f"must be an object with the fields {', '.join(known)}", path))
+        return None
+    for name, part in given.items():
+        where = f"{path}.{brief(str(name), 40)}"
+        if name not in known:
+            close = closest(str(name), known)
+            problems.append(Problem("is not an option" + (f"; did you mean {close}?" if close else ""), where))
+        elif part is not None and (found := _read(known[name].type, part, where, problems)) is not None:
+            read[name] = found
+    missing = [name for name, field in known.items() if field.required and name not in read]
+    problems += [Problem("is missing", f"{path}.{name}") for name in missing if given.get(name) is None]
+    return None if missing else kind(**read)
+
+
+def _read(kind: Any, value: object, path: str, problems: list[Problem]) -> object:  # noqa: ANN401 - an annotation
+    """Read the value of a field; None if it has another type."""
+    if type(None) in get_args(kind):
+        kind = get_args(kind)[0]
+    origin = get_origin(kind) or kind
+    if origin is Mapping:
+        if not isinstance(value, Mapping) or not all(isinstance(key, str) for key in value):
+            problems.append(Problem("must be an object", path))
+            return None
+        read = {key: _read(get_args(kind)[1], part, f"{path}.{brief(key)}", problems) for key, part in value.items()}
+        return {key: part for key, part in read.items() if part is not None}
+    if origin is not Literal and issubclass(origin, msgspec.Struct):
+        return _read_part(origin, value, path, problems)
+    try:
+        return msgspec.convert(value, kind)
+    except ValueError:
+        expected = f"one of {', '.join(get_args(kind))}" if origin is Literal else _EXPECTED[origin]
+        problems.append(Problem(f"must be {expected}", path))
+        return None
