@@ -22,7 +22,9 @@ from ._access import (
     larger_reply,
     schemas_of,
     sees_queues,
+    sees_secrets,
     takes_part,
+    with_visible_results,
 )
 from ._access import read_call as read_call  # "as" marks what is for the server alone
 from ._call import CallActor, call_of
@@ -47,7 +49,7 @@ from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashbo
 # Calls, and who makes them:
 __all__ = ["CALLS", "HOST", "NAMED", "Access", "Call", "CallActor", "Caller", "Page", "Request", "Role", "Schemas"]
 __all__ += ["acting_node", "call_of", "check_access", "check_numbers", "id_of", "larger_reply", "schemas_of"]
-__all__ += ["sees_queues", "takes_part"]
+__all__ += ["sees_queues", "sees_secrets", "takes_part", "with_visible_results"]
 # What they work with:
 __all__ += ["ELSEWHERE", "Context", "Directory", "Documents", "Farm", "Happened", "History", "ManyNodes", "ManyUsers"]
 __all__ += ["Meter", "Meters", "Node", "Phonebook", "RateLimit", "User", "clock_warning", "expire_due"]

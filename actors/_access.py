@@ -11,7 +11,7 @@ import msgspec
 from ..bcdb import next_origin, origin_name
 from ..errors import InputError, PermissionDenied, Problem, SchemaError
 from ..models import FOLDER
-from ..rules import Case, Purpose, signers_of, with_fields, without_secrets
+from ..rules import Case, Purpose, signers_of, with_fields, without_logs, without_secrets
 from ..schema import Block, Blocks, Reference, Registry, Schema, read_blocks
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
@@ -234,12 +234,22 @@ def sees_queues(caller: Caller) -> bool:
     return caller.role in _TRUSTED
 
 
+def sees_secrets(caller: Caller, case: Case) -> bool:
+    """Return whether a caller can see the private parts of a reservation: options, environments, quoted logs."""
+    return caller.role in _TRUSTED or (caller.role is Role.user and takes_part(case, caller.tid))
+
+
+def with_visible_results(caller: Caller, case: Case) -> Case:
+    """Return a case with the results that a caller may read. Rules can be applied to it, as for its status."""
+    return case if sees_secrets(caller, case) else without_logs(case)
+
+
 def as_seen_by(caller: Caller, case: Case) -> Case:
     """Return a case as a caller may see it: without secrets, unless the caller takes part in the reservation.
 
     Do not apply rules to a case without secrets: it lacks signatures that they need.
     """
-    if caller.role in _TRUSTED or (caller.role is Role.user and takes_part(case, caller.tid)):
+    if sees_secrets(caller, case):
         return case
     return with_fields(case, reservation=without_secrets(case.reservation), options=())
 

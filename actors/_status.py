@@ -12,14 +12,28 @@ from ._context import Context
 _PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status")
 
 
-def warnings_for(context: Context, reader: Reader, case: rules.Case) -> list[str]:
-    """Return who uses the disks and networks of a reservation, and what ends before it."""
+def warnings_for(context: Context, case: rules.Case) -> list[str]:
+    """Return the warnings of a reservation, which need not be stored yet."""
+    if case.state > rules.NextAction.deploy:
+        return []
+    reservation = case.reservation
+    interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
+    nodes = context.parties((), interactive).availability if interactive else {}
+    with context.store.read() as reader:
+        others, since = _related(context, reader, case), stored_clock(reader).since
+        entries = map(context.documents.history.decode, reader.history(reservation.id) if reservation.id else ())
+        ran_before = any(each.call == "set_workload_result" and each.epoch < since for each in entries)
+    return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes)
+
+
+def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
+    """Return the customer's other reservations that may share a disk or a network with one."""
     reservation = case.reservation
     data, lenders = reservation.data_reservation, rules.needs(reservation).reservation_ids
     names = [each.name for each in data.networks] + [each.network_id for each in data.kubernetes]
     names += [each.network_id for container in data.containers for each in container.network_connection]
     # A customer can have thousands on a node. Only a few have one of these texts, and decoding the others takes long.
-    texts = [text.encode() for text in (f"{reservation.id}-", *names)]
+    texts = [text.encode() for text in (*[f"{number}-" for number in {reservation.id, *lenders} if number], *names)]
     others = {
         record.id: record
         for node_id in {each.node_id for each in case.placements}
@@ -27,10 +41,7 @@ def warnings_for(context: Context, reader: Reader, case: rules.Case) -> list[str
         if record.id in lenders or any(text in record.body for text in texts)
     }
     others.pop(reservation.id, None)
-    since, entries = stored_clock(reader).since, map(context.documents.history.decode, reader.history(reservation.id))
-    ran_before = any(each.call == "set_workload_result" and each.epoch < since for each in entries)
-    cases = [context.documents.readable(others[each]) for each in sorted(others)]
-    return rules.warnings_of(case, filter(None, cases), ran_before=ran_before)
+    return [other for number in sorted(others) if (other := context.documents.readable(others[number]))]
 
 
 class Statuses:
@@ -47,7 +58,7 @@ class Statuses:
     def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = ()) -> object:
         """Return the status of a reservation, with the price of a later end: by default, of what was asked for last."""
         statuses = rules.statuses_of(case)
-        workloads = [self._new_workload(**msgspec.structs.asdict(each)) for each in statuses]
+        workloads = [msgspec.convert(each, self._new_workload, from_attributes=True) for each in statuses]
         tasks = [
             msgspec.convert(each, self._new_task, from_attributes=True) for each in rules.tasks_of(case, now=self._now)
         ]
@@ -66,5 +77,5 @@ class Statuses:
         )
 
     def _prices(self, case: rules.Case, prices: Iterable[rules.Price]) -> list[object]:
-        reference = f"order {case.reservation.id}"
+        reference = f"order {case.reservation.id}" if case.reservation.id else ""
         return [self._new_price(**msgspec.structs.asdict(each), reference=reference) for each in prices]

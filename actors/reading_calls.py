@@ -12,7 +12,7 @@ from ..bcdb import Filter, Reader, Record
 from ..errors import InputError
 from ..rules import Case, NextAction, Workload, envelope, hand_out, parse_gwid, waits_for
 from ..schema import NOT_SET, brief, closest
-from ._access import Access, Caller, Role, as_seen_by, handed_out, larger_reply, own_node
+from ._access import Access, Caller, Role, as_seen_by, handed_out, larger_reply, own_node, with_visible_results
 from ._call import CallActor
 from ._changes import METADATA, case_of, record_of
 from ._context import Context
@@ -32,7 +32,7 @@ class ReservationGet(CallActor):
     - ``status`` adds ``status``, with the state of each workload on its nodes and a summary.
 
     For logged-in nodes, and users who are not a party of the reservation, private fields are empty: ``json``,
-    ``metadata``, environments, secrets and signatures.
+    ``metadata``, environments, secrets and signatures. They do not read why a container failed, as that can quote logs.
 
     Errors: ``not_found`` if there is no such reservation.
 
@@ -59,7 +59,6 @@ class ReservationGet(CallActor):
             entries = list(reader.history(reservation_id)) if history else []
             notes = reader.document(METADATA, reservation_id) if history else None
             case = context.documents.case(record)
-            warnings = warnings_for(context, reader, case) if status else []
         visible = as_seen_by(self._caller, case)
         more: dict[str, object] = {}
         if history:
@@ -67,7 +66,8 @@ class ReservationGet(CallActor):
             more["waits_for"] = waits_for(case)
             more["metadata"] = notes.decode() if notes and visible is case else ""
         if status:
-            more["status"] = Statuses(context).of(case, until, warnings)
+            readable = with_visible_results(self._caller, case)
+            more["status"] = Statuses(context).of(readable, until, warnings_for(context, readable))
         if not more:
             return visible.reservation
         schema = context.registry.get(larger_reply(self._call.name, {"history": history, "status": status}))
@@ -85,7 +85,7 @@ class ReservationList(CallActor):
     first, to the last id - 1.
 
     For logged-in nodes, and users who are not a party of a reservation, its private fields are empty: ``json``,
-    environments, secrets and signatures.
+    environments, secrets and signatures. They do not read why a container failed, as that can quote logs.
 
     Errors: ``input`` for an unknown state or a negative number.
 
@@ -148,7 +148,7 @@ class ReservationList(CallActor):
                 if case is not None:
                     reservations.append(as_seen_by(self._caller, case).reservation)
                     if status_maker is not None:
-                        statuses.append(status_maker.of(case))
+                        statuses.append(status_maker.of(with_visible_results(self._caller, case)))
                     page.take(1, len(record.body))
         return new_reply(reservations=reservations, **({"statuses": statuses} if status else {}))
 
@@ -206,7 +206,7 @@ class WorkloadsList(CallActor):
     cursor is the highest reservation id + 1. For a node, the duration of what runs is ten years, as only the manager
     ends it; ``ends`` and `workload_get` have the real end.
 
-    For logged-in users, workloads of other people's reservations have no secrets, environment and signature.
+    For logged-in users, workloads of other people's reservations have no secrets, environment, options and signature.
 
     Errors: ``input`` for a negative number; ``permission`` for a node that names another one.
 
@@ -287,7 +287,7 @@ def _poll(
 class WorkloadGet(CallActor):
     """Return one workload, in any state of its reservation.
 
-    For logged-in users, workloads of other people's reservations have no secrets, environment and signature.
+    For logged-in users, workloads of other people's reservations have no secrets, environment, options and signature.
 
     Errors: ``input`` if the id does not look like ``12-3``; ``not_found`` if there is no such workload;
     ``permission`` for a node if the workload is not on it.

@@ -277,15 +277,15 @@ class _CustomerCall(StateCall):
 class WorkloadRetry(_CustomerCall):
     """Try a failed workload again. Its node deletes what is left of it first.
 
-    A volume or a zdb loses its data, so ``delete_data`` has to confirm it. Containers that use a failed volume or
-    network are started again with it.
+    A volume or a zdb loses its data, so ``delete_data`` has to confirm it. So does a container whose image declares a
+    ``VOLUME`` where it has no volume. Containers that use a failed volume or network are started again with it.
 
     Errors: ``input`` if the id does not look like ``12-3``; ``not_found`` if there is no such workload; ``permission``
     for everybody but the customer and the operator; ``conflict`` if it has not failed, or would lose data.
 
     ```in
     gwid = (S)          # the global workload id, <reservation id>-<workload id>
-    delete_data = (B)   # whether the data of a volume or zdb can go
+    delete_data = (B)   # whether the data of a volume, zdb or container can go
     ```
     """
 

@@ -55,6 +55,7 @@ from ._networks import guests_of, node_address, node_address_beside
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
 from ._option_checks import MAX_FILES_BYTES
 from ._option_reading import are_options, options_of, read_options, unseal_options
+from ._option_words import describe_options
 from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
 from ._options import Options as Options
 from ._prices import Tariff, added_prices, check_prices, prices_of, refunds_of
@@ -62,6 +63,7 @@ from ._prices import unpaid as unpaid
 from ._quorum import Quorum, quorum, signers_of
 from ._registration import check_document_size, check_json, check_registration, same_data
 from ._registries import is_registry, may_pull_from, registry_of
+from ._reports import report_of, without_logs
 from ._room import (
     NOTHING,
     Hardware,
@@ -117,8 +119,8 @@ from ._surroundings import (
     farmers_of,
     needs,
     owners_of,
-    warnings_of,
 )
+from ._warnings import label_of, warnings_of
 
 # States and events:
 __all__ = ["LIVE", "OPEN", "TABLE", "Answered", "Case", "CustomerSigned", "DeadlinePassed", "DeleteSigned", "Event"]
@@ -148,7 +150,7 @@ __all__ += ["is_registry", "may_pull_from", "registry_of"]
 # The status for people:
 __all__ += ["SECRET_FIELDS", "Progress", "Task", "WorkloadStatus", "answers_at", "ends_soon"]
 __all__ += ["statuses_of", "summary_of", "tasks_of", "waits_for", "who_signs", "why_invalid", "with_progress"]
-__all__ += ["without_secrets"]
+__all__ += ["describe_options", "label_of", "report_of", "without_logs", "without_secrets"]
 # The types of documents:
 __all__ += ["Capacity", "Connection", "Container", "Data", "Kubernetes", "Mount", "Network", "NetworkResource"]
 __all__ += ["Peer", "Reservation", "Result", "Signature", "SigningRequest", "StatsAggregator", "Volume", "Workload"]

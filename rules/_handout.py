@@ -11,6 +11,7 @@ from ..schema import SECRET_FIELDS as SECRETS
 from ._case import Case, Document, Found, with_fields, workloads_of
 from ._enums import NextAction, WorkloadKind
 from ._formats import format_gwid, local_workload_id
+from ._reports import without_log
 from ._room import container_room
 
 _ORDER = ("network", "zdb", "volume", "container", "kubernetes")
@@ -113,9 +114,12 @@ SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature"}  # ``json`
 def without_secrets(document: Document) -> Document:
     """Return a copy of a reservation or a workload's envelope in which every field of `SECRET_FIELDS` is empty.
 
-    So are the options of a workload, and the names of the containers beside it.
+    So are the options of a workload, and the names of the containers beside it. Results are as in `without_logs`.
     """
-    return cast("Document", _cleared("", document))
+    cleared: Any = _cleared("", document)
+    if hasattr(cleared, "results"):
+        cleared.results = [without_log(each) for each in cleared.results]
+    return cast("Document", cleared)
 
 
 def _cleared(name: str, part: object) -> object:

@@ -4,6 +4,7 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
 from ..errors import Conflict, PermissionDenied
+from ..schema import brief
 from ..words import moment
 from . import _events as events
 from ._case import Answer, Case, Placement, Request, Step, with_fields
@@ -11,6 +12,7 @@ from ._enums import NextAction, Purpose, WorkloadKind
 from ._formats import format_gwid
 from ._prices import refunds_of
 from ._quorum import quorum, signers_of
+from ._reports import report_of
 
 # Conditions
 
@@ -73,11 +75,9 @@ def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
     failed = _failed(case, event.workload_id)
     if not failed:
         raise refusal(case, f"has no failed workload {gwid} that can be tried again")
-    if failed[0].kind in (WorkloadKind.volume, WorkloadKind.zdb) and not event.delete_data:
-        message = (
-            f"workload {gwid} can have data, and trying it again deletes them: wait for its node to mend it, or "
-            "confirm that the data can go"
-        )
+    if not event.delete_data and (loss := _loss(case, failed)):
+        advice = "wait for its node to mend it, or confirm that the data can go"
+        message = f"{loss}, and trying it again deletes them: {advice}"
         raise Conflict(message, path="delete_data", next_step=f"workload retry {gwid} --delete-data")
     return True
 
@@ -227,6 +227,20 @@ def _owed(case: Case, farmer: int) -> list[tuple[int, int]]:
 
 def _failed(case: Case, workload_id: int) -> list[Placement]:
     return [each for each in case.failed() if each.workload_id == workload_id]
+
+
+def _loss(case: Case, failed: list[Placement]) -> str:
+    """Return which data another try of a workload would delete; empty for none."""
+    gwid = format_gwid(case.reservation.id, failed[0].workload_id)
+    if failed[0].kind in (WorkloadKind.volume, WorkloadKind.zdb):
+        return f"workload {gwid} can have data"
+    deleted = {*failed, *_users_of(case, failed)}
+    for each, result in case.reports():
+        if each in deleted and (folders := report_of(result).image_volumes):
+            who = f"container {format_gwid(case.reservation.id, each.workload_id)}"
+            who = who if each in failed else f"workload {gwid} is used by {who}, which"
+            return f"{who} can have data in {brief(', '.join(folders), 200)}"
+    return ""
 
 
 def _users_of(case: Case, failed: list[Placement]) -> list[Placement]:

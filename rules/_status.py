@@ -15,6 +15,7 @@ from ._enums import PURPOSE_OF, NextAction, Purpose, ResultState
 from ._formats import format_gwid, is_port, is_private, parse_gwid, read_address
 from ._prices import refunds_of
 from ._quorum import quorum
+from ._reports import report_of
 from ._states import next_deadline
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
@@ -130,6 +131,10 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     message: str = ""  # the message of the node: with its result, or what it does while this is pending
     address: str = ""  # where it can be reached: an IP address, for a zdb with its port; empty if there is none
     name: str = ""  # of a container or volume, if its options give it one
+    ports: tuple[str, ...] = ()  # what the image of a container exposes, as 80/tcp
+    http_ports: tuple[int, ...] = ()  # the ports at which its node saw it answer HTTP
+    image_digest: str = ""  # of the image that it runs
+    done: bool = False  # whether it is a job that ended with code 0; its status is ok
 
 
 def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
@@ -151,8 +156,9 @@ def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
             status = ResultState(result.state).name
         message = progress.get((workload_id, node_id)) or (result.message if result else "")
         address = (status == "ok" and result and _reported_address(result)) or addresses.get(workload_id, "")
-        gwid = format_gwid(case.reservation.id, workload_id)
-        found.append(WorkloadStatus(gwid, node_id, status, message, address, names.get(workload_id, "")))
+        gwid, report = format_gwid(case.reservation.id, workload_id), report_of(result)
+        facts = (report.ports, report.http_ports, report.image_digest, report.done and status == "ok")
+        found.append(WorkloadStatus(gwid, node_id, status, message, address, names.get(workload_id, ""), *facts))
     return tuple(found)
 
 
@@ -182,24 +188,33 @@ def _addresses_of(data: Data) -> dict[int, str]:
 
 
 class Answers(NamedTuple):
-    """Where running workloads can be reached; containers as ``http://10.20.1.2``."""
+    """Where running workloads can be reached; as ``http://10.20.1.2``, ``10.20.1.3:5432`` or ``10.20.1.4``."""
 
     inside: list[str]  # by who is connected to the customer's network
     outside: list[str]  # by everybody
 
 
 def answers_at(data: Data, workloads: Iterable[WorkloadStatus]) -> Answers:
-    """Return where the workloads that run can be reached. One with a public address has both."""
-    containers, ordered = {each.workload_id for each in data.containers}, _addresses_of(data)
-    found = Answers([], [])
+    """Return where the workloads that run can be reached. One with a public address has both.
+
+    A container has an entry for each port: with ``http://`` where its node saw HTTP answer. If no port is known, it has
+    its address alone. A job that is done has none.
+    """
+    ordered, found = _addresses_of(data), Answers([], [])
     for each in workloads:
-        if each.status == "ok":
+        if each.status == "ok" and not each.done:
             number = parse_gwid(each.workload_id).workload_id
             for address in dict.fromkeys(filter(None, (ordered.get(number), each.address))):
-                host = f"[{address}]" if address.count(":") > 1 and "]" not in address else address
                 part = found.inside if _is_inside(address) else found.outside
-                part.append(f"http://{host}" if number in containers else host)
+                part += _endpoints(address, each)
     return found
+
+
+def _endpoints(address: str, status: WorkloadStatus) -> list[str]:
+    host = f"[{address}]" if address.count(":") > 1 and "]" not in address else address
+    http = {f"{port}/tcp": f"http://{host}" if port == 80 else f"http://{host}:{port}" for port in status.http_ports}
+    others = [f"{host}:{port.removesuffix('/tcp')}" for port in status.ports if port not in http]
+    return [*http.values(), *others] or [host]
 
 
 def _is_inside(text: str) -> bool:

@@ -1,6 +1,6 @@
 """The things that a reservation refers to: users, nodes with their offers, and volumes and networks of others."""
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 import msgspec
 
@@ -8,9 +8,7 @@ from ..errors import InputError, Problem
 from ..models.documents import Container, Data, Reservation
 from ..released import warn
 from ..schema import NOT_SET
-from ..words import moment
-from ._case import Case, Found, placements_of, workloads_of
-from ._enums import NextAction
+from ._case import Found, placements_of, workloads_of
 from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
 from ._offers import Availability
@@ -70,8 +68,8 @@ def needs(reservation: Reservation, options: Options = ()) -> Lookups:
         workloads=found,
         tids=frozenset(tids - {NOT_SET}),
         node_ids=frozenset(node_ids - {""}),
-        reservation_ids=frozenset(gwid.reservation_id for _, _, gwid in _mounted_gwids(data)),
-        network_nodes=frozenset(member.node_id for member in _foreign_members(data)),
+        reservation_ids=frozenset(gwid.reservation_id for _, _, gwid in mounted_gwids(data)),
+        network_nodes=frozenset(member.node_id for member in foreign_members(data)),
         options=options,
     )
 
@@ -126,52 +124,7 @@ def _ends_on(node_id: str, data: Data) -> set[tuple[str, str, int, str]]:
     }
 
 
-def warnings_of(case: Case, others: Iterable[Case], *, ran_before: bool = False) -> list[str]:
-    """Return who uses a reservation, which of its workloads may end before it, and who declined a later end.
-
-    ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
-    is whether nodes got it from version 0.1.0, with its end.
-    """
-    if case.state > NextAction.deploy:
-        return []
-    lent, found, ends = set(_lends(case)), list[str](), dict[tuple[str, str], int]()
-    for other in others:
-        found += [f"{who} uses its {what}" for who, what, node_id in _uses(other) if (what, node_id) in lent]
-        for what, node_id in _lends(other):
-            ends[what, node_id] = max(ends.get((what, node_id), 0), other.end_of(other.owner_of(node_id)))
-    for who, what, node_id in _uses(case):
-        end = ends.get((what, node_id), 0)
-        if end < case.end_of(case.owner_of(node_id)):
-            found.append(f"{who} uses {what}, which " + (f"ends before it, at {moment(end)}" if end else "is deleted"))
-    for answer in case.terms.declined:
-        found.append(f"threebot {answer.tid} declined the later end" + (f" ({answer.reason})" if answer.reason else ""))
-    if ran_before:
-        first_end = moment(case.reservation.data_reservation.expiration_reservation)
-        found.append(f"a node of 2019 or 2020 deletes it at {first_end}, even if it is extended")
-    return list(dict.fromkeys(found))
-
-
-def _lends(case: Case) -> Iterator[tuple[str, str]]:
-    """Yield the disks and networks of a reservation, each with its node."""
-    data = case.reservation.data_reservation
-    for volume in data.volumes:
-        yield f"disk {format_gwid(case.reservation.id, volume.workload_id)}", volume.node_id
-    for network in data.networks:
-        yield from ((f"network {network.name}", resource.node_id) for resource in network.network_resources)
-
-
-def _uses(case: Case) -> Iterator[tuple[str, str, str]]:
-    """Yield what uses disks and networks of other reservations: the user, what it uses, and their node."""
-    number, data = case.reservation.id, case.reservation.data_reservation
-    for _, container, gwid in _mounted_gwids(data):
-        user = f"container {format_gwid(number, container.workload_id)}"
-        yield user, f"disk {format_gwid(*gwid)}", container.node_id
-    for member in _foreign_members(data):
-        user = f"{member.kind} {format_gwid(number, member.workload_id)}"
-        yield user, f"network {member.network_id}", member.node_id
-
-
-def _mounted_gwids(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
+def mounted_gwids(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
     """Yield the volumes of other reservations that containers mount, with the path of the field."""
     for position, container in enumerate(data.containers):
         for place, mount in enumerate(container.volumes):
@@ -179,14 +132,14 @@ def _mounted_gwids(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
                 yield f"data_reservation.containers[{position}].volumes[{place}].volume_id", container, gwid
 
 
-def _foreign_members(data: Data) -> list[Member]:
+def foreign_members(data: Data) -> list[Member]:
     """Return everything that is in a network of another reservation."""
     own = {network.name for network in data.networks} | {""}
     return [member for member in members_of(data) if member.network_id not in own]
 
 
 def _volumes(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
-    for path, container, gwid in _mounted_gwids(data):
+    for path, container, gwid in mounted_gwids(data):
         volumes = others[gwid.reservation_id].volumes if gwid.reservation_id in others else []
         nodes = [volume.node_id for volume in volumes if volume.workload_id == gwid.workload_id]
         volume_id = format_gwid(*gwid)
@@ -202,7 +155,7 @@ def _networks(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
 
     A customer can have several networks with the same name, for example after ordering the same twice.
     """
-    foreign = _foreign_members(data)
+    foreign = foreign_members(data)
     subnets, owners = _taken(others) if foreign else ({}, {})
     for member in foreign:
         place, address = (member.network_id, member.node_id), read_address(member.ipaddress)

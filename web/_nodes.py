@@ -104,13 +104,13 @@ def _meters(nodes: Sequence[NodeRoom]) -> list[Facts]:
     for field, title, unit in _RESOURCES:
         capacity, booked, busy = (getattr(each, field) for each in amounts)
         if capacity:
-            used, reserved = (min(100 * part // capacity, 100) for part in (busy, booked))
-            free = f"{_amount(max(capacity - booked, 0), unit)} free"
+            used, reserved = (min(int(100 * part // capacity), 100) for part in (busy, booked))
+            free = f"{_amount(max(round(capacity - booked, 3), 0), unit)} free"
             meters.append({"title": title, "used": used, "reserved": reserved, "free": free})
     return meters
 
 
-def _amount(amount: int, unit: str) -> str:
+def _amount(amount: float, unit: str) -> str:
     """Return an amount in a unit that keeps the number short."""
     if unit == "MiB" and amount >= 1024:
         amount, unit = amount // 1024, "GiB"

@@ -4,7 +4,6 @@ Each button of the form sends everything that was typed, so it also works withou
 draft, and stores nothing before the customer agrees.
 """
 
-import json
 from collections import Counter
 from contextlib import suppress
 from decimal import Decimal
@@ -26,13 +25,14 @@ from ..rules import (
     Terms,
     cores_of,
     open_case,
+    options_of,
     placements_of,
     prices_of,
     signed_bytes,
     with_signature,
 )
-from ._order_form import PARTS, OrderForm, fields_of, person_of
-from ._sign import afterwards, signing, words_of
+from ._order_form import PARTS, OrderForm, fields_of, not_copied, person_of
+from ._sign import afterwards, keep_in_mind, signing, words_of
 from ._site import Facts, Redirect, Visit, sign_path
 from ._words import title_of
 
@@ -61,8 +61,10 @@ def order_page(visit: Visit) -> Facts:
     """
     given = visit.request.query_params if visit.form is None else visit.form
     again = visit.number("again") if visit.form is None else 0
+    left_out = list[str]()
     if again:
-        given = fields_of(visit.site.context, visit.call("reservation_get", reservation_id=again))
+        earlier = visit.call("reservation_get", reservation_id=again)
+        given, left_out = fields_of(visit.site.context, earlier), list(not_copied(earlier))
     form, does = OrderForm(given), given.get("do", "") if visit.form else ""
     added = _change_parts(visit, form, given)
     wish, seconds = form.wish(), form.seconds()
@@ -88,6 +90,7 @@ def order_page(visit: Visit) -> Facts:
         "may_store": not any(each["secrets"] for each in form.parts["container"]),
         "form": form,
         "again": again,
+        "left_out": left_out,
         "added": added,
         "is_sent": does == "review",
         "wrong": form.wrong if does or again else {"farm": form.wrong.get("farm")},  # not while somebody types
@@ -172,16 +175,16 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
     if place.price:
         data["expiration_provisioning"] = now + min(PAYING, seconds)
     order = complete(context.registry, {"customer_tid": tid, DATA: data | signers}, now)
-    made: Any = visit.call("reservation_register", reservation=order, dry_run=True)
+    checked = visit.call("reservation_register", reservation=order, dry_run=True, status=True)
+    made = checked.reservation
     made.id = 0
-    placements, farm_of = placements_of(made.data_reservation), context.directory.get_farm
+    placements = placements_of(made.data_reservation)
     farmers = sorted({visit.place(each.node_id).farmer_tid for each in placements})
-    prices = tuple(
-        Price(each["farm"], farm_of(each["farm"]).threebot_id, each["amount"], each["currency"], each["account"], "")
-        for each in json.loads(made.json).get("prices", ())
-    )
-    terms = Terms(prices=prices)
-    case = open_case(made, farmers=farmers, placements=placements, customer_signed=False, terms=terms).case
+    prices = [Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in checked.status.prices]
+    terms, options = Terms(prices=tuple(prices)), options_of(made.json)
+    case = open_case(
+        made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
+    ).case
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     return {
@@ -191,7 +194,7 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
         "question": "Order this?",
         "words": [
             *words_of(visit, case, Purpose.customer, is_whole=True),
-            *([("Keep in mind", draft.remarks)] if draft.remarks else []),
+            *keep_in_mind(checked.status.warnings, draft.remarks),
             ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
         ],
         "button": "Sign the order",

@@ -12,9 +12,10 @@ from starlette.datastructures import QueryParams
 from ..actors import Context, id_of
 from ..drafts import Container, Wish, image_address, ssh_keys_of, variables_of
 from ..errors import InputError, NotFound, WorkloadManagerError
-from ..rules import container_room
+from ..rules import WorkloadKind, container_room, describe_options, options_of, workloads_of
 from ..schema import to_dict
 from ..words import DAY, HOUR, as_sentence
+from ._words import noun_of
 
 PARTS: Mapping[str, Mapping[str, str]] = {
     "container": {"image": "", "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""},
@@ -161,7 +162,7 @@ def fields_of(context: Context, reservation: Any) -> QueryParams:  # noqa: ANN40
     seconds = data.expiration_reservation - reservation.epoch
     unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
     add(time=max(round(seconds / length), 1), unit=unit)
-    add(description=data.description, customer=context.phonebook.get(reservation.customer_tid).name)
+    add(description=data.description, customer=context.name_of(reservation.customer_tid))
     with suppress(NotFound):  # the node may be gone; then any place will do
         add(farm=context.directory.get_node(node_id).farm_id)
     sizes = {f"-{each.workload_id}": each.size for each in data.volumes}
@@ -182,8 +183,22 @@ def fields_of(context: Context, reservation: Any) -> QueryParams:  # noqa: ANN40
     agree, delete = data.signing_request_provision.signers, data.signing_request_delete.signers
     for tid in dict.fromkeys((*agree, *delete)):
         signs = "provision" if tid not in delete else "both" if tid in agree else "delete"
-        add(signer=context.phonebook.get(tid).name, signs=signs)
+        add(signer=context.name_of(tid), signs=signs)
     return QueryParams(fields)
+
+
+def not_copied(reservation: Any) -> Iterator[str]:  # noqa: ANN401 - as above
+    """Yield what an earlier order has and the form lacks, a line for each workload."""
+    data = reservation.data_reservation
+    for found in workloads_of(data, options_of(reservation.json)):
+        name = found.options.name if found.options else ""
+        entrypoint = found.workload.entrypoint if found.kind is WorkloadKind.container else ""
+        labels = ["name"] * bool(name) + [label for label, _ in describe_options(found.options, entrypoint)]
+        if labels:
+            yield f"{noun_of(found.kind.name)} {name or found.workload.workload_id}: {', '.join(dict.fromkeys(labels))}"
+    for what, request in (("order", data.signing_request_provision), ("deletion", data.signing_request_delete)):
+        if request.quorum_min < (signers := len(set(request.signers))):
+            yield f"that {request.quorum_min} of {signers} people are enough to agree to the {what}"
 
 
 def person_of(context: Context, name: str) -> int:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from .. import rules
 from ..bcdb import Filter
-from ..rules import Case, Data, NextAction
+from ..rules import Case, Data, NextAction, WorkloadStatus
 from ._site import Visit
 
 _MOST_FRAMES = 5  # with more containers, the page has only links
@@ -18,20 +18,27 @@ class Output(NamedTuple):
 
     id: str
     origin: str  # of its node, as ``http://10.20.1.1``
-    runs: bool
+    label: str  # its id and its name
+    exists: bool  # whether its node has begun with it: it may start, run, be done or have failed
 
 
 def outputs_of(visit: Visit, case: Case) -> list[Output]:
     """Return the outputs of the containers in a network, also of those that do not run yet."""
-    running, found = {each.workload_id for each in rules.statuses_of(case) if each.status == "ok"}, []
+    begun, found = {each.workload_id for each in rules.statuses_of(case) if _has_begun(case, each)}, []
     for container in case.reservation.data_reservation.containers:
         gwid, node_id = rules.format_gwid(case.reservation.id, container.workload_id), container.node_id
         for connection in container.network_connection[:1]:
             orders = _orders_on(visit, case, node_id)
             addresses = (rules.node_address_beside(data, node_id, connection.ipaddress) for data in orders)
             if address := next(filter(None, addresses), ""):
-                found.append(Output(gwid, f"http://{f'[{address}]' if ':' in address else address}", gwid in running))
+                origin = f"http://[{address}]" if ":" in address else f"http://{address}"
+                found.append(Output(gwid, origin, rules.label_of(case, container.workload_id), gwid in begun))
     return found
+
+
+def _has_begun(case: Case, status: WorkloadStatus) -> bool:
+    is_starting = status.status == "pending" and bool(status.message) and case.state is NextAction.deploy
+    return is_starting or status.status in ("ok", "error")
 
 
 def framed(visit: Visit, case: Case, outputs: Sequence[Output]) -> list[str]:

@@ -5,15 +5,15 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from .. import rules
-from ..actors import payments_of
+from ..actors import payments_of, sees_secrets
 from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Price, Purpose, WorkloadKind, WorkloadStatus
 from ..schema import NOT_SET
-from ..words import count, date, span
+from ..words import as_sentence, count, date, span
 from ._history import Line, lines_of, together
 from ._output import framed, outputs_of
 from ._reservations import Standing, standing_of
 from ._site import LATER, Facts, Visit, sign_path
-from ._words import ACTS, STATES, kinds_of, noun_of, sum_of, title_of
+from ._words import ACTS, STATES, contents_of, kinds_of, noun_of, sum_of, title_of
 
 _MOST_ARCS = 3
 """With more nodes, the lines between them would be confusing."""
@@ -23,6 +23,7 @@ _WORDS = {
     "pending": ("wait", "no report yet"),
     "working": ("wait", "in progress"),
     "ok": ("ok", "running"),
+    "done": ("ok", "done"),
     "error": ("bad", "failed"),
     "deleted": ("ok", "removed"),
     "silent": ("wait", "last seen running"),
@@ -52,6 +53,17 @@ class Item(NamedTuple):
     mark: str
     word: str
     message: str
+    name: str  # empty if its options give it none
+
+    @property
+    def title(self) -> str:
+        """Its kind and its name, as ``container db``."""
+        return f"{noun_of(self.kind)} {self.name}".rstrip()
+
+    @property
+    def label(self) -> str:
+        """Its id and its name, as ``7-2 (db)``."""
+        return f"{self.id} ({self.name})" if self.name else self.id
 
 
 class Payment(NamedTuple):
@@ -73,7 +85,7 @@ class Host(NamedTuple):
 def reservation_page(visit: Visit) -> Facts:
     """Return the data of the page."""
     case, reservation_id = visit.case, visit.case.reservation.id
-    reply = visit.call("reservation_get", reservation_id=reservation_id, history=True)
+    reply = visit.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
     ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
     never_ran = bool(ended_from & {state.name for state in SIGNING})
     data = case.reservation.data_reservation
@@ -99,7 +111,9 @@ def reservation_page(visit: Visit) -> Facts:
         "case": case,
         "refunds": rules.refunds_of(case),
         "networks": [each.iprange for each in data.networks],
-        "answers_at": rules.answers_at(data, rules.statuses_of(case)),
+        "answers_at": rules.answers_at(data, reply.status.workloads),
+        "warnings": [as_sentence(each) for each in reply.status.warnings],
+        "contents": _contents(case, reply.status.workloads) if sees_secrets(visit.caller, case) else {},
         "outputs": outputs,
         "frames": framed(visit, case, outputs),
         "has_guests": bool(rules.guests_of(data)),
@@ -112,6 +126,16 @@ def reservation_page(visit: Visit) -> Facts:
         "lines": together(lines)[::-1],
         "never_ran": never_ran,
     }
+
+
+def _contents(case: Case, statuses: Iterable[WorkloadStatus]) -> dict[str, list[tuple[str, str]]]:
+    """Return what each container runs, by its id."""
+    digests, contents = {each.workload_id: each.image_digest for each in statuses}, {}
+    for found in rules.workloads_of(case.reservation.data_reservation, case.options):
+        if found.kind is WorkloadKind.container:
+            gwid = rules.format_gwid(case.reservation.id, found.workload.workload_id)
+            contents[gwid] = contents_of(found, digests.get(gwid, ""))
+    return contents
 
 
 def _steps(visit: Visit, case: Case, history: Sequence[Any]) -> list[Facts]:
@@ -148,8 +172,11 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
     if failed := [each for each in items if each.mark == "bad"]:
         first, running = failed[0], sum(each.word == "running" for each in items)
         others = f"{running} of {count(len(items), 'part')} run{'s' * (running == 1)}."
-        return f"The {noun_of(first.kind)} {first.id} failed", f"{first.message or 'The node gave no reason'}. {others}"
-    progress = next((f"{each.id}: {each.message}. " for each in items if each.word == _WORDS["working"][1]), "")
+        return (
+            f"The {noun_of(first.kind)} {first.label} failed",
+            f"{first.message or 'The node gave no reason'}. {others}",
+        )
+    progress = next((f"{each.label}: {each.message}. " for each in items if each.word == _WORDS["working"][1]), "")
     headline = "Everything runs" if standing.part == "all run" else f"Waits for {standing.waits_for}"
     if case.ends > visit.deadline_time:
         return headline, f"{progress}Ends in {visit.left(case.ends)}, on {date(case.ends)}."
@@ -197,7 +224,8 @@ def _asked(visit: Visit, case: Case) -> Facts:
 
 def items_of(visit: Visit, case: Case, *, never_ran: bool = False) -> list[Item]:
     """Return every workload on each of its nodes, with its status there."""
-    found = {each.workload.workload_id: each for each in rules.workloads_of(case.reservation.data_reservation)}
+    workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
+    found = {each.workload.workload_id: each for each in workloads}
     pairs = sorted(zip(case.placements, rules.statuses_of(case), strict=True), key=lambda pair: pair[0].workload_id)
     renamed = {"deleted": "never"} if never_ran else {"pending": "leaving"} if case.state is NextAction.delete else {}
     return [
@@ -212,8 +240,9 @@ def _item(visit: Visit, found: Found, status: WorkloadStatus, look: str) -> Item
     if kind is WorkloadKind.network:
         what = next(each.iprange for each in workload.network_resources if each.node_id == status.node_id)
     elif kind is WorkloadKind.container:
-        capacity = workload.capacity
-        cores = count(capacity.cpu, "core") if 0 < capacity.cpu < NOT_SET else ""
+        capacity, millicores = workload.capacity, found.options.millicores if found.options else 0
+        cpu = rules.cores_of(millicores) or capacity.cpu
+        cores = count(cpu, "core") if 0 < cpu < NOT_SET else ""
         memory = _memory(capacity.memory) if 0 < capacity.memory < NOT_SET else ""
         what = ", ".join(filter(None, (cores, memory)))
         address = next((each.ipaddress for each in workload.network_connection), "")  # also beside a public one
@@ -221,12 +250,14 @@ def _item(visit: Visit, found: Found, status: WorkloadStatus, look: str) -> Item
         what = f"{'worker' if workload.master_ips else 'master'}, size {workload.size}"
     else:
         what = f"{workload.size:,} GiB"
-    if look == "ok" and visit.silence(status.node_id):
+    if status.done:
+        look = "done"
+    elif look == "ok" and visit.silence(status.node_id):
         look = "silent"
     elif look == "pending" and status.message:
         look = "working"
     mark, word = _WORDS[look]
-    return Item(status.workload_id, kind.name, what, address, status.node_id, mark, word, status.message)
+    return Item(status.workload_id, kind.name, what, address, status.node_id, mark, word, status.message, status.name)
 
 
 def _memory(mebibytes: int) -> str:

@@ -1,16 +1,16 @@
 """Pages to sign, decide and remind. They never update themselves, so people sign what they have read."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
 from .. import rules
 from ..errors import Conflict, InputError, PermissionDenied
-from ..rules import PURPOSE_OF, Case, Container, NextAction, PaymentReturned, Purpose, Retried
+from ..rules import PURPOSE_OF, Case, NextAction, PaymentReturned, Purpose, Retried, WorkloadKind
 from ..words import DAY, as_sentence, date, span
 from ._reservation import Payment, items_of, payments_to, signatures_wanted
 from ._site import EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path
-from ._words import line_of, noun_of, title_of
+from ._words import contents_of, image_of, line_of, noun_of, title_of, variables_of
 
 _QUESTIONS = {
     Purpose.customer: ("Order this?", "Sign the order"),
@@ -30,7 +30,8 @@ def sign_page(visit: Visit) -> Facts:
     purpose, tid, after = _asked(visit, case)
     requests, (question, button) = after.terms.requests, _QUESTIONS[purpose]
     number, until = len(requests), requests[-1].until if requests else 0
-    json = visit.call("reservation_get", reservation_id=reservation_id).json  # only participants get it
+    reply = visit.call("reservation_get", reservation_id=reservation_id, status=True)
+    json = reply.reservation.json  # only participants get it
     text = json and rules.signed_bytes(
         "bound", json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number, until=until
     )
@@ -40,8 +41,9 @@ def sign_page(visit: Visit) -> Facts:
         question, button = (question, button) if until > case.ends else ("Withdraw your request?", "Withdraw it")
     asked = rules.can_sign(case, purpose, visit.deadline_time) if requests == case.terms.requests else ()
     words = words_of(visit, after if purpose is Purpose.extend else case, purpose, tid, is_whole=bool(json))
+    closing = [*keep_in_mind(reply.status.warnings), ("Afterwards", afterwards(visit, after, purpose, tid))]
     return {
-        **_heading(visit, question, [*words, ("Afterwards", afterwards(visit, after, purpose, tid))]),
+        **_heading(visit, question, [*words, *closing]),
         **signing(visit, purpose, tid, text or b""),
         "button": button,
         "others": [(visit.person(other), sign_path(reservation_id, purpose, other)) for other in asked if other != tid],
@@ -95,9 +97,9 @@ def words_of(
 ) -> Iterator[tuple[str, Iterable[str]]]:
     """Yield what is signed in words, as names with lines. Farmers see the part for which they are paid.
 
-    ``is_whole`` is whether images are named, which only participants see.
+    ``is_whole`` is whether it says what containers run, which only participants see.
     """
-    data, items, end = case.reservation.data_reservation, items_of(visit, case), case.ends
+    items, end = items_of(visit, case), case.ends
     of_order = rules.signers_of(case, Purpose.farmer), case.terms.prices
     farmers, prices = rules.unpaid(case) if purpose in LATER else of_order
     if purpose in (*PAYMENTS, Purpose.decline):
@@ -105,10 +107,10 @@ def words_of(
         items = [each for each in items if visit.place(each.node_id).farmer_tid == tid] or items
     yield "Ordered by", [visit.person(case.reservation.customer_tid)]
     parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
-    numbers = Counter(f"{noun_of(each.kind)}, {each.what}" for each in parts)
+    numbers = Counter(", ".join(filter(None, (each.title, each.what))) for each in parts)
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]
     places = {each.node_id: visit.place(each.node_id) for each in items}
-    yield from _contents([each for each in data.containers if is_whole and each.node_id in places])
+    yield from _contents(case, places) if is_whole else ()
     yield "Where", [f"{' in '.join(filter(None, place[:2]))}, node {visit.node(id_)}" for id_, place in places.items()]
     if purpose in LATER and (until := case.terms.requests[-1].until) > end:
         yield "How long", [f"{span(until - end)} more, until {date(until)}"]
@@ -118,10 +120,11 @@ def words_of(
         yield "How long", [f"{visit.left(end)}, until {date(end)}"]
     if farmers and purpose not in (Purpose.delete, Purpose.decline):
         yield "Price", map(_price_in_words, payments_to(visit, case, farmers, prices))
-    if purpose in (Purpose.delete, *LATER):
-        status = visit.call("reservation_get", reservation_id=case.reservation.id, status=True).status
-        if status.warnings:
-            yield "Keep in mind", map(as_sentence, status.warnings)
+
+
+def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[tuple[str, Iterable[str]]]:
+    """Return the warnings of a status and some sentences as a name with lines, if there are any."""
+    return [("Keep in mind", [*map(as_sentence, warnings), *remarks])] if warnings or remarks else []
 
 
 def _price_in_words(payment: Payment) -> str:
@@ -129,12 +132,19 @@ def _price_in_words(payment: Payment) -> str:
     return f"{words}, account {payment.account}" if payment.account else words
 
 
-def _contents(containers: Sequence[Container]) -> Iterator[tuple[str, Iterable[str]]]:
-    """Yield what runs in containers."""
-    variables = [f"{name}={value}" for each in containers for name, value in each.environment.items()]
-    variables += [f"{name}, which only its node can read" for each in containers for name in each.secret_environment]
-    images = [each.flist.removeprefix("docker://docker.io/library/") for each in containers]
-    for name, lines in {"Images": images, "Settings": variables}.items():
+def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iterable[str]]]:
+    """Yield what runs in the containers on some nodes. Those that run their image as it is are named together."""
+    plain = []
+    for found in rules.workloads_of(case.reservation.data_reservation, case.options):
+        if found.kind is not WorkloadKind.container or found.workload.node_id not in node_ids:
+            continue
+        if found.options or found.workload.entrypoint:
+            lines = [f"{label}: {text}" for label, text in contents_of(found)]
+            yield f"Container {rules.label_of(case, found.workload.workload_id)}", lines
+        else:
+            plain.append(found)
+    variables = [line for each in plain for line in variables_of(each)]
+    for name, lines in {"Images": [image_of(each) for each in plain], "Settings": variables}.items():
         if lines:
             yield name, dict.fromkeys(lines)
 
@@ -197,7 +207,9 @@ def delete_page(visit: Visit) -> Facts:
     case, (question, _) = visit.case, _QUESTIONS[Purpose.delete]
     if not rules.can_sign(case, Purpose.delete, visit.deadline_time):
         raise Redirect(f"/reservations/{case.reservation.id}")
-    words = [*words_of(visit, case, Purpose.delete), ("Afterwards", afterwards(visit, case, Purpose.delete))]
+    status = visit.call("reservation_get", reservation_id=case.reservation.id, status=True).status
+    words = [*words_of(visit, case, Purpose.delete), *keep_in_mind(status.warnings)]
+    words.append(("Afterwards", afterwards(visit, case, Purpose.delete)))
     sent = _send(visit, "sign_delete", loses=True, reservation_id=case.reservation.id)
     return {**_heading(visit, question, words), **sent, "button": "Delete"}
 
@@ -212,7 +224,8 @@ def retry_page(visit: Visit) -> Facts:
     gwid, deleted = rules.format_gwid(case.reservation.id, number), _deleted(visit, Retried(number, delete_data=True))
     if deleted is None:
         raise Redirect(f"/reservations/{case.reservation.id}")
-    items = [f"{noun_of(each.kind)} {each.id}, {each.what}" for each in items_of(visit, case) if each.id in deleted]
+    parts = [each for each in items_of(visit, case) if each.id in deleted]
+    items = [", ".join(filter(None, (f"{noun_of(each.kind)} {each.label}", each.what))) for each in parts]
     after = ["Its node deletes what is left of it, and starts it again."]
     if loses := _deleted(visit, Retried(number)) is None:
         after.append("All data on it is lost. If you need it, wait: the node may still mend it.")

@@ -10,7 +10,7 @@ from starlette.datastructures import QueryParams
 from starlette.requests import Request as HttpRequest
 from starlette.responses import Response
 
-from ..actors import POLL_SILENCE, Caller, Context, Request, Role, sees_queues
+from ..actors import POLL_SILENCE, Caller, Context, Request, Role, sees_queues, with_visible_results
 from ..address import parse_address
 from ..directory import ENTRY_SILENCE
 from ..errors import InputError, NotFound
@@ -154,10 +154,14 @@ class Visit:
         return self.site.ask(name, Request(arguments, self.caller))
 
     def cases(self, ids: Iterable[int]) -> list[Case]:
-        """Return reservations in the order of their ids here. Missing ones are left out."""
+        """Return reservations in the order of their ids here, with the results that the user may read.
+
+        Missing ones are left out.
+        """
         context = self.site.context
         with context.store.read() as reader:
-            return [case for each in reader.get_each(ids) if (case := context.documents.readable(each)) is not None]
+            found = map(context.documents.readable, reader.get_each(ids))
+            return [with_visible_results(self.caller, case) for case in found if case is not None]
 
     def _person(self, tid: int) -> str:
         """Return the name of a user."""

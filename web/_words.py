@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from decimal import Decimal
 from unicodedata import bidirectional
 
-from ..rules import Case, Price, workloads_of
+from ..rules import Case, Found, Price, describe_options, workloads_of
 from ..words import count
 
 _LONG_ID = 14
@@ -44,6 +44,27 @@ def kinds_of(case: Case) -> str:
     counted = Counter(each.kind.name for each in workloads_of(case.reservation.data_reservation))
     others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
     return ", ".join(others) or count(counted["network"], "network")
+
+
+def image_of(found: Found) -> str:
+    """Return the image of a container, as short as people write it."""
+    return str(found.workload.flist.removeprefix("docker://docker.io/library/"))
+
+
+def variables_of(found: Found) -> list[str]:
+    """Return the environment of a container, a line for each variable."""
+    plain = [f"{name}={value}" for name, value in found.workload.environment.items()]
+    return plain + [f"{name}, which only its node can read" for name in found.workload.secret_environment]
+
+
+def contents_of(found: Found, digest: str = "") -> list[tuple[str, str]]:
+    """Return all that a container runs, as labels with lines. It is for the parties of its reservation."""
+    return [
+        ("image", image_of(found)),
+        *([("digest", digest)] if digest else []),
+        *describe_options(found.options, found.workload.entrypoint),
+        *[("setting", each) for each in variables_of(found)],
+    ]
 
 
 def isolated(name: str) -> str:

@@ -7,8 +7,10 @@ from workloadmanager.rules import format_gwid
 
 @pytest.fixture
 def lender(own):
-    """An order with a disk and a network on the first node, which runs for an hour."""
-    return own.bring("deploy", own.every_kind())
+    """An order with a disk and a network on the first node, which runs for an hour. Nothing writes to the disk."""
+    data = own.every_kind()
+    data["containers"][0]["volumes"] = []
+    return own.bring("deploy", data)
 
 
 def using(own, lender, seconds=3600, **changes):

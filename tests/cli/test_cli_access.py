@@ -32,7 +32,7 @@ def test_a_running_order_says_how_to_reach_it(cli, grid, shop):
     shop()
     *_, connect, where = cli("reservation", "get", "1").out.splitlines()
     assert connect.endswith(f"sudo wg-quick up {grid / 'keys' / 'shop.conf'}")
-    assert where.startswith("It answers in its network, at http://")
+    assert where.startswith("It answers in its network, at 10.")
 
 
 def test_a_public_address_needs_no_tunnel(cli, grid, shop):
@@ -41,8 +41,8 @@ def test_a_public_address_needs_no_tunnel(cli, grid, shop):
     data = ("--state", "ok", "--key", str(grid / "node.seed"), "--data", '{"public_ip6": "2001:db8::7"}')
     assert cli("workload", "result", "1-1", *data).status == 0
     public, connect, where = cli("reservation", "get", "1").out.splitlines()[-3:]
-    assert (public, "wg-quick" in connect) == ("It answers everybody at http://[2001:db8::7]", True)
-    assert where.startswith("It answers in its network, at http://10.")
+    assert (public, "wg-quick" in connect) == ("It answers everybody at [2001:db8::7]", True)
+    assert where.startswith("It answers in its network, at 10.")
 
 
 def test_a_file_that_was_put_elsewhere_is_named_without_its_place(cli, shop):

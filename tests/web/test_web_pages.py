@@ -221,12 +221,12 @@ def test_who_ordered_reads_how_to_reach_what_runs(own, look_alone):
     order = own.every_kind()
     made = own.bring("deploy", order)
     assert "How to reach it" not in look_alone(f"/reservations/{made.id}")
-    own.report(f"{made.id}-2", own.north)
+    own.report(f"{made.id}-2", own.north, data_json='{"http_ports": [80]}')
     own.report(f"{made.id}-4", own.south, data_json='{"IP": "10.1.2.1", "Port": 9900}')
     page = look_alone(f"/reservations/{made.id}")
     assert "In its network, it answers at: http://10.1.1.10 10.1.2.1:9900" in page
     assert "http://10.1.1.10" in page.links
-    own.report(f"{made.id}-2", own.north, data_json='{"public_ip6": "2001:db8::7"}')
+    own.report(f"{made.id}-2", own.north, data_json='{"public_ip6": "2001:db8::7", "http_ports": [80]}')
     page = look_alone(f"/reservations/{made.id}")
     assert "It answers everybody at: http://[2001:db8::7] In its network, it answers at: http://10.1.1.10" in page
     guest = {"public_key": "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", "allowed_iprange": ["10.1.255.2/32"]}
@@ -239,7 +239,7 @@ def test_who_ordered_reads_how_to_reach_what_runs(own, look_alone):
     own.report(f"{made.id}-2", own.north)
     page = look_alone(f"/reservations/{made.id}")
     assert "sudo wg-quick up FILE" in page
-    assert "Then it answers at: http://10.1.1.10 Last lines of its output" in page
+    assert "Then it answers at: 10.1.1.10 Last lines of its output" in page
     assert f"http://10.1.1.1/{made.id}-2/log?lines=100" in page.links
 
 

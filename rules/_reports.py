@@ -1,0 +1,49 @@
+"""What the results of containers say, and who may read it (``docs/access.md``)."""
+
+import re
+
+import msgspec
+
+from ..models.documents import Result
+from ._case import Case, with_fields
+from ._enums import CATEGORY_OF, ResultState, WorkloadKind
+from ._formats import is_port
+from ._options import ContainerReport
+
+_NO_REPORT = ContainerReport()
+_MAX_LISTED = 32
+_PORT = re.compile(r"[0-9]{1,5}/(tcp|udp|sctp)")
+_DIGEST = re.compile(r"[a-z0-9]{1,16}:[0-9a-f]{32,128}")
+_FOR_PARTIES = "only the parties of the reservation can read why"
+
+_decode = msgspec.json.Decoder(ContainerReport).decode
+
+
+def report_of(result: Result | None) -> ContainerReport:
+    """Return what a node says of a container in a result. What is missing or malformed is empty."""
+    if result is None or result.category != CATEGORY_OF[WorkloadKind.container]:
+        return _NO_REPORT
+    try:
+        report = _decode(result.data_json or "{}")
+    except (ValueError, RecursionError):
+        return _NO_REPORT
+    return ContainerReport(
+        image_digest=report.image_digest if _DIGEST.fullmatch(report.image_digest) else "",
+        ports=tuple(filter(_PORT.fullmatch, report.ports[:_MAX_LISTED])),
+        http_ports=tuple(filter(is_port, report.http_ports[:_MAX_LISTED])),
+        image_volumes=report.image_volumes[:_MAX_LISTED],
+        done=report.done,
+    )
+
+
+def without_logs(case: Case) -> Case:
+    """Return a case without the messages and data that can quote the logs of its containers."""
+    results = [without_log(each) for each in case.reservation.results]
+    return case if results == case.reservation.results else case.holding(with_fields(case.reservation, results=results))
+
+
+def without_log(result: Result) -> Result:
+    """Return a result without message and data, unless it is ok or of another workload than a container."""
+    if result.state == ResultState.ok or result.category != CATEGORY_OF[WorkloadKind.container]:
+        return result
+    return with_fields(result, message=_FOR_PARTIES if result.state == ResultState.error else "", data_json="")

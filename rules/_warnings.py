@@ -1,0 +1,117 @@
+"""What the people of a reservation should know before data is lost (``docs/lists.md``, "Warnings")."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from types import MappingProxyType
+
+from ..schema import brief
+from ..words import moment
+from ._case import Case, is_deletion
+from ._enums import NextAction
+from ._formats import Gwid, format_gwid, local_workload_id, read_gwid
+from ._offers import AVAILABLE, Availability
+from ._reports import report_of
+from ._surroundings import foreign_members, mounted_gwids
+
+
+def warnings_of(
+    case: Case,
+    others: Iterable[Case],
+    *,
+    ran_before: bool = False,
+    nodes: Mapping[str, Availability] = MappingProxyType({}),
+) -> list[str]:
+    """Return what can cost a reservation its data or end it early, and what it asks for in vain.
+
+    ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
+    is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes.
+    """
+    if case.state > NextAction.deploy:
+        return []
+    others = list(others)
+    found = [*_shared_volumes(case, others), *_borrowed(case, others), *_image_volumes(case), *_terminals(case, nodes)]
+    for answer in case.terms.declined:
+        reason = f" ({answer.reason})" if answer.reason else ""
+        found.append(f"threebot {answer.tid} declined the later end{reason}")
+    if ran_before:
+        first_end = moment(case.reservation.data_reservation.expiration_reservation)
+        found.append(f"a node of 2019 or 2020 deletes it at {first_end}, even if it is extended")
+    return list(dict.fromkeys(found))
+
+
+def label_of(case: Case, workload_id: int) -> str:
+    """Return the id of a workload with its name, as ``7-2 (db)``; as ``2 (db)`` before the registration."""
+    number = format_gwid(case.reservation.id, workload_id) if case.reservation.id else str(workload_id)
+    name = next((each.name for each in case.options if each.workload_id == workload_id), "")
+    return f"{number} ({name})" if name else number
+
+
+def _shared_volumes(case: Case, others: Sequence[Case]) -> Iterator[str]:
+    """Yield a warning for each container that mounts a volume which a container of another reservation mounts."""
+    theirs = {volume: (other, workload_id) for other in others for volume, workload_id in _writers(other)}
+    for volume, workload_id in _writers(case) if theirs else ():
+        if volume in theirs:
+            both = f"containers {label_of(case, workload_id)} and {label_of(*theirs[volume])}"
+            yield f"{both} both write to disk {format_gwid(*volume)}; two databases on one disk lose data"
+
+
+def _writers(case: Case) -> Iterator[tuple[Gwid, int]]:
+    """Yield the volumes that containers mount, each with the id of the container, unless it is done or deleted."""
+    ended = {each.workload_id for each, result in case.reports() if is_deletion(result) or report_of(result).done}
+    for container in case.reservation.data_reservation.containers:
+        for mount in container.volumes if container.workload_id not in ended else ():
+            local = local_workload_id(mount.volume_id)
+            if volume := Gwid(case.reservation.id, local) if local else read_gwid(mount.volume_id):
+                yield volume, container.workload_id
+
+
+def _image_volumes(case: Case) -> Iterator[str]:
+    for placement, result in case.reports():
+        if folders := report_of(result).image_volumes:
+            who, where = label_of(case, placement.workload_id), brief(", ".join(folders), 200)
+            yield (
+                f"container {who} has no disk at {where}, where its image keeps data: "
+                "there is little room for it, and it is deleted with the container"
+            )
+
+
+def _terminals(case: Case, nodes: Mapping[str, Availability]) -> Iterator[str]:
+    """Yield one warning for the containers that ask for a terminal, as the model does by default, and get none."""
+    labels = [
+        label_of(case, each.workload_id)
+        for each in case.reservation.data_reservation.containers
+        if each.interactive and nodes.get(each.node_id, AVAILABLE).images == ("docker",)
+    ]
+    if labels:
+        who = f"container{'s' * (len(labels) > 1)} {brief(', '.join(labels), 200)}"
+        yield f"interactive gives {who} no terminal: the image's program runs as usual, and you can read its logs"
+
+
+def _borrowed(case: Case, others: Sequence[Case]) -> Iterator[str]:
+    """Yield who uses the disks and networks of a reservation, and which of those that it uses end before it."""
+    lent, ends = set(_lends(case)), dict[tuple[str, str], int]()
+    for other in others:
+        yield from (f"{who} uses its {what}" for who, what, node_id in _uses(other) if (what, node_id) in lent)
+        for what, node_id in _lends(other):
+            ends[what, node_id] = max(ends.get((what, node_id), 0), other.end_of(other.owner_of(node_id)))
+    for who, what, node_id in _uses(case):
+        end = ends.get((what, node_id), 0)
+        if end < case.end_of(case.owner_of(node_id)):
+            yield f"{who} uses {what}, which " + (f"ends before it, at {moment(end)}" if end else "is deleted")
+
+
+def _lends(case: Case) -> Iterator[tuple[str, str]]:
+    """Yield the disks and networks of a reservation, each with its node."""
+    data = case.reservation.data_reservation
+    for volume in data.volumes:
+        yield f"disk {format_gwid(case.reservation.id, volume.workload_id)}", volume.node_id
+    for network in data.networks:
+        yield from ((f"network {network.name}", resource.node_id) for resource in network.network_resources)
+
+
+def _uses(case: Case) -> Iterator[tuple[str, str, str]]:
+    """Yield what uses disks and networks of other reservations: the user, what it uses, and their node."""
+    data = case.reservation.data_reservation
+    for _, container, gwid in mounted_gwids(data):
+        yield f"container {label_of(case, container.workload_id)}", f"disk {format_gwid(*gwid)}", container.node_id
+    for member in foreign_members(data):
+        yield f"{member.kind} {label_of(case, member.workload_id)}", f"network {member.network_id}", member.node_id
