@@ -172,10 +172,9 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
     if failed := [each for each in items if each.mark == "bad"]:
         first, running = failed[0], sum(each.word == "running" for each in items)
         others = f"{running} of {count(len(items), 'part')} run{'s' * (running == 1)}."
-        return (
-            f"The {noun_of(first.kind)} {first.label} failed",
-            f"{first.message or 'The node gave no reason'}. {others}",
-        )
+        reason = first.message.rstrip().removesuffix(".") or "The node gave no reason"
+        note = f"{reason}\n{others}" if "\n" in reason else f"{reason}. {others}"  # it can end with lines of a log
+        return f"The {noun_of(first.kind)} {first.label} failed", note
     progress = next((f"{each.label}: {each.message}. " for each in items if each.word == _WORDS["working"][1]), "")
     headline = "Everything runs" if standing.part == "all run" else f"Waits for {standing.waits_for}"
     if case.ends > visit.deadline_time:
