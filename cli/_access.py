@@ -9,9 +9,12 @@ from ipaddress import ip_address, ip_network
 from itertools import chain, count
 from pathlib import Path
 from shlex import quote
+from typing import Annotated
 
-from ..errors import WorkloadManagerError, printable
-from ._files import read_private
+from typer import Option
+
+from ..errors import InputError, WorkloadManagerError, printable
+from ._files import open_output, read_private, refuse_existing
 from ._lazy import rules
 from ._session import Session
 from ._text import Record
@@ -20,6 +23,9 @@ ENDING = ".conf"
 LONGEST = 15
 """The longest name of a network interface, which wg-quick takes from the name of the file."""
 NAME = re.compile(rf"[A-Za-z0-9_=+.-]{{1,{LONGEST}}}")
+ACCESS = "The new file that connects your own computer to the network; by default, it is kept with your keys."
+Access = Annotated[str, Option(metavar="FILE", help=ACCESS)]
+NoAccess = Annotated[bool, Option("--no-access", help="Keep your own computer out of the network.")]
 
 
 def place_problem(session: Session) -> str:
@@ -34,7 +40,24 @@ def place_problem(session: Session) -> str:
     return "" if os.access(folder, os.W_OK) else f"{folder} cannot be written"
 
 
-def new_access_file(session: Session, network: str) -> Path:
+def check_access_file(file: str, *, no_access: bool) -> None:
+    """Refuse the file of ``--access`` if it cannot be written, or wg-quick would not take it."""
+    if file and no_access:
+        raise InputError("contradicts --no-access; leave out one of them", path="--access")
+    if file and (Path(file).suffix != ENDING or not NAME.fullmatch(Path(file).stem)):
+        raise InputError("wg-quick needs a name of at most 15 letters before .conf, as in laptop.conf", path="--access")
+    refuse_existing(file)
+
+
+def write_access_file(session: Session, file: str, network: str, configuration: str) -> str:
+    """Write the file for wg-quick, by default beside the keys, and return a sentence on how to use it."""
+    path = Path(file) if file else _new_access_file(session, network)
+    with open_output(str(path)) as stream:
+        stream.write(configuration.encode())
+    return f"Once it runs, connect your computer to its network: {connect_command(path)}"
+
+
+def _new_access_file(session: Session, network: str) -> Path:
     """Return the path of a new file beside the keys, named after the network as far as wg-quick accepts it."""
     name = re.sub("[^A-Za-z0-9_-]+", "-", network).strip("-") or "network"
     interfaces = {interface for _, interface in socket.if_nameindex()}

@@ -1,4 +1,4 @@
-"""What people type for users, farms, nodes and dates, and signatures for reservations."""
+"""What commands share about entries: signers and their signatures, silent nodes, and dates."""
 
 from __future__ import annotations
 
@@ -17,23 +17,6 @@ from ._text import Record
 KEPT = "Reservations keep the farmers that they were registered with."
 """The note after a farm or a node gets another farmer."""
 
-LONGEST_NUMBER = 10
-
-
-def user_of(manager: host.WorkloadManager, text: str) -> int:
-    """Return the threebot id of a user."""
-    return _id_of(text, "user", manager.phonebook.get, manager.phonebook.find, manager.phonebook.list)
-
-
-def farm_of(manager: host.WorkloadManager, text: str) -> int:
-    """Return the id of a farm."""
-    return _id_of(text, "farm", manager.directory.get_farm, manager.directory.find_farm, manager.directory.list_farms)
-
-
-def node_of(manager: host.WorkloadManager, text: str) -> str:
-    """Return the id of a node, by its name, its id, or a unique beginning of the id."""
-    return str(manager.nodes_resolve(name=text).node_id)
-
 
 def silences(manager: host.WorkloadManager, node_ids: Collection[str]) -> Iterator[str]:
     """Yield a remark on each node that is silent, so that nobody pays for one that is gone."""
@@ -45,31 +28,11 @@ def silences(manager: host.WorkloadManager, node_ids: Collection[str]) -> Iterat
                 yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."
 
 
-def _id_of(
-    text: str, kind: str, get: Callable[[int], Any], find: Callable[[str], Any], every: Callable[[], Iterable[Any]]
-) -> int:
-    """Return the id of an entry. A number is an id first, as old names can be numbers too."""
-    is_number = text.isascii() and text.isdecimal() and len(text) <= LONGEST_NUMBER
-    if is_number:
-        with suppress(NotFound):
-            return int(get(int(text)).id)
-    try:
-        return int(find(text).id)
-    except NotFound as error:
-        names = list[str]()
-        with suppress(WorkloadManagerError):  # a server may hide the names from strangers
-            names += [] if is_number else [each.name for each in every()]
-        similar, farmer = schema.near_miss(text, names), " --farmer NAME" if kind == "farm" else ""
-        is_new = text[:1].isalpha() and not similar
-        next_step = f"{kind} add {quote(text)}{farmer}" if is_new else f"{kind} list"
-        raise NotFound(f'there is no {kind} "{printable(text)}"{similar}', next_step=next_step) from error
-
-
 def signer_of(session: Session, key: str, tid: str) -> tuple[int, signing.Key]:
     """Return the threebot id of the signer, by default the only user with the key, and the key pair."""
     pair = session.key(key)
     if tid:
-        return user_of(session.manager, tid), pair
+        return drafts.user_of(session.manager, tid), pair
     users = session.manager.phonebook.list()
     holders = [user.id for user in users if user.pubkey == pair.public_key]
     if not holders and any(user.name == key for user in users):
@@ -127,7 +90,7 @@ def when(manager: host.WorkloadManager, text: str) -> int:
     """Return the date of ``--epoch`` in seconds since 1970, in any form that models or files accept; 0 if empty."""
     if not text:
         return 0
-    from ._amounts import moment_in
+    from ..amounts import moment_in
 
     with suppress(InputError):
         return int(manager.registry.get("tfgrid.workloads.reservation.1").new(epoch=text).epoch)

@@ -12,11 +12,10 @@ from typer import Argument
 
 from ..errors import NotFound, printable
 from ._command import command
-from ._lazy import models, schema
+from ._lazy import drafts, models, schema
 from ._session import Session
 from ._text import Column, Look, paint, table
 
-RESERVATION, DATA = "tfgrid.workloads.reservation.1", "tfgrid.workloads.reservation.data.1"
 OF_THE_CUSTOMER = ("customer_tid", "customer_signature", "json")
 """The fields of a reservation, besides its data, that the customer writes."""
 
@@ -38,7 +37,6 @@ TYPES = {
     "iprange": "IP range",
 }
 """The values of a field, by the letters of its type."""
-PEOPLE = {"customer_tid": "user", "farmer_tid": "user", "signers": "user", "node_id": "node", "flist": "image"}
 
 EXAMPLE = Path(__file__).with_name("explain.yaml")
 """An example of a whole reservation. Its blocks, with an empty line between them, are shown by what they explain."""
@@ -73,7 +71,7 @@ def _parts() -> dict[str, schema.Schema]:
     """Return the models of a file by their places in it, as ``containers.capacity``."""
     registry = schema.Registry()
     registry.add_folder(models.FOLDER)
-    parts = {"reservation": registry.get(RESERVATION), "data_reservation": registry.get(DATA)}
+    parts = {"reservation": registry.get(drafts.RESERVATION), "data_reservation": registry.get(drafts.DATA_MODEL)}
 
     def add(model: schema.Schema, inside: str) -> None:
         for field in model.properties:
@@ -112,7 +110,7 @@ def _type(model: schema.Schema, field: schema.Property) -> str:
         return " or ".join(field.choices)
     if (model.url, field.name) in models.UNITS:
         return "size"
-    one = PEOPLE.get(field.name) or TYPES.get(letters.removeprefix("L"), "text")
+    one = drafts.NAMED.get(field.name) or TYPES.get(letters.removeprefix("L"), "text")
     return f"list of {one.replace('IP address', 'IP addresse')}s" if letters.startswith("L") else one
 
 

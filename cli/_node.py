@@ -13,14 +13,15 @@ from typing import Annotated
 
 from typer import Argument, Option
 
-from ..errors import InputError, NotFound, WorkloadManagerError
+from ..errors import InputError, WorkloadManagerError
 from ..words import duration, size
-from ._amounts import address_in, size_in
+from ..amounts import address_in, size_in
 from ._command import Every, InFarm, command
-from ._entries import KEPT, farm_of, node_of, refuse_nothing
-from ._lazy import client, host, rules, schema
+from ._entries import KEPT, refuse_nothing
+from ._lazy import client, drafts, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
 from ._session import Session
+from ._simulation import simulated_offer, simulated_report
 from ._text import Column, Record, describe
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
@@ -50,7 +51,7 @@ def add_node(
     if bool(node) == bool(key):
         raise InputError("name the node: by its NODE_ID, or with --key if its key is one of yours")
     node_id = node or session.key_file(key).node_id
-    farm_id = farm_of(session.manager, farm)
+    farm_id = drafts.farm_of(session.manager, farm)
     about = {"public_key": public_key or None, "name": name or None}
     added = session.manager.directory.add_node(node_id=node_id, farm_id=farm_id, **about)
     _show(session, added)
@@ -61,7 +62,7 @@ def add_node(
 @command("node list", "--farm green-valley")
 def list_nodes(session: Session, *, farm: OfFarm = "") -> None:
     """List nodes with their free capacity, and when they were last seen."""
-    farm_id = farm_of(session.manager, farm) if farm else 0
+    farm_id = drafts.farm_of(session.manager, farm) if farm else 0
     nodes = session.manager.directory.list_nodes(farm_id=farm_id or None)
     found = nodes if session.as_json else sorted(session.manager.nodes_find(farm_id=farm_id).nodes, key=_name)
     empty = "There are no nodes in this farm yet." if farm else "There are no nodes yet."
@@ -90,7 +91,7 @@ def find_nodes(
     """
     typed = (("memory", memory, "MiB"), ("hdd", hdd, "GiB"), ("ssd", ssd, "GiB"))
     sizes = {name: size_in(text, unit, path=f"--{name}") for name, text, unit in typed if text}
-    farm_id = farm_of(session.manager, farm) if farm else 0
+    farm_id = drafts.farm_of(session.manager, farm) if farm else 0
     place = {"country": country, "city": city, "farm_id": farm_id}
     found = session.manager.nodes_find(cpu=cpu, **sizes, **place, limit=limit).nodes
     where = "No node there" if country or city or farm else "No node"
@@ -101,7 +102,7 @@ def find_nodes(
 @command("node show", "8jJ4…3Tk")
 def show_node(session: Session, node: Node) -> None:
     """Show a node."""
-    _show(session, session.manager.directory.get_node(node_of(session.manager, node)))
+    _show(session, session.manager.directory.get_node(drafts.node_of(session.manager, node)))
 
 
 @command("node edit", "8jJ4…3Tk --name nordlys-1", "nordlys-1 --farm south", "nordlys-1 --public-address 192.0.2.7/24")
@@ -129,8 +130,8 @@ def edit_node(
         found = address_in(public_address, ip_interface, wanted, path="--public-address")
         public = {"master": interface, f"ipv{found.version}": str(found), f"gw{found.version}": gateway}
     manager = session.manager
-    farm_id = farm_of(manager, farm) if farm else None
-    node_id = node_of(manager, node)
+    farm_id = drafts.farm_of(manager, farm) if farm else None
+    node_id = drafts.node_of(manager, node)
     if public_address:
         manager.nodes_set_public_iface(node_id=node_id, public=public)
     edited = manager.nodes_edit(node_id=node_id, name=name, farm_id=farm_id, public_key=public_key)
@@ -142,7 +143,7 @@ def edit_node(
 @command("node approve", "nordlys-1", "nordlys-1 --revoke")
 def approve_node(session: Session, node: Node, *, revoke: Revoke = False) -> None:
     """Let a node that added itself get orders, as its farmer or the operator."""
-    approved = session.manager.nodes_approve(node_id=node_of(session.manager, node), approved=not revoke)
+    approved = session.manager.nodes_approve(node_id=drafts.node_of(session.manager, node), approved=not revoke)
     how = "gets no new orders; what runs on it goes on" if revoke else "gets orders from now on"
     session.said(approved, f"Node {approved.node_id} {how}.")
 
@@ -150,7 +151,7 @@ def approve_node(session: Session, node: Node, *, revoke: Revoke = False) -> Non
 @command("node pause", "nordlys-1")
 def pause_node(session: Session, node: Node) -> None:
     """Give a node no new orders, as during a repair. What runs on it goes on."""
-    paused = session.manager.nodes_pause(node_id=node_of(session.manager, node))
+    paused = session.manager.nodes_pause(node_id=drafts.node_of(session.manager, node))
     session.said(paused, f"Node {paused.node_id} gets no new orders; what runs on it goes on.")
     session.next_step(f"node resume {quote(node)}")
 
@@ -158,7 +159,7 @@ def pause_node(session: Session, node: Node) -> None:
 @command("node resume", "nordlys-1")
 def resume_node(session: Session, node: Node) -> None:
     """Let a paused node get orders again."""
-    resumed = session.manager.nodes_pause(node_id=node_of(session.manager, node), paused=False)
+    resumed = session.manager.nodes_pause(node_id=drafts.node_of(session.manager, node), paused=False)
     session.said(resumed, f"Node {resumed.node_id} gets orders again.")
 
 
@@ -169,7 +170,7 @@ def remove_node(session: Session, node: Node, *, lost: Lost = False) -> None:
     Orders that wait for a lost node become invalid, and customers see which payments they get back. If the node polls
     again, what runs on it goes on.
     """
-    removed = session.manager.nodes_remove(node_id=node_of(session.manager, node), **({"lost": True} if lost else {}))
+    removed = session.manager.nodes_remove(node_id=drafts.node_of(session.manager, node), **({"lost": True} if lost else {}))
     session.said(removed, f"Node {removed.node_id} is removed; if it still runs, it adds itself again.")
     if lost:
         session.next_step("attention")
@@ -195,17 +196,18 @@ def simulate(
     continues.
     """
 
-    def deploy(workload: Record) -> None:
+    def deploy(workload: Record) -> object:
         if str(workload.type) in (fail or ()):
             raise RuntimeError("simulated failure")
         session.note(f"runs {workload.type} {workload.workload_id}")
+        return simulated_report(workload)
 
     def delete(workload: Record) -> None:
         session.note(f"deletes {workload.type} {workload.workload_id}")
 
     disks = {"hru": size_in(hdd, "GiB", path="--hdd"), "sru": size_in(ssd, "GiB", path="--ssd")}
     amount = {"cru": cpu, "mru": size_in(memory, "GiB", path="--memory"), **disks}
-    farm_id = farm_of(session.manager, farm)
+    farm_id = drafts.farm_of(session.manager, farm)
     if not key:
         key = f"simulated-{farm_id}"
         session.keyring().ensure(key, no_passphrase=True)
@@ -213,8 +215,7 @@ def simulate(
     manager = manager_for_node(session, pair, str(farm_id))
     manager.directory.add_node(node_id=pair.node_id, farm_id=farm_id)
     manager.nodes_update_total_capacity(node_id=pair.node_id, resource=amount)
-    with suppress(NotFound):  # an older server, which does not ask
-        manager.nodes_offer(node_id=pair.node_id, kinds=list(Kind), images=["docker", "flist"], public_ip6=True)
+    simulated_offer(manager, pair.node_id, images=["docker", "flist"], public_ip6=True)
     following = session.command_line("reservation new order.yaml")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
     with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, interval=every) as agent:

@@ -20,10 +20,9 @@ from typer import Option
 
 from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError
 from ._access import address_towards
-from ._amounts import address_in, size_in
+from ..amounts import address_in, size_in
 from ._command import NO_SETTINGS, Every, InFarm, command
-from ._entries import farm_of
-from ._lazy import client, host, server, signing
+from ._lazy import drafts, client, host, server, signing
 from ._session import Session
 
 NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its journal and its disks.")]
@@ -129,7 +128,7 @@ def run(
     session.with_resource(server.logging_to())
     manager = manager_for_node(session, key, farm)
     here = address or next(filter(None, map(address_towards, INTERNET)), "127.0.0.1")
-    with Node(manager, key, lambda: farm_of(manager, farm), here, offered, options, every) as node:
+    with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, every) as node:
         try:
             node.report()
         except Unavailable:  # the server can be away, if the node knows its workloads
@@ -180,7 +179,7 @@ def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.Work
         role = getattr(manager, "role", role)
     if role.startswith("user:"):
         with suppress(PermissionDenied):  # only its farmer can add and approve it; otherwise it adds itself, and waits
-            manager.directory.add_node(node_id=key.node_id, farm_id=farm_of(manager, farm))
+            manager.directory.add_node(node_id=key.node_id, farm_id=drafts.farm_of(manager, farm))
             manager.directory.approve_node(key.node_id)
     elif role != "stranger":
         return manager
@@ -196,7 +195,7 @@ def say_that_it_polls(
     how = "once" if once else "until Ctrl-C; continue in another terminal"
     session.said({"node_id": node_id}, f"Node {node_id} polls {how}.")
     with suppress(WorkloadManagerError):  # the server is away, or older
-        nodes = manager.nodes_find(farm_id=farm_of(manager, farm)).nodes
+        nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes
         if any(node.node_id == node_id and not node.approved for node in nodes):
             session.note("It gets no orders until its farmer or the operator approves it.")
             following = f"workloadmanager node approve {node_id}"

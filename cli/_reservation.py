@@ -1,22 +1,24 @@
 """``workloadmanager reservation``: register, sign, watch, show and delete reservations."""
 
+from __future__ import annotations
+
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from enum import StrEnum
 from operator import itemgetter
 from shlex import quote
-from time import time
 from typing import Annotated, Any
 
 from typer import Argument, Option
 
 from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
-from ..words import count
 from . import _reservation_new  # noqa: F401 - it declares a command
-from ._access import say_how_to_reach
+from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
-from ._entries import counted_signatures, farm_of, node_of, sign_reservation, signer_of, silences, user_of, when
-from ._lazy import rules, schema
+from ._entries import counted_signatures, sign_reservation, signer_of, silences, when
+from ._lazy import drafts, rules, schema, signing
+from ._options import say_options
+from ._order import read_order
 from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, told, wait_until_running
 from ._session import Session
 from ._text import COLUMNS, Column, Record, is_in, minute, table
@@ -25,8 +27,12 @@ Purpose = StrEnum("Purpose", ["customer", "provision", "delete", "farmer", "exte
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
 PURPOSES = "customer, provision, farmer, delete, extend, extend-paid or decline."
 OF_STATE = "Only those in create, sign, pay, deploy, delete, invalid or deleted; can be repeated."
+NODE = "The node for the workloads that name none; by default, the one with the most room."
+LOGIN = """Send a login for the images at this registry to their node: that of podman or docker, or with USER@ one whose
+password is read from WORKLOADMANAGER_REGISTRY_PASSWORD or the terminal; can be repeated."""
 WORKLOADS = (
     Column("workload", lambda each: each.workload_id),
+    Column("name", lambda each: each.name),
     Column("node", lambda each: each.node_id),
     Column("status", lambda each: each.status),
     Column("address", lambda each: each.address),
@@ -52,40 +58,36 @@ def register(
     once: Annotated[bool, Option("--once", help="Do not order the same again within 30 days.")] = False,
     wait: Annotated[bool, Option("--wait", help="Come back when everything runs, or something failed.")] = False,
     timeout: Timeout = 0,
+    node: Annotated[str, Option(metavar="NODE", help=NODE)] = "",
+    access: Access = "",
+    no_access: NoAccess = False,
+    registry_login: Annotated[list[str] | None, Option(metavar="[USER@]REGISTRY", help=LOGIN)] = None,
 ) -> None:
     """Register the reservation in a file.
 
-    The file names the customer (customer_tid) and what is ordered; `workloadmanager explain` describes its fields.
-    You can write names of users and nodes, sizes such as 10 GiB, dates, and durations such as 30 days. Fields that
-    the server sets, such as id and next_action, are ignored. Without a signature, the reservation waits for the
-    customer's.
+    `workloadmanager explain` describes its fields. You can write names of users and nodes, sizes such as 10 GiB,
+    dates, and durations such as 30 days. If it names no node, one is chosen, and a network is made. ${NAME} in a secret
+    or a command reads your variable, and seals it. Without a signature, the reservation waits for the customer's.
     """
-    from ._order import Order
-
     if wait and dry_run:
         raise InputError("has nothing to wait for with --dry-run", path="--wait")
     if timeout and not wait:
         raise InputError("is for --wait; give both", path="--timeout")
+    check_access_file(access, no_access=no_access)
     key, manager = session.key(sign_with) if sign_with else None, session.manager
-    order = Order(manager, file, int(time()))
-    if key is not None:
-        _refuse_other_key(session, order.reservation.get("customer_tid"), key.public_key)
-        order.reservation.pop("customer_signature", None)  # the new one replaces it
+    order = read_order(session, file, key, node, registry_login or (), access=None if no_access else access)
     registered, earlier = order.register(once=once, dry_run=dry_run)
     is_new, reply = earlier != registered.id, None
+    remarks = [*order.remarks] if is_new else []
     if dry_run and is_new:
-        session.result(registered, lambda: _preview(session, registered, order.prices))
+        session.result(_with_remarks(registered, remarks), lambda: _preview(session, registered, order.prices))
+        say_options(session, registered, remarks)
         session.note("Nothing is stored.")
     else:
-        reply = _read_again(session, registered.id)
-        say_costs(session, reply, Purpose.customer)
-        if key is not None and not dry_run and not registered.customer_signature:
-            sign_reservation(manager, registered, Purpose.customer, registered.customer_tid, key)
-            registered = manager.reservation_get(reservation_id=registered.id)
-            reply = _read_again(session, registered.id)
-        session.result(registered, _state_of(registered, reply))
-        say_how_to_pay(session, reply)
-        say_warnings(session, reply)
+        if is_new and order.access:
+            network = registered.data_reservation.networks[0].name
+            remarks.append(write_access_file(session, access, network, order.access))
+        registered, reply = _show_and_sign(session, registered, remarks, None if dry_run else key)
     if earlier:
         reason = "--once avoids a second order" if is_new else "nothing new is registered"
         session.note(f"The same was ordered before, as reservation {earlier}: {reason}.")
@@ -99,6 +101,27 @@ def register(
         wait_until_running(session, registered.id, timeout)
 
 
+def _show_and_sign(
+    session: Session, registered: Record, remarks: list[str], key: signing.Key | None
+) -> tuple[Record, Record]:
+    """Show a new reservation, and then sign it if there is a key. Return it, and the reply with its status."""
+    reply = _read_again(session, registered.id)
+    say_options(session, registered, remarks)
+    say_warnings(session, reply)
+    say_costs(session, reply, Purpose.customer)
+    if key is not None and not registered.customer_signature:
+        sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
+        registered = session.manager.reservation_get(reservation_id=registered.id)
+        reply = _read_again(session, registered.id)
+    session.result(_with_remarks(registered, remarks), _state_of(registered, reply))
+    say_how_to_pay(session, reply)
+    return registered, reply
+
+
+def _with_remarks(reservation: Record, remarks: list[str]) -> Record:
+    return {**schema.to_dict(reservation), "remarks": remarks} if remarks else reservation
+
+
 @command("reservation get", "12 --history")
 def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
     """Show a reservation, with its secrets hidden; --json shows all of it."""
@@ -109,7 +132,9 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
     session.result(reply.reservation)
     if history:
         session.show(table(COLUMNS["tfgrid.workloads.reservation.history.entry.1"], reply.history))
-    session.show(table(WORKLOADS, reply.status.workloads))
+    say_options(session, reply.reservation)
+    has_names = any(each.name for each in reply.status.workloads)
+    session.show(table([each for each in WORKLOADS if has_names or each.title != "name"], reply.status.workloads))
     session.note(_state_of(reply.reservation, reply))
     say_warnings(session, reply)
     say_how_to_reach(session, reply)
@@ -135,11 +160,11 @@ def list_reservations(
     manager = session.manager
     filters: dict[str, Any] = {"epoch": when(manager, epoch), "cursor": cursor, "limit": limit}
     if customer:
-        filters["customer_tid"] = user_of(manager, customer)
+        filters["customer_tid"] = drafts.user_of(manager, customer)
     if node:
-        filters["node_id"] = node_of(manager, node)
+        filters["node_id"] = drafts.node_of(manager, node)
     if farm:
-        filters["farm_id"] = farm_of(manager, farm)
+        filters["farm_id"] = drafts.farm_of(manager, farm)
     reply = manager.reservation_list(state=[str(each) for each in state or ()], status=True, **filters)
     found = reply.reservations
     statuses = {each.id: status for each, status in zip(found, reply.statuses, strict=True)}
@@ -171,9 +196,10 @@ def sign(session: Session, purpose: Signs, reservation: ReservationId, *, key: K
         message = f"the customer of reservation {reservation} is {wanted.customer_tid}, not {signer}"
         raise InputError(f"{message}; sign with the customer's key", path="--tid")
     before = _read_again(session, reservation)
+    if purpose in (Purpose.customer, Purpose.provision, Purpose.farmer):
+        say_options(session, wanted)
+    say_warnings(session, before)
     say_costs(session, before, purpose, signer)
-    if purpose is Purpose.delete:
-        say_warnings(session, before)
     reply = sign_reservation(session.manager, wanted, purpose, signer, pair)
     session.said(reply, f"{counted_signatures(reply)}; reservation {reservation} {is_in(reply.next_action)}.")
     then = f"watch {reservation} --until running" if reply.next_action == "deploy" else f"get {reservation}"
@@ -202,11 +228,13 @@ def _preview(session: Session, reservation: Record, prices: list[dict[str, Any]]
     """Return a table of what each node would get, and sentences with the costs and the signers."""
     directory, phonebook = session.manager.directory, session.manager.phonebook
     data, rows, owners = reservation.data_reservation, list[tuple[str, str, str]](), dict[str, int]()
-    for found in rules.workloads_of(data):
+    for found in rules.workloads_of(data, rules.options_of(reservation.json)):
         kind, workload = found.kind.name, found.workload
+        name = f" ({found.options.name})" if found.options and found.options.name else ""
         for place, node_id in enumerate(found.node_ids):
             part = workload.network_resources[place] if kind == "network" else workload
-            rows.append((node_id, f"{kind} {workload.workload_id}", GETS[kind](part)))
+            gets = _capacity(found) if kind == "container" else GETS[kind](part)
+            rows.append((node_id, f"{kind} {workload.workload_id}{name}", gets))
             with suppress(WorkloadManagerError):  # the directory may not tell it
                 owners[node_id] = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
     known = rules.KnownEntries(farmers={node_id: tid for node_id, tid in owners.items() if tid})
@@ -227,19 +255,18 @@ def _preview(session: Session, reservation: Record, prices: list[dict[str, Any]]
     )
 
 
-def _capacity(container: Record) -> str:
-    room = rules.container_room({"cpu": container.capacity.cpu, "memory": container.capacity.memory})
-    return f"{count(room.cpu, 'core')}, {room.memory} MiB of memory"
+def _capacity(container: rules.Found) -> str:
+    ((_, room),) = rules.rooms_of([container])
+    return f"{room.cpu:,} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory"
 
 
 GETS: Mapping[str, Callable[[Any], str]] = {
     "network": lambda subnet: f"the subnet {subnet.iprange}",
-    "container": _capacity,
     "volume": lambda volume: f"{volume.size} GiB {volume.type}",
     "zdb": lambda zdb: f"{zdb.size} GiB {str(zdb.disk_type).upper()}",
     "kubernetes": lambda machine: f"a machine of size {machine.size}",
 }
-"""What a node gets, by the kind of the workload."""
+"""What a node gets for the other kinds of workloads."""
 
 
 def _next_signature(session: Session, reply: Record) -> str:
@@ -253,14 +280,6 @@ def _next_signature(session: Session, reply: Record) -> str:
             own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
     purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")
     return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own or 'KEY')}"
-
-
-def _refuse_other_key(session: Session, tid: object, public_key: str) -> None:
-    """Refuse a key that is not the customer's, before anything is registered."""
-    with suppress(NotFound):  # which the registration reports
-        if isinstance(tid, int) and (customer := session.manager.phonebook.get(tid)).pubkey != public_key:
-            message = f"this is not the key of the customer, threebot {tid} ({customer.name}); nothing is registered"
-            raise PermissionDenied(message, path="--sign-with")
 
 
 def _with_status(reservation: Record, status: Record) -> dict[str, Any]:

@@ -15,17 +15,19 @@ import typer
 from typer import Argument, Option
 
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
-from ._access import ENDING, NAME, connect_command, new_access_file, place_problem
-from ._amounts import duration_in, size_in
+from ._access import Access, NoAccess, check_access_file, place_problem, write_access_file
+from ..amounts import duration_in, millicores_in, size_in
 from ._command import command
-from ._entries import silences, user_of
+from ._entries import silences
 from ._files import STANDARD, open_output, read_text, refuse_existing
-from ._lazy import drafts
+from ._lazy import drafts, rules
+from ._registries import asks_registries
 from ._session import Session
 from ._text import Record
 
 DURATION = "30 days"
 LARGEST_DISK = 1024 * 1024  # in GiB; more is refused by the registration
+MIN_MILLICORES = 10  # less is refused by the registration
 SSH_KEYS = ("id_ed25519.pub", "id_ecdsa.pub", "id_rsa.pub")
 
 Several: TypeAlias = list[str] | None
@@ -34,7 +36,7 @@ VARIABLE = "An environment variable of the containers; can be repeated."
 VOLUME = "A disk, mounted in the containers at PATH; can be repeated."
 HIDDEN = "A variable that only the node can read. Its value is read from your own variable NAME, or the terminal."
 NODE = "A node to use; with several, they take turns. By default, nodes that have room."
-ACCESS = "The new file that connects your own computer to the network; by default, it is kept with your keys."
+
 
 
 @command(
@@ -49,7 +51,7 @@ def new(
     *,
     customer: Annotated[str, Option(metavar="TID|NAME", help="The user who orders it.")] = "",
     container: Annotated[Several, Option(metavar="IMAGE", help=CONTAINER)] = None,
-    cpu: Annotated[int, Option(metavar="N", min=1, help="Cores of each container.")] = 1,
+    cpu: Annotated[str, Option(metavar="N", help="Cores of each container, as 2 or 0.25.")] = "1",
     memory: Annotated[str, Option(metavar="SIZE", help="Memory of each container.")] = "1GiB",
     env: Annotated[Several, Option(metavar="NAME=VALUE", help=VARIABLE)] = None,
     secret: Annotated[Several, Option(metavar="NAME", help=HIDDEN)] = None,
@@ -60,8 +62,8 @@ def new(
     duration: Annotated[str, Option("--for", metavar="TIME", help='How long it runs, as "30 days".')] = "",
     node: Annotated[Several, Option(metavar="NODE", help=NODE)] = None,
     country: Annotated[str, Option(metavar="COUNTRY", help="Use only nodes in this country.")] = "",
-    access: Annotated[str, Option(metavar="FILE", help=ACCESS)] = "",
-    no_access: Annotated[bool, Option("--no-access", help="Keep your own computer out of the network.")] = False,
+    access: Access = "",
+    no_access: NoAccess = False,
     yes: Annotated[bool, Option("--yes", help="Ask nothing, and use the defaults.")] = False,
 ) -> None:
     """Create a file for a reservation of containers, disks or a cluster. Change it, then register it.
@@ -104,8 +106,8 @@ def _customer(session: Session, text: str, questions: Questions) -> Record:
         if len(users) == 1:
             return users[0]
         default = next((user for user in users if session.keyring().name_of(user.pubkey)), users[0]).name
-        text = questions.answer("--customer", "Customer", default, lambda answer: user_of(manager, answer))
-    return manager.phonebook.get(user_of(manager, text))
+        text = questions.answer("--customer", "Customer", default, lambda answer: drafts.user_of(manager, answer))
+    return manager.phonebook.get(drafts.user_of(manager, text))
 
 
 def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) -> drafts.Draft:
@@ -122,6 +124,10 @@ def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) 
         raise
     if problem:
         draft.remarks.append(f"Your own computer is not in the network, as its key cannot be kept: {problem}")
+    containers = draft.data.get("containers", [])
+    images = drafts.check_images(session.manager, containers, {}, drafts.Logins(), asks=asks_registries())
+    InputError.raise_if_any(replace(problem, path="--container") for problem in images.problems)
+    draft.remarks.extend(images.remarks)
     workloads = list(chain(*draft.data.values()))
     parts = [part for each in workloads for part in (each, *each.get("network_resources", ())) if "node_id" in part]
     node_ids = {part["node_id"] for part in parts}
@@ -147,15 +153,9 @@ class Files(NamedTuple):
 
 def _new_files(session: Session, file: str, access: str, *, no_access: bool) -> Files:
     """Return the files to write. Their names are checked before any question is asked."""
-    from ._order_text import format_of  # slow to load
-
     refuse_existing(file)
-    if access and no_access:
-        raise InputError("contradicts --no-access; leave out one of them", path="--access")
-    if access and (Path(access).suffix != ENDING or not NAME.fullmatch(Path(access).stem)):
-        raise InputError("wg-quick needs a name of at most 15 letters before .conf, as in laptop.conf", path="--access")
-    refuse_existing(access)
-    return Files(file, "json" if session.as_json and file == STANDARD else format_of(file), access)
+    check_access_file(access, no_access=no_access)
+    return Files(file, "json" if session.as_json and file == STANDARD else drafts.format_of(file), access)
 
 
 def _duration(text: str) -> str:
@@ -166,8 +166,6 @@ def _duration(text: str) -> str:
 
 def _write(session: Session, files: Files, user: Record, duration: str, draft: drafts.Draft) -> None:
     """Write the file, and the one for wg-quick if there is one; both or none."""
-    from ._order_text import write_order_text  # slow to load
-
     file, form, access = files
     if access and "networks" not in draft.data:
         message = "is for containers, databases and kubernetes machines, which are in a network"
@@ -177,7 +175,8 @@ def _write(session: Session, files: Files, user: Record, duration: str, draft: d
         raise Unavailable(message, path="--access")
     who = user.id if user.name.isdecimal() else user.name  # as old names can be numbers
     try:
-        data = write_order_text({"customer_tid": who, "expiration_reservation": duration, **draft.data}, form).encode()
+        fields = {"customer_tid": who, "expiration_reservation": duration, **draft.data}
+        data = drafts.write_order_text(fields, form).encode()
     except UnicodeEncodeError as error:
         raise InputError("an option is not valid UTF-8") from error
     remarks = list(draft.remarks)
@@ -185,10 +184,7 @@ def _write(session: Session, files: Files, user: Record, duration: str, draft: d
         stream.write(data)
         if draft.access:
             (network,) = draft.data["networks"]
-            path = Path(access) if access else new_access_file(session, network["name"])
-            with open_output(str(path)) as configuration:
-                configuration.write(draft.access.encode())
-            remarks.append(f"Once it runs, connect your computer to its network: {connect_command(path)}")
+            remarks.append(write_access_file(session, access, network["name"], draft.access))
     if file == STANDARD:
         sys.stderr.writelines(f"{printable(remark)}\n" for remark in remarks)
         return
@@ -214,17 +210,24 @@ def _complete(session: Session, wish: drafts.Wish, one: drafts.Container, ssh_ke
 
 
 def _container(
-    cpu: int, memory: str, environment: Sequence[str], secrets: Sequence[str], mounts: Sequence[tuple[int, str]]
+    cpu: str, memory: str, environment: Sequence[str], secrets: Sequence[str], mounts: Sequence[tuple[int, str]]
 ) -> drafts.Container:
     names = [("--secret", f"{name}=") for name in secrets]  # a secret may have to be typed, so it is asked for last
     variables = drafts.variables_of([*(("--env", text) for text in environment), *names])
     return drafts.Container(
-        cpu=cpu,
+        cpu=_cores(cpu),
         memory=size_in(memory, "MiB", path="--memory"),
         environment={name: value for name, value in variables.items() if name not in secrets},
         secret_environment={name: _secret(name) for name in secrets},
         mounts=mounts,
     )
+
+
+def _cores(text: str) -> float:
+    millicores = millicores_in(text, path="--cpu")
+    if millicores < MIN_MILLICORES:
+        raise InputError(f"is less than {MIN_MILLICORES / 1000}, the least of a core", path="--cpu")
+    return rules.cores_of(millicores)
 
 
 def _volume(text: str) -> tuple[int, str]:

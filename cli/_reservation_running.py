@@ -10,10 +10,10 @@ from typer import Option
 from ..errors import Conflict, InputError, Unavailable, printable
 from ..words import as_sentence
 from ._access import say_how_to_reach
-from ._amounts import duration_in, moment_in
+from ..amounts import duration_in, moment_in
 from ._command import Key, ReservationId, Signer, Timeout, command
-from ._entries import counted_signatures, sign_reservation, signer_of, user_of
-from ._lazy import rules
+from ._entries import counted_signatures, sign_reservation, signer_of
+from ._lazy import drafts, rules
 from ._session import Session
 from ._text import Look, Record, is_in, paint, time_text
 
@@ -138,7 +138,7 @@ def decline(session: Session, reservation: ReservationId, *, key: Key, reason: R
 @command("reservation returned", "7 --from fred")
 def returned(session: Session, reservation: ReservationId, *, farmer: Farmer) -> None:
     """Say that a farmer has returned the money for time that did not run, as the customer."""
-    reply = session.manager.payment_returned(reservation_id=reservation, tid=user_of(session.manager, farmer))
+    reply = session.manager.payment_returned(reservation_id=reservation, tid=drafts.user_of(session.manager, farmer))
     session.said(reply, f"The money is back from {farmer}; reservation {reservation} {is_in(reply.next_action)}.")
 
 

@@ -10,8 +10,8 @@ from typer import Argument, Option
 
 from ..errors import Conflict, InputError, PermissionDenied, printable
 from ._command import NoPassphrase, command
-from ._entries import KEPT, farm_of, refuse_nothing, user_of
-from ._lazy import signing
+from ._entries import KEPT, refuse_nothing
+from ._lazy import drafts, signing
 from ._session import Session
 from ._text import COLUMNS, Record
 
@@ -106,7 +106,7 @@ def list_users(session: Session) -> None:
 @command("user show", "alice")
 def show_user(session: Session, user: User) -> None:
     """Show a user."""
-    session.result(session.manager.phonebook.get(user_of(session.manager, user)))
+    session.result(session.manager.phonebook.get(drafts.user_of(session.manager, user)))
 
 
 @command("user edit", "alice --key new-key", "bob --email bob@example.org")
@@ -128,7 +128,7 @@ def edit_user(
     fields = {name: value for name, value in given.items() if value is not None}
     refuse_nothing(*fields)
     text = json.dumps(fields, ensure_ascii=False)
-    tid = user_of(session.manager, user)
+    tid = drafts.user_of(session.manager, user)
     proof = _proof(session, tid, text, "edit", sign_with)
     session.result(session.manager.users_edit(tid=tid, json=text, **proof))
 
@@ -148,7 +148,7 @@ def notify_user(
     """Choose where a user is told what waits, fails or ends soon. Without options, show it."""
     if (service and stop) or (not service and (address or about)):
         raise InputError("give --service, or --stop alone")
-    tid = user_of(session.manager, user)
+    tid = drafts.user_of(session.manager, user)
     if service or stop:
         wishes = {"service": service, "address": address, "about": about or []}
         found = session.manager.users_set_notifications(tid=tid, **wishes)
@@ -162,7 +162,7 @@ def notify_user(
 @command("user remove", "bob")
 def remove_user(session: Session, user: User, *, sign_with: SignWith = "") -> None:
     """Remove a user who has no farm and no unfinished reservation."""
-    tid = user_of(session.manager, user)
+    tid = drafts.user_of(session.manager, user)
     removed = session.manager.users_remove(tid=tid, **_proof(session, tid, "", "remove", sign_with))
     session.said(removed, f"User {removed.id} ({removed.name}) is removed; nobody else gets this id.")
 
@@ -180,7 +180,7 @@ def _proof(session: Session, tid: int, text: str, purpose: Literal["edit", "remo
 def add_farm(session: Session, name: Name, *, farmer: Farmer, price: Prices = None, wallet: Wallets = None) -> None:
     """Add a farm. Adding the same one again changes nothing but its prices and accounts."""
     lists = _lists(session, price, wallet)
-    farm = session.manager.directory.add_farm(name=name, farmer_tid=user_of(session.manager, farmer))
+    farm = session.manager.directory.add_farm(name=name, farmer_tid=drafts.user_of(session.manager, farmer))
     session.result(session.manager.farms_edit(farm_id=farm.id, **lists) if lists else farm)
     session.next_step(f"node run --farm {quote(name)}")
 
@@ -196,7 +196,7 @@ def list_farms(session: Session) -> None:
 @command("farm show", "green-valley")
 def show_farm(session: Session, farm: Farm) -> None:
     """Show a farm."""
-    session.result(session.manager.directory.get_farm(farm_of(session.manager, farm)))
+    session.result(session.manager.directory.get_farm(drafts.farm_of(session.manager, farm)))
 
 
 @command("farm edit", "green-valley --name green-hill", "1 --farmer alice", "1 --price EUR:cru=3,mru=2,hru=0.05")
@@ -215,8 +215,8 @@ def edit_farm(
     """
     refuse_nothing(name, farmer, price, wallet)
     manager = session.manager
-    lists, farmer_tid = _lists(session, price, wallet), user_of(manager, farmer) if farmer else None
-    session.result(manager.farms_edit(farm_id=farm_of(manager, farm), name=name, farmer_tid=farmer_tid, **lists))
+    lists, farmer_tid = _lists(session, price, wallet), drafts.user_of(manager, farmer) if farmer else None
+    session.result(manager.farms_edit(farm_id=drafts.farm_of(manager, farm), name=name, farmer_tid=farmer_tid, **lists))
     if farmer:
         session.note(KEPT)
 
@@ -224,7 +224,7 @@ def edit_farm(
 @command("farm remove", "green-hill")
 def remove_farm(session: Session, farm: Farm) -> None:
     """Remove a farm that has no nodes."""
-    removed = session.manager.farms_remove(farm_id=farm_of(session.manager, farm))
+    removed = session.manager.farms_remove(farm_id=drafts.farm_of(session.manager, farm))
     session.said(removed, f"Farm {removed.id} ({removed.name}) is removed.")
 
 

@@ -16,9 +16,9 @@ from typer import Argument, Option
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, in_words, printable
 from ._access import is_connected, way_into
 from ._command import NO_JSON, Cursor, Epoch, Limit, command
-from ._entries import node_of, when
+from ._entries import when
 from ._files import read_text
-from ._lazy import rules, signing
+from ._lazy import drafts, rules, signing
 from ._session import Session
 from ._text import COLUMNS, Column, Record, is_in
 
@@ -115,7 +115,7 @@ def list_workloads(
     limit: Limit = 0,
 ) -> None:
     """List the workloads that nodes have to run or delete."""
-    node_id = node_of(session.manager, node) if node else ""
+    node_id = drafts.node_of(session.manager, node) if node else ""
     filters = {"node_id": node_id, "epoch": when(session.manager, epoch), "cursor": cursor, "limit": limit}
     reply = _with_real_durations(session, filters) if node_id and not session.as_json else None
     reply = reply or session.ask_as_person("workloads_list", **filters)  # on a store, this is no poll of the node
@@ -199,7 +199,7 @@ def result(
     report: dict[str, Any] = {"state": list(Outcome).index(state), "message": message, "data_json": text}
     if key:
         report["signature"] = signing.sign_result(session.key(key), **report)
-    node_id = node_of(session.manager, node) if node else ""
+    node_id = drafts.node_of(session.manager, node) if node else ""
     reply = session.manager.set_workload_result(global_workload_id=gwid, result=report, node_id=node_id)
     session.said(reply, f"Stored the result of {gwid}; the reservation {is_in(reply.next_action)}.")
 
@@ -207,5 +207,5 @@ def result(
 @command("workload deleted", "12-3")
 def deleted(session: Session, gwid: Gwid, *, node: Node = "") -> None:
     """Report for its node that a workload is deleted."""
-    reply = session.manager.workload_deleted(workload_id=gwid, node_id=node_of(session.manager, node) if node else "")
+    reply = session.manager.workload_deleted(workload_id=gwid, node_id=drafts.node_of(session.manager, node) if node else "")
     session.said(reply, f"{gwid} is deleted; the reservation {is_in(reply.next_action)}.")

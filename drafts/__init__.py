@@ -4,9 +4,21 @@ The command line makes them on the customer's computer, and the dashboard on the
 """
 
 from ._draft import Draft, default_image, draft_of, farms_with_room, is_silent
+from ._file import DATA_MODEL, NAMED, OPTIONS, RESERVATION
 from ._filling import DATA, PAYING, complete
+from ._images import Logins, check_images
+from ._names import farm_of, gwid_of, node_of, user_of
 from ._network import make_network
+from ._options import files_in
+from ._order import Order, Sources
+from ._syntax import format_of, write_order_text
 from ._wish import Container, Wish, image_address, ssh_keys_of, variables_of
 
+# From wishes:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Wish", "complete", "default_image", "draft_of", "farms_with_room"]
-__all__ += ["image_address", "is_silent", "make_network", "ssh_keys_of", "variables_of"]
+__all__ += ["check_images", "image_address", "is_silent", "make_network", "ssh_keys_of", "variables_of"]
+# From files:
+__all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
+__all__ += ["write_order_text"]
+# Names:
+__all__ += ["farm_of", "gwid_of", "node_of", "user_of"]

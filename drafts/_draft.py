@@ -4,6 +4,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import reduce
 from itertools import chain, count, cycle, islice
 from secrets import token_hex, token_urlsafe
 from shlex import quote
@@ -12,7 +13,8 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ..errors import InputError, NotFound, Unavailable
 from ..models.documents import NodeEntry
-from ..rules import OPEN, Room, total_of
+from ..rules import OPEN, Room, WorkloadKind, cores_of, total_of
+from ..schema import NOT_SET
 from ._network import Network, make_network, sealed
 from ._wish import FLIST, IMAGE, Container, Part, Wish
 
@@ -31,8 +33,10 @@ OFFERS = {
     "kubernetes": "kubernetes machines",
     "docker": f"images such as {IMAGE}",
     "flist": "flists",
+    "options": "options such as names, commands and fractions of a core",
+    "networks": "several networks for a container",
 }
-"""What a node can offer: kinds of workloads, and forms of images, each with its name in messages."""
+"""What a node can offer: kinds of workloads, forms of images and features, each with its name in messages."""
 
 
 class Draft(NamedTuple):
@@ -45,20 +49,20 @@ class Draft(NamedTuple):
 
 def draft_of(manager: Manager, customer_tid: int, wish: Wish) -> Draft:
     """Make a reservation. It is refused if no node has room for a part of it."""
-    places = [node.node_id for node in _places(manager, wish)]
+    places = [node.node_id for node in choose_nodes(manager, wish, wish.parts())]
     entries = {node_id: manager.directory.get_node(node_id) for node_id in dict.fromkeys(places)}
     used = list(entries.values())
-    network = _network_for(manager, customer_tid, used, wish) if wish.has_network else None
+    network = network_for(manager, customer_tid, used, wish) if wish.has_network else None
     password = token_urlsafe(15)
     data = _workloads(wish, (entries[node_id] for node_id in places), network, password)
     names = manager.directory.names_of(list(entries))
-    remarks = _remarks(used, network, names, password if wish.zdbs else "", with_access=wish.with_access)
+    remarks = remarks_on(used, network, names, password if wish.zdbs else "", with_access=wish.with_access)
     return Draft(data, network.access if network else "", list(remarks))
 
 
 def default_image(manager: Manager, wish: Wish) -> str:
     """Return an image to suggest for the first container: one that the node takes that has room for it."""
-    return IMAGE if "docker" in _offer_of(_places(manager, wish)[0]) else FLIST
+    return IMAGE if "docker" in _offer_of(choose_nodes(manager, wish, wish.parts())[0]) else FLIST
 
 
 def farms_with_room(manager: Manager, wish: Wish) -> dict[int, list[tuple[FoundNode, Room]]]:
@@ -78,7 +82,7 @@ def farms_with_room(manager: Manager, wish: Wish) -> dict[int, list[tuple[FoundN
     alive = {farm_id: nodes for farm_id, nodes in able.items() if not any(map(is_silent, nodes))}
     return {
         farm_id: [(node, _on_disks_of(node, part.room)) for node, part in zip(nodes, parts, strict=True)]
-        for farm_id, nodes in (alive or able or {0: _places(manager, wish)}).items()
+        for farm_id, nodes in (alive or able or {0: choose_nodes(manager, wish, wish.parts())}).items()
     }
 
 
@@ -87,19 +91,20 @@ def is_silent(node: FoundNode) -> bool:
     return bool(time.time() - node.seen > SILENT)
 
 
-def _places(manager: Manager, wish: Wish) -> list[FoundNode]:
-    """Return a node for each part."""
-    parts = wish.parts()
+def choose_nodes(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[FoundNode]:
+    """Return a node for each part, where the wish wants them."""
     return _named(manager, wish.nodes, parts) if wish.nodes else _fitting(_candidates(manager, wish, parts), parts)
 
 
 def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[FoundNode]:
     """Return nodes that may have room, the best first: for all parts, or else for some of them."""
-    needs, together = _needs(parts), Room(*map(sum, zip(*(part.room for part in parts), strict=True)))
+    room, containers = reduce(Room.plus, (part.room for part in parts)), sum(part.containers for part in parts)
+    whole, least = Part(room, frozenset(_needs(parts)), containers), room._replace(cpu=int(room.cpu))
     found = [
         node
-        for node in manager.nodes_find(country=wish.country, farm_id=wish.farm_id, **together._asdict()).nodes
-        if _takes_orders(node) and needs <= _offer_of(node) and not is_silent(node)
+        for node in manager.nodes_find(country=wish.country, farm_id=wish.farm_id, **least._asdict()).nodes
+        if _takes_orders(node) and whole.needs <= _offer_of(node) and not is_silent(node)
+        if min(_free(node).minus(_taken(node, whole))) >= 0
     ]
     if not (found and found[0].known):  # several together may have room
         everywhere = manager.nodes_find(country=wish.country, farm_id=wish.farm_id).nodes
@@ -124,14 +129,17 @@ def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[FoundNod
         if not able:
             missing = part.needs.difference(*offers) or part.needs
             raise Unavailable(f"no node offers {_offers_in_words(missing)}", next_step="node list")
-        first = next((number for number, room in able.items() if min(room.minus(part.room)) >= 0), None)
+        after = ((number, room.minus(_taken(nodes[number], part))) for number, room in able.items())
+        first, rest = next(((number, room) for number, room in after if min(room) >= 0), (None, Room()))
         if first is None:
             most = Room(*map(max, zip(*able.values(), strict=True)))
+            least = min(_taken(nodes[number], part) for number in able)
+            wanted = _in_words(least) + " with the roots of containers" * (least != part.room)
             raise Unavailable(
-                f"no node has room for {_in_words(part.room)}; the most that any has left is {_in_words(most)}",
+                f"no node has room for {wanted}; the most that any has left is {_in_words(most)}",
                 next_step="node list",
             )
-        left[first] = left[first].minus(part.room)
+        left[first] = rest
         places.append(nodes[first])
     return places
 
@@ -139,7 +147,13 @@ def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[FoundNod
 def _free(node: FoundNode) -> Room:
     """Return the free room of a node. Its disks count as SSD, as those of a `Part` do."""
     disk = node.free.hdd if _has_no_ssd(node.total) else node.free.ssd
-    return Room(node.free.cpu, node.free.memory, ssd=disk) if node.known else BOUNDLESS
+    cores = node.free.cpu if node.free.millicores == NOT_SET else cores_of(node.free.millicores)
+    return Room(cores, node.free.memory, ssd=disk) if node.known else BOUNDLESS
+
+
+def _taken(node: FoundNode, part: Part) -> Room:
+    """Return the room that a part takes on a node, with the roots of its containers."""
+    return part.room.plus(Room(ssd=0 if node.root_size == NOT_SET else node.root_size), part.containers)
 
 
 def _has_no_ssd(total: Room) -> bool:
@@ -160,7 +174,7 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
     farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
     found = {node.node_id: node for farm_id in farms for node in manager.nodes_find(farm_id=farm_id).nodes}
     # If a server leaves a node out of a long list, its offer is unknown, and the registration decides.
-    unknown = {"kinds": OFFERS, "images": (), "total": BOUNDLESS, "approved": True, "paused": False}
+    unknown = {"kinds": OFFERS, "images": (), "features": (), "total": BOUNDLESS, "approved": True, "paused": False}
     nodes = [found.get(each, SimpleNamespace(node_id=each, **unknown)) for each in node_ids]
     for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
         if not node.approved:
@@ -183,8 +197,8 @@ def _takes_orders(node: FoundNode) -> bool:
 
 def _offer_of(node: FoundNode) -> frozenset[str]:
     """Return what a node offers, as in `OFFERS`. Nodes that do not say it run everything, from flists."""
-    kinds = node.kinds or OFFERS.keys() - {"docker", "flist"}
-    offer = frozenset({*kinds, *(node.images or ("flist",))})
+    kinds = node.kinds or WorkloadKind.__members__
+    offer = frozenset({*kinds, *(node.images or ("flist",)), *node.features})
     return offer - {"kubernetes"} if _has_no_ssd(node.total) else offer  # its machines are always on SSD
 
 
@@ -196,7 +210,7 @@ def _in_words(room: Room) -> str:
     return f"{room.cpu} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory and {room.ssd} GiB of disk"
 
 
-def _network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wish) -> Network:
+def network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wish) -> Network:
     """Make a network whose name and range differ from the customer's other networks."""
     reservations = manager.reservation_list(customer_tid=tid, state=list(OPEN)).reservations
     others = [network for each in reservations for network in each.data_reservation.networks]
@@ -207,8 +221,8 @@ def _network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: W
     return make_network(name, nodes, taken=ranges, with_access=wish.with_access, computer=wish.computer)
 
 
-def _remarks(
-    nodes: Sequence[NodeEntry], network: Network | None, names: Mapping[str, str], password: str, *, with_access: bool
+def remarks_on(
+    nodes: Sequence[NodeEntry], network: Network | None, names: Mapping[str, str], password: str = "", *, with_access: bool
 ) -> Iterator[str]:
     """Yield remarks on secrets and connections that the customer has to know."""
     locked = [names.get(node.node_id, node.node_id) for node in nodes if not sealed(node, "")]
@@ -221,6 +235,11 @@ def _remarks(
         yield f"The network does not connect {apart}: no node has a public address where the others can reach it."
     if with_access and network and not network.access and len(locked) < len(nodes):
         yield "Your own computer is not in the network: none of its nodes has a public address."
+    if network and network.private_endpoint:
+        yield (
+            f"Warning: your computer connects to the network at {network.private_endpoint}, a private address, so only "
+            "from the node's own LAN. From elsewhere, its farmer has to forward the port and set a public address."
+        )
 
 
 def _workloads(
@@ -236,7 +255,7 @@ def _workloads(
     made["volumes"] += [_disk(next(nodes), size) for size in wish.disks]
     for size in wish.zdbs:
         node = next(nodes)
-        kind = {"disk_type": _disk_type(node).lower(), "mode": "user"}
+        kind = {"disk_type": disk_type(node).lower(), "mode": "user"}
         made["zdbs"].append({"node_id": node.node_id, "size": size, **kind, "password": sealed(node, password)})
     if network:
         made |= {"kubernetes": list(_machines(wish, nodes, network)), "networks": [network.fields]}
@@ -264,10 +283,10 @@ def _container(wish: Container, node: NodeEntry, network: Network, volumes: list
 
 
 def _disk(node: NodeEntry, size: int) -> dict[str, Any]:
-    return {"node_id": node.node_id, "size": size, "type": _disk_type(node)}
+    return {"node_id": node.node_id, "size": size, "type": disk_type(node)}
 
 
-def _disk_type(node: NodeEntry) -> str:
+def disk_type(node: NodeEntry) -> str:
     return "HDD" if _has_no_ssd(total_of(node.total_resources)) else "SSD"
 
 

@@ -1,11 +1,15 @@
 """Fills in what a reservation leaves out: workload ids, quorums, networks, addresses and a deadline."""
 
+import re
 from collections.abc import Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from itertools import count, islice
 from typing import Any
 
-from ..schema import NOT_SET, Registry, to_dict
+from ..errors import InputError, NotFound, Problem
+from ..schema import NOT_SET, Registry, near_miss, to_dict
+from ._draft import Manager
+from ._names import gwid_of
 
 DATA = "data_reservation"
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")
@@ -39,6 +43,25 @@ def complete(registry: Registry, reservation: Mapping[str, Any], now: int) -> di
     if data.expiration_reservation and not data.expiration_provisioning:
         data.expiration_provisioning = min(now + PROVISIONING, data.expiration_reservation)
     return {**reservation, DATA: to_dict(data)}
+
+
+def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, int]) -> list[Problem]:
+    """Replace the names of volumes in the mounts of completed data by ids, and return the names that nothing has.
+
+    ``names`` has the positions of its volumes. ``7/data`` is a volume of another reservation.
+    """
+    ids, problems = {name.lower(): f"-{data['volumes'][at]['workload_id']}" for name, at in names.items()}, []
+    for position, container in enumerate(data["containers"]):
+        for place, mount in enumerate(container["volumes"]):
+            name, path = mount["volume_id"], f"{DATA}.containers[{position}].volumes[{place}].volume_id"
+            try:
+                mount["volume_id"] = ids.get(name.lower()) or gwid_of(manager, name)
+            except (InputError, NotFound) as error:
+                problems.append(Problem(error.message, path))
+            if mount["volume_id"] == name and re.fullmatch(r"[^/]*[A-Za-z][^/]*", name):
+                advice = near_miss(name, names) or "; give its entry under volumes this name"
+                problems.append(Problem(f'no volume has the name "{name}"{advice}', path))
+    return problems
 
 
 def _mount(data: Any) -> None:  # noqa: ANN401 - as above

@@ -25,6 +25,8 @@ PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"))
 """The ranges for networks. The second is only used if the first is full, as Docker often uses parts of it."""
 MOST_NODES = 250
 PORTS = range(2000, 9000)
+LOCAL_RANGES = (*PRIVATE, *map(ip_network, ("192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7")))
+"""The addresses of local networks, and those behind the NAT of a provider."""
 LOCAL_NAMES = (".local", ".lan", ".home", ".internal", ".arpa")
 """The ends of host names that only a local network knows."""
 
@@ -36,6 +38,7 @@ class Network(NamedTuple):
     addresses: dict[str, Iterator[str]]  # by node id, the addresses for its workloads: all but the first
     apart: list[str]  # ids of nodes that no other node of it can reach
     access: str  # the WireGuard configuration of the customer's computer, with its private key; empty if it is no peer
+    private_endpoint: str = ""  # where that computer connects to, if it only can from a local network
 
     def next_address(self, node_id: str) -> str:
         """Return an unused address on a node."""
@@ -107,12 +110,13 @@ def make_network(
     ends = _ends_of(nodes, subnets)
     open_ends = [end for end in ends if end.public_key and (end.ipv4 or end.ipv6)]
     hub = next(iter(sorted(open_ends, key=lambda end: not end.ipv4)), None)
-    everyone, access = [*ends], ""
+    everyone, access, private_endpoint = [*ends], "", ""
     if hub and with_access:
         private_key, public_key = ("", computer) if computer else _new_keys()
         subnet = IPv4Network((subnets[-1][2], 32))
         everyone.append(_End("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4))
         access = _configuration(everyone[-1], everyone[-1].peers(everyone, hub))
+        private_endpoint = hub.endpoint_for(everyone[-1]) if _is_local(hub.ipv4 or hub.ipv6) else ""
     resources = [
         {
             "node_id": end.node_id,
@@ -129,6 +133,7 @@ def make_network(
         addresses={end.node_id: map(str, islice(end.subnet.hosts(), 1, None)) for end in ends},
         apart=[end.node_id for end in ends if end is not hub and not (hub and end.is_peer_of(hub)) and len(ends) > 1],
         access=access,
+        private_endpoint=private_endpoint,
     )
 
 
@@ -196,6 +201,15 @@ def _is_global(host: str) -> bool:
         return ip_address(host).is_global
     except ValueError:
         return "." in host and not host.lower().endswith(LOCAL_NAMES)
+
+
+def _is_local(host: str) -> bool:
+    """Tell whether the host of an endpoint is in a LAN, as that of a node behind NAT."""
+    try:
+        address = ip_address(host.strip("[]"))
+    except ValueError:
+        return not _is_global(host)
+    return any(address in each for each in LOCAL_RANGES)
 
 
 def _new_keys() -> tuple[str, str]:

@@ -22,6 +22,7 @@ class Part(NamedTuple):
 
     room: Room
     needs: frozenset[str]  # what the node has to offer, as in `OFFERS`
+    containers: int = 0  # how many of them are containers, whose roots take disk, too
 
 
 @dataclass(kw_only=True)
@@ -29,7 +30,7 @@ class Container:
     """A container with its disks."""
 
     image: str = ""  # its full address; an empty one stands for any
-    cpu: int = 1  # cores
+    cpu: float = 1  # cores; only order files take a fraction
     memory: int = 1024  # MiB
     environment: Mapping[str, str] = field(default_factory=dict)
     secret_environment: Mapping[str, str] = field(default_factory=dict)  # variables that only the node can read
@@ -39,7 +40,9 @@ class Container:
         """Return what it needs of its node."""
         kinds = ["container", "network", *(["volume"] if self.mounts else ())]
         kinds += [image_form(self.image)] if self.image else []
-        return Part(Room(cpu=self.cpu, memory=self.memory, ssd=sum(size for size, _ in self.mounts)), frozenset(kinds))
+        kinds += ["options"] if self.cpu % 1 else []
+        room = Room(cpu=self.cpu, memory=self.memory, ssd=sum(size for size, _ in self.mounts))
+        return Part(room, frozenset(kinds), containers=1)
 
 
 @dataclass(kw_only=True)

@@ -21,6 +21,9 @@ from workloadmanager.signing import Key
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 
+# No test asks a real registry, or reads the logins of whoever runs it.
+os.environ |= {"WORKLOADMANAGER_CHECK_IMAGES": "no", "REGISTRY_AUTH_FILE": os.devnull}
+
 # However busy a machine is, and whatever a module shares, properties hold.
 settings.register_profile(
     "tests",

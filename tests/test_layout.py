@@ -24,6 +24,7 @@ LAYERS = {
     "configuration": 1,
     "private_files": 0,
     "words": 0,
+    "amounts": 1,
     "released": 1,
     "text_files": 1,
     "schema": 2,

@@ -51,6 +51,7 @@ def folder(tmp_path, monkeypatch):
     """The folder that a test works in, with a store and key files of its own, and nothing of this machine's user."""
     for name in [name for name in os.environ if name.startswith("WORKLOADMANAGER_")]:
         monkeypatch.delenv(name)
+    monkeypatch.setenv("WORKLOADMANAGER_CHECK_IMAGES", "no")
     for name in ("FORCE_COLOR", "NO_COLOR", "COLUMNS"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("WORKLOADMANAGER_STORE", str(tmp_path / "store"))

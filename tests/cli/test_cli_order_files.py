@@ -3,6 +3,7 @@
 import json
 import re
 from datetime import UTC, datetime
+from pathlib import Path
 
 import pytest
 import yaml
@@ -11,8 +12,9 @@ from hypothesis import strategies as st
 from world import World
 
 import workloadmanager
-from workloadmanager.cli._amounts import size_in
-from workloadmanager.cli._order import Order
+from workloadmanager.amounts import size_in
+from workloadmanager.drafts import Order
+from workloadmanager.text_files import text_of
 from workloadmanager.errors import InputError, Problem
 from workloadmanager.signing import Key, seal
 
@@ -42,6 +44,10 @@ JSON = json.dumps(yaml.safe_load(YAML), ensure_ascii=False, default=str, indent=
 TEXTS = {"yaml": YAML, "toml": TOML, "json": JSON}
 
 
+def order_in(manager, file, now):
+    return Order(manager, text_of(Path(file).read_bytes(), file), file, now)
+
+
 @pytest.fixture(scope="module")
 def manager():
     """A grid with one user and one node."""
@@ -68,7 +74,7 @@ def read(manager, tmp_path_factory):
     def run(data, name="order.yaml"):
         file = folder / name
         file.write_bytes(data.encode() if isinstance(data, str) else data)
-        return Order(manager, str(file), NOW).reservation["data_reservation"]
+        return order_in(manager, str(file), NOW).reservation["data_reservation"]
 
     return run
 
@@ -165,7 +171,7 @@ def test_an_end_is_named_once_and_as_it_is_written(manager, tmp_path, name, day,
     text = TEXTS[name.partition(".")[2]].replace("2028-01-31", day or "2028-01-31")
     file.write_text(text if day else re.sub(".*expiration_reservation.*\n", "", text), encoding="utf-8")
     with pytest.raises(InputError, match=said) as refused:
-        Order(manager, str(file), NOW).register(once=False, dry_run=True)
+        order_in(manager, str(file), NOW).register(once=False, dry_run=True)
     assert [problem.path for problem in refused.value.errors] == ["expiration_reservation"]
 
 
@@ -217,7 +223,7 @@ def test_json_means_what_the_call_reads(world, tmp_path):
     (tmp_path / "order.json").write_text(json.dumps(reservation), encoding="utf-8")
     model = world.manager.registry.get("tfgrid.workloads.reservation.data.1")
     expected = {**reservation, "data_reservation": {**model.to_dict(model.convert(data, now=NOW)), **moments}}
-    assert Order(world.manager, str(tmp_path / "order.json"), NOW).reservation == expected
+    assert order_in(world.manager, str(tmp_path / "order.json"), NOW).reservation == expected
 
 
 def test_the_same_order_is_known_again_on_another_day(manager, tmp_path):
@@ -226,7 +232,7 @@ def test_the_same_order_is_known_again_on_another_day(manager, tmp_path):
     keys = []
     for duration in ("30 days", "720 hours", "31 days"):
         file.write_text(YAML.replace("2028-01-31", duration), encoding="utf-8")
-        keys += [Order(manager, str(file), NOW + days * 86400).key for days in (0, 3)]
+        keys += [order_in(manager, str(file), NOW + days * 86400).key for days in (0, 3)]
     assert [keys.index(key) for key in keys] == [0, 0, 0, 0, 4, 4]
 
 
@@ -273,7 +279,7 @@ class Older:
 def test_an_older_server_registers_too(manager, tmp_path):
     """What it cannot do is refused."""
     (tmp_path / "order.yaml").write_text(YAML, encoding="utf-8")
-    order = Order(Older(manager), str(tmp_path / "order.yaml"), NOW)
+    order = order_in(Older(manager), str(tmp_path / "order.yaml"), NOW)
     for options in ({"once": True, "dry_run": False}, {"once": False, "dry_run": True}):
         with pytest.raises(InputError, match="dry_run"):
             order.register(**options)
@@ -287,7 +293,7 @@ def test_a_variable_of_json_that_is_null_is_refused(manager, tmp_path):
     order = {"customer_tid": 1, "expiration_reservation": "30 days", "containers": [container]}
     (tmp_path / "order.json").write_text(json.dumps(order), encoding="utf-8")
     with pytest.raises(InputError, match="the values of an environment are texts"):
-        Order(manager, str(tmp_path / "order.json"), NOW).register(once=False, dry_run=True)
+        order_in(manager, str(tmp_path / "order.json"), NOW).register(once=False, dry_run=True)
 
 
 @settings(max_examples=25, deadline=None)

@@ -91,7 +91,8 @@ def type_in(blocks, folder, environment):
 def variables(folder):
     """What a snippet sees: the installed package, a home of its own, and nothing of this machine's user."""
     path = os.pathsep.join((str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)))
-    return {"PATH": path, "HOME": str(folder), "XDG_DATA_HOME": str(folder / "data"), "COLUMNS": "120"}
+    offline = {name: os.environ[name] for name in ("WORKLOADMANAGER_CHECK_IMAGES", "REGISTRY_AUTH_FILE")}
+    return {"PATH": path, "HOME": str(folder), "XDG_DATA_HOME": str(folder / "data"), "COLUMNS": "120", **offline}
 
 
 def _run(script, folder, environment):

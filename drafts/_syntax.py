@@ -142,9 +142,9 @@ NOTES = {
     "customer_tid": "Who orders it: a user's name or threebot id.",
     "expiration_reservation": "How long it runs after it is registered, or its end: a date means 00:00 UTC that day.",
     "containers": """\
-What runs. An entrypoint replaces the image's own command, and interactive offers a terminal in the browser.
-Add variables to environment. For another container, add an entry; you can leave out its ipaddress.""",
-    "volumes": "Disks, of type SSD or HDD, that containers on the same node mount by their number.",
+What runs. Add variables to environment, and options such as name, command, files and healthcheck:
+`workloadmanager explain container` lists them. For another container, add an entry; you can leave out its ipaddress.""",
+    "volumes": "Disks, of type SSD or HDD, that containers on the same node mount by their number or name.",
     "zdbs": "0-db namespaces. Anybody can use one without a password.",
     "kubernetes": "Machines of a cluster. Size 1 has 1 core, 2 GiB of memory and 50 GiB of disk, size 2 twice that.",
     "networks": """\

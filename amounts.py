@@ -8,7 +8,7 @@ from fractions import Fraction
 from math import ceil
 from typing import TypeVar
 
-from ..errors import InputError, printable
+from .errors import InputError, printable
 
 T = TypeVar("T")
 
@@ -42,6 +42,50 @@ _NAMED = (
 )
 _YEAR_FIRST = re.compile(rf"{_YEAR}(?P<sign>[-/.])(?P<month>[0-9]{{1,2}})(?P=sign){_DAY}{_TIME}")
 _YEAR_LAST = re.compile(rf"{_DAY}(?P<sign>[-/.])(?P<month>[0-9]{{1,2}})(?P=sign){_YEAR}{_TIME}")
+_TRUTHS = {"true": True, "yes": True, "y": True, "on": True, "false": False, "no": False, "n": False, "off": False}
+_CORES = re.compile(r"(?P<cores>[0-9]{0,6}[.,][0-9]{1,9}|[0-9]{1,6})|(?P<millicores>[0-9]{1,9})m")
+_INTERVAL = re.compile(r"([0-9]{1,10}(?:\.[0-9]{1,9})?)\s*([a-zµ]+)\s*")
+_SHORT_UNITS: dict[str, float] = {"us": 1e-6, "µs": 1e-6, "ms": 1e-3, **_UNITS}
+
+
+def truth_in(text: str) -> bool | None:
+    """Return yes or no, in any of their spellings; None for other texts."""
+    return _TRUTHS.get(text.strip().lower())
+
+
+def millicores_in(text: str, *, path: str = "") -> int:
+    """Return the thousandths of a number of cores, as ``2``, ``0.25`` or ``250m``."""
+    shown, found = printable(text), _CORES.fullmatch(text.strip())
+    if found is None:
+        raise InputError(f'"{shown}" is not a number of cores; examples: 2, 0.25', path=path)
+    if found["millicores"]:
+        return int(found["millicores"])
+    cores = Fraction(found["cores"].replace(",", "."))
+    if cores >= 1 and _THOUSANDS.fullmatch(found["cores"]) and found["cores"].endswith("00"):
+        raise InputError(f'"{shown}" is ambiguous: write {cores * 1000} or {float(cores):g}', path=path)
+    if (cores * 1000).denominator > 1:
+        raise InputError(f'"{shown}" is finer than a thousandth of a core: write {float(cores):.3f}', path=path)
+    return int(cores * 1000)
+
+
+def bytes_in(text: str) -> int:
+    """Return a size in bytes, as ``256m`` or ``1gb``. A number without a unit is in bytes, from 1 MiB on."""
+    found = _SIZE.fullmatch(_GROUPS.sub("", text.strip()))
+    if found is None:
+        raise InputError(f'"{printable(text)}" is not a size; examples: 256m, 1GiB')
+    size = ceil(Fraction(f"{found[1]}.{found[2] or 0}") * _bytes(found[3] or "b"))
+    if not found[3] and 0 < size < _bytes("m"):
+        raise InputError(f'"{printable(text)}" has no unit: write {printable(text)}m for MiB')
+    return size
+
+
+def seconds_in(text: str) -> float:
+    """Return the seconds of a short interval, as ``1m30s`` or ``500ms``. A number without a unit is in seconds."""
+    words = re.sub(r"^[0-9.]+$", r"\g<0>s", text.strip().lower())
+    parts = [(n, _SHORT_UNITS.get(unit, _UNITS.get(unit.removesuffix("s")))) for n, unit in _INTERVAL.findall(words)]
+    if not parts or _INTERVAL.sub("", words) or not all(length for _, length in parts):
+        raise InputError(f'"{printable(text)}" is not a duration; examples: 30s, 1m30s, 500ms')
+    return round(sum(float(number) * (length or 0) for number, length in parts), 6)
 
 
 def number_in(text: str) -> int | None:

@@ -1,0 +1,30 @@
+"""What simulated nodes offer and report, in ``node simulate`` and in the demos."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from ..errors import InputError, NotFound
+from ._lazy import host, rules
+from ._text import Record
+
+
+def simulated_offer(manager: host.WorkloadManager, node_id: str, **offer: object) -> None:
+    """Offer all kinds of workloads, and all features. Without an architecture, nobody asks registries for the node."""
+    offer |= {"node_id": node_id, "kinds": list(rules.WorkloadKind.__members__)}
+    with suppress(NotFound):  # a server without offers
+        try:
+            manager.nodes_offer(**offer, features=["options", "networks"])
+        except InputError:  # a server without features
+            manager.nodes_offer(**offer)
+
+
+def simulated_report(workload: Record) -> dict[str, Any] | None:
+    """Return the data of a result: a job is done at once. No image is pulled, so no port is known."""
+    import msgspec  # slow to load
+
+    if str(workload.type) != "container":
+        return None
+    report = rules.ContainerReport(done=rules.options_in(workload.content).restart != "always")
+    return msgspec.to_builtins(report) or None

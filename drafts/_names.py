@@ -1,0 +1,70 @@
+"""Finds users, farms, nodes and workloads by what people type: a name or an id."""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from shlex import quote
+from typing import Any
+
+from ..errors import InputError, NotFound, WorkloadManagerError, printable
+from ..rules import format_gwid, options_of
+from ..schema import near_miss
+from ._draft import Manager
+
+_MAX_DIGITS = 10
+
+
+def user_of(manager: Manager, text: str) -> int:
+    """Return the threebot id of a user."""
+    return _id_of(text, "user", manager.phonebook.get, manager.phonebook.find, manager.phonebook.list)
+
+
+def farm_of(manager: Manager, text: str) -> int:
+    """Return the id of a farm."""
+    return _id_of(text, "farm", manager.directory.get_farm, manager.directory.find_farm, manager.directory.list_farms)
+
+
+def node_of(manager: Manager, text: str) -> str:
+    """Return the id of a node, by its name, its id, or a unique beginning of the id."""
+    return str(manager.nodes_resolve(name=text).node_id)
+
+
+def gwid_of(manager: Manager, text: str) -> str:
+    """Return the global id of a workload, as ``7-2``, for ``7/db`` or ``7/2``. Other texts stay as they are."""
+    reservation, slash, name = text.strip().partition("/")
+    if not slash:
+        return text
+    if not (_is_number(reservation) and name):
+        raise InputError(f'"{printable(text)}" is not a workload; examples: 7-2, 7/db')
+    if _is_number(name):
+        return format_gwid(int(reservation), int(name))
+    options = options_of(manager.reservation_get(reservation_id=int(reservation)).json)
+    named = {each.name.lower(): each.workload_id for each in options if each.name}
+    if name.lower() not in named:
+        advice = near_miss(name, named) or (f"; it has {', '.join(named)}" if named else "")
+        message = f'reservation {reservation} has no workload "{printable(name)}"{advice}'
+        raise NotFound(message, next_step=f"reservation get {reservation}")
+    return format_gwid(int(reservation), named[name.lower()])
+
+
+def _is_number(text: str) -> bool:
+    return text.isascii() and text.isdecimal() and len(text) <= _MAX_DIGITS
+
+
+def _id_of(
+    text: str, kind: str, get: Callable[[int], Any], find: Callable[[str], Any], every: Callable[[], Iterable[Any]]
+) -> int:
+    """Return the id of an entry. A number is an id first, as old names can be numbers too."""
+    is_number = _is_number(text)
+    if is_number:
+        with suppress(NotFound):
+            return int(get(int(text)).id)
+    try:
+        return int(find(text).id)
+    except NotFound as error:
+        names = list[str]()
+        with suppress(WorkloadManagerError):  # a server may hide the names from strangers
+            names += [] if is_number else [each.name for each in every()]
+        similar, farmer = near_miss(text, names), " --farmer NAME" if kind == "farm" else ""
+        is_new = text[:1].isalpha() and not similar
+        next_step = f"{kind} add {quote(text)}{farmer}" if is_new else f"{kind} list"
+        raise NotFound(f'there is no {kind} "{printable(text)}"{similar}', next_step=next_step) from error
