@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from shlex import quote
 from typing import Any
 
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..words import duration
-from ._lazy import drafts, host, schema, signing
+from ._lazy import drafts, host, signing
 from ._session import Session
 from ._text import Record
 

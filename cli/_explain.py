@@ -21,7 +21,7 @@ OF_THE_CUSTOMER = ("customer_tid", "customer_signature", "json")
 
 NEEDED = frozenset(
     {
-        *("customer_tid", "expiration_reservation", "node_id", "size", "flist", "mountpoint"),
+        *("customer_tid", "expiration_reservation", "size", "flist", "mountpoint"),
         *("name", "network_resources", "wireguard_listen_port", "public_key", "port"),
     }
 )

@@ -13,9 +13,9 @@ from typing import Annotated
 
 from typer import Argument, Option
 
+from ..amounts import address_in, size_in
 from ..errors import InputError, WorkloadManagerError
 from ..words import duration, size
-from ..amounts import address_in, size_in
 from ._command import Every, InFarm, command
 from ._entries import KEPT, refuse_nothing
 from ._lazy import client, drafts, host, rules, schema
@@ -170,7 +170,9 @@ def remove_node(session: Session, node: Node, *, lost: Lost = False) -> None:
     Orders that wait for a lost node become invalid, and customers see which payments they get back. If the node polls
     again, what runs on it goes on.
     """
-    removed = session.manager.nodes_remove(node_id=drafts.node_of(session.manager, node), **({"lost": True} if lost else {}))
+    removed = session.manager.nodes_remove(
+        node_id=drafts.node_of(session.manager, node), **({"lost": True} if lost else {})
+    )
     session.said(removed, f"Node {removed.node_id} is removed; if it still runs, it adds itself again.")
     if lost:
         session.next_step("attention")

@@ -18,11 +18,11 @@ from typing import Annotated, cast
 
 from typer import Option
 
+from ..amounts import address_in, size_in
 from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError
 from ._access import address_towards
-from ..amounts import address_in, size_in
 from ._command import NO_SETTINGS, Every, InFarm, command
-from ._lazy import drafts, client, host, server, signing
+from ._lazy import client, drafts, host, server, signing
 from ._session import Session
 
 NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its journal and its disks.")]

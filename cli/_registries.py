@@ -15,7 +15,7 @@ from ..amounts import truth_in
 from ..errors import InputError, printable
 from ._lazy import rules
 
-CHECK_IMAGES, PASSWORD = "WORKLOADMANAGER_CHECK_IMAGES", "WORKLOADMANAGER_REGISTRY_PASSWORD"  # noqa: S105 - its name
+CHECK_IMAGES, PASSWORD = "WORKLOADMANAGER_CHECK_IMAGES", "WORKLOADMANAGER_REGISTRY_PASSWORD"
 HELPER_TIMEOUT = 30.0  # seconds, in which somebody may have to unlock a key chain
 _DOCKER_HUB = "https://index.docker.io/v1/"  # as docker names it
 

@@ -11,7 +11,7 @@ from typing import Annotated, Any
 
 from typer import Argument, Option
 
-from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError, printable
+from ..errors import InputError, WorkloadManagerError, printable
 from . import _reservation_new  # noqa: F401 - it declares a command
 from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command

@@ -14,9 +14,9 @@ from typing import Annotated, NamedTuple, TypeAlias
 import typer
 from typer import Argument, Option
 
+from ..amounts import duration_in, millicores_in, size_in
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ._access import Access, NoAccess, check_access_file, place_problem, write_access_file
-from ..amounts import duration_in, millicores_in, size_in
 from ._command import command
 from ._entries import silences
 from ._files import STANDARD, open_output, read_text, refuse_existing
@@ -36,7 +36,6 @@ VARIABLE = "An environment variable of the containers; can be repeated."
 VOLUME = "A disk, mounted in the containers at PATH; can be repeated."
 HIDDEN = "A variable that only the node can read. Its value is read from your own variable NAME, or the terminal."
 NODE = "A node to use; with several, they take turns. By default, nodes that have room."
-
 
 
 @command(

@@ -7,10 +7,10 @@ from typing import Annotated, cast
 
 from typer import Option
 
+from ..amounts import duration_in, moment_in
 from ..errors import Conflict, InputError, Unavailable, printable
 from ..words import as_sentence
 from ._access import say_how_to_reach
-from ..amounts import duration_in, moment_in
 from ._command import Key, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, sign_reservation, signer_of
 from ._lazy import drafts, rules

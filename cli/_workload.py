@@ -207,5 +207,7 @@ def result(
 @command("workload deleted", "12-3")
 def deleted(session: Session, gwid: Gwid, *, node: Node = "") -> None:
     """Report for its node that a workload is deleted."""
-    reply = session.manager.workload_deleted(workload_id=gwid, node_id=drafts.node_of(session.manager, node) if node else "")
+    reply = session.manager.workload_deleted(
+        workload_id=gwid, node_id=drafts.node_of(session.manager, node) if node else ""
+    )
     session.said(reply, f"{gwid} is deleted; the reservation {is_in(reply.next_action)}.")

@@ -222,7 +222,12 @@ def network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wi
 
 
 def remarks_on(
-    nodes: Sequence[NodeEntry], network: Network | None, names: Mapping[str, str], password: str = "", *, with_access: bool
+    nodes: Sequence[NodeEntry],
+    network: Network | None,
+    names: Mapping[str, str],
+    password: str = "",
+    *,
+    with_access: bool,
 ) -> Iterator[str]:
     """Yield remarks on secrets and connections that the customer has to know."""
     locked = [names.get(node.node_id, node.node_id) for node in nodes if not sealed(node, "")]

@@ -329,7 +329,11 @@ def _explanation(path: str) -> str:
 def _refuse_open_secret(value: object, smallest: int) -> None:
     """Refuse a secret, or one of several, that is neither a variable nor a sealed box of so many bytes in hex."""
     for secret in value.values() if isinstance(value, Mapping) else (value,):
-        if secret and not variables_in(str(secret)) and not re.fullmatch(f"([0-9a-fA-F]{{2}}){{{smallest},}}", str(secret)):
+        if (
+            secret
+            and not variables_in(str(secret))
+            and not re.fullmatch(f"([0-9a-fA-F]{{2}}){{{smallest},}}", str(secret))
+        ):
             message = "is not sealed: others could read it, and the node could not"
             raise InputError(f"{message}; write ${{NAME}}, which reads a variable of yours and seals it")
 

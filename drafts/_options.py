@@ -117,10 +117,10 @@ class _Reader:
                 if (read := _PLAIN[name](value)) not in ("", [], False) and (name, read) != ("restart", "always"):
                     self.options.public[name] = read
 
-    def _interpolated(self, texts: list[str]) -> list[str]:
+    def _interpolated(self, texts: list[str], *, is_command: bool = True) -> list[str]:
         """Read the variables in each argument, so that a value with spaces or quotes stays one."""
         self.options.variables += [name for text in texts for name in variables_in(text)]
-        return [interpolate(text, self._variables) for text in texts]
+        return [interpolate(text, self._variables, is_command=is_command) for text in texts]
 
     def _add(self, name: str, written: object, value: object, texts: list[str]) -> None:
         """Keep an option, as a secret if its texts read a variable."""
@@ -186,7 +186,8 @@ class _Reader:
         written = [_string(table.get(name, "")) for name in ("username", "password")]
         if not variables_in(written[1]):
             raise InputError("needs a password from a variable, as ${REGISTRY_TOKEN}, which keeps it out of the file")
-        self._add("registry_login", written[0], RegistryLogin(*self._interpolated(written)), written)
+        login = RegistryLogin(*self._interpolated(written, is_command=False))
+        self._add("registry_login", written[0], login, written)
 
 
 def _string(value: object) -> str:

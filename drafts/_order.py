@@ -201,13 +201,13 @@ class Order:
         if images.logins:
             self._refuse_old_server()
         listed, unsealable = self._secrets.seal(manager, data, images.logins)
-        if listed := [*listed, *file.listed_options]:
-            data["options"] = listed
+        if listed or file.listed_options:
+            data["options"] = [*listed, *file.listed_options]
         self.access, self.remarks = draft.access, [*self._secrets.remarks(), *images.remarks, *draft.remarks]
         return reservation, [*problems, *images.problems, *unsealable]
 
     def _refuse_old_server(self) -> None:
-        probe = {"customer_tid": self.customer_tid, DATA: {"options": []}}
+        probe: dict[str, object] = {"customer_tid": self.customer_tid, DATA: {"options": []}}
         try:
             self._manager.reservation_register(reservation=probe, dry_run=True)
         except WorkloadManagerError as error:

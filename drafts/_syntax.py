@@ -143,7 +143,7 @@ NOTES = {
     "expiration_reservation": "How long it runs after it is registered, or its end: a date means 00:00 UTC that day.",
     "containers": """\
 What runs. Add variables to environment, and options such as name, command, files and healthcheck:
-`workloadmanager explain container` lists them. For another container, add an entry; you can leave out its ipaddress.""",
+`workloadmanager explain container` lists them. A further container can leave out its node_id and its network.""",
     "volumes": "Disks, of type SSD or HDD, that containers on the same node mount by their number or name.",
     "zdbs": "0-db namespaces. Anybody can use one without a password.",
     "kubernetes": "Machines of a cluster. Size 1 has 1 core, 2 GiB of memory and 50 GiB of disk, size 2 twice that.",

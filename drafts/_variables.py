@@ -17,7 +17,7 @@ def variables_in(text: str) -> list[str]:
     return [found["name"] for found in _REFERENCE.finditer(text) if found["name"]]
 
 
-def interpolate(text: str, variables: Mapping[str, str]) -> str:
+def interpolate(text: str, variables: Mapping[str, str], *, is_command: bool = False) -> str:
     """Replace ``${NAME}`` and ``${NAME:-default}`` by values, and ``$$`` by ``$``.
 
     ``$NAME`` stays, for the shell in the container. Errors never quote the text, which can be a secret.
@@ -40,7 +40,8 @@ def interpolate(text: str, variables: Mapping[str, str]) -> str:
     if missing:
         names, first = list(dict.fromkeys(missing)), missing[0]
         what = f"variable {first} is" if len(names) == 1 else f"variables {', '.join(names)} are"
-        raise InputError(f"the {what} not set: export {first}=…, or write $${{{first}}} to leave it to the container")
+        otherwise = f", or write $${{{first}}} to leave it to the shell in the container" * is_command
+        raise InputError(f"the {what} not set: export {first}=…{otherwise}")
     if re.search("[\ud800-\udfff]", result):
         raise InputError("has a value that is not UTF-8")
     return result

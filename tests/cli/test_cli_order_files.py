@@ -14,9 +14,9 @@ from world import World
 import workloadmanager
 from workloadmanager.amounts import size_in
 from workloadmanager.drafts import Order
-from workloadmanager.text_files import text_of
 from workloadmanager.errors import InputError, Problem
 from workloadmanager.signing import Key, seal
+from workloadmanager.text_files import text_of
 
 from .conftest import ALICE
 

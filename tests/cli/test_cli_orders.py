@@ -144,7 +144,8 @@ def test_every_mistake_has_its_line(register):
         ("env", "environment"),
         ("ram", "capacity.memory"),
         ("memory", "capacity.memory"),
-        ("cmd", "entrypoint"),
+        ("cmd", "command"),
+        ("health_check", "healthcheck"),
         ("networks", "network_connection"),
         ("entry-pont", "entrypoint"),
     ],
@@ -182,7 +183,7 @@ def test_what_is_missing_is_told_beside_what_is_wrong(register):
     assert [each["path"] for each in found] == ["customer_tid", "volumes[0].type", "containers[0].flits"]
 
 
-@pytest.mark.parametrize("name", ["name", "ports", "restart"])
+@pytest.mark.parametrize("name", ["labels", "ports", "privileged"])
 def test_no_field_is_guessed_where_none_fits(register, name):
     (problem,) = register(YAML.replace("interactive", name))["errors"]
     assert problem["message"] == "is not a field here; see workloadmanager explain containers"
