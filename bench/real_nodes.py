@@ -19,7 +19,7 @@ from world import World
 
 import workloadmanager
 from workloadmanager.node import Node, Options
-from workloadmanager.node._programs import inside
+from workloadmanager.node._process import enter_netns
 from workloadmanager.signing import Key, seal
 from workloadmanager.threebot import WorkloadManager
 
@@ -41,7 +41,7 @@ def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     folder.chmod(0o711)  # users of containers have to pass through
     run("ip", "netns", "add", SPACE)
     try:
-        with inside(f"/run/netns/{SPACE}"):  # the rules of the node's firewall are not for this machine
+        with enter_netns(f"/run/netns/{SPACE}"):  # the rules of the node's firewall are not for this machine
             yield from _measure(folder, min(rounds, CONTAINERS - 2))  # each round leaves a container
     finally:
         run("ip", "netns", "delete", SPACE)

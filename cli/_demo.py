@@ -24,9 +24,8 @@ from ..client import InProgress, NodeAgent, Workload, connect
 from ..drafts import complete, make_network
 from ..errors import Conflict, PermissionDenied, Unavailable, WorkloadManagerError
 from ..launcher import start
-from ..node import Machine, Options
+from ..node import Machine, Options, problems
 from ._entries import sign_reservation
-from ._node_checks import problems
 from ._text import Look, on_screen, paint
 
 PATIENCE = 30.0
@@ -100,7 +99,9 @@ class Node:
         self.calls = log_in(f"node:{self.key.node_id}", self.key)
         self.agent = NodeAgent(self.calls, key=self.key, deploy=self._deploy, delete=self._delete)
         unseal = partial(signing.unseal, self.key)
-        self.machine = Machine(self.key.node_id, unseal, Options(folder / name, root_size="100M")) if folder else None
+        self.machine = (
+            Machine(self.key.node_id, unseal, Options(folder / name, "100M", image_space="200M")) if folder else None
+        )
         self._begun: dict[str, Workload] = {}  # by global workload id, what is on the machine
         self.meanwhile: Callable[[], None] = lambda: None  # runs before the second workload is reported
         self.did: list[str] = []
@@ -255,7 +256,7 @@ class Story:
         self._step(south.name, f"deploys {did}")
         if south.machine:
             visitor, until = f"{self._reservation.id}-3", time.monotonic() + PATIENCE
-            while not (page := south.machine.logs.last(visitor)) and time.monotonic() < until:
+            while not (page := south.machine.logs.last_lines(visitor)) and time.monotonic() < until:
                 time.sleep(PAUSE)
             self._step("container", f"{visitor} on node south reads the page of the shop on node north: {page}")
 

@@ -8,24 +8,28 @@ import signal
 import sys
 import threading
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from ipaddress import IPv4Address, IPv6Network
+from ipaddress import IPv4Address, IPv6Network, ip_address, ip_network
 from pathlib import Path
 from shlex import join, quote
 from shutil import which
-from typing import Annotated, cast
+from typing import TYPE_CHECKING, Annotated, cast
 
-from typer import Option
+from typer import Argument, Exit, Option
 
 from ..amounts import address_in, size_in
-from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError
+from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError, printable
 from ._access import address_towards
 from ._command import NO_SETTINGS, Every, InFarm, command
-from ._lazy import client, drafts, host, server, signing
+from ._lazy import client, drafts, host, rules, server, signing
 from ._session import Session
 
-NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its journal and its disks.")]
+if TYPE_CHECKING:
+    from ..node import Options
+
+NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its volumes and images.")]
 NODE_FOLDER = Path("/var/lib/workloadmanager-node")
 """Not in /var/lib/workloadmanager: systemd gives all files there to the user of the server when that starts."""
 
@@ -33,13 +37,20 @@ CONNECTION = ("server", "login", "version", "clock", "folder", "rights", "owner"
 """The checks of a server or a store that are about the way to it, and not about its content."""
 KEY = "node"
 """The name of the node's key, in its folder."""
-LONGEST_PREFIX = 96  # so that containers hardly ever get the same address, which is made of their names
+MAX_PREFIX = 96  # so that containers hardly ever get the same address, which is made of their names
 INTERNET = ("203.0.113.1", "2001:db8::1")  # nothing is sent there; it only chooses an address of this machine
-PAUSE = 0.2  # seconds between two rounds of --once
+BEHIND_NAT = ("10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
+ONCE_INTERVAL = 0.2  # seconds between two rounds of --once
 
 LIMIT = "Offer at most this; by default all that the machine has, except for a reserve."
 ADDRESS = "Where other nodes and customers reach this machine; by default its address on the way to the internet."
 PUBLIC = "Give containers that ask for it a public address of this IPv6 range, as 2001:db8:1::/64."
+PRIVATE = (
+    "Warning: {} is a private address, so only customers in this LAN reach their containers. For others, forward UDP "
+    "2000 to 8999 to this machine, and give the router's public address with --address."
+)
+IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
+REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
 ZDB = "Offer 0-db, with this image."
 
 
@@ -49,8 +60,8 @@ def diagnose(session: Session, *, folder: NodeFolder = NODE_FOLDER) -> None:
 
     This starts a small container and removes it, and changes nothing else. The exit status is 1 if something is wrong.
     """
+    from ..node import examine
     from ._doctor import look_at_manager, report
-    from ._node_checks import examine
 
     use_files_of_caller(session)
     manager = [check for check in look_at_manager(session) if check.name in CONNECTION]
@@ -97,56 +108,71 @@ def run(
     address: Annotated[str, Option(metavar="ADDRESS", help=ADDRESS)] = "",
     public_ip6: Annotated[str, Option("--public-ip6", metavar="RANGE", help=PUBLIC)] = "",
     root_size: Annotated[str, Option(metavar="SIZE", help="The root file system of each container.")] = "2GiB",
+    image_space: Annotated[str, Option(metavar="SIZE", help=IMAGES)] = "",
+    allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None,
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = "",
     nameserver: Annotated[str, Option(metavar="ADDRESS", help="The name server of containers.")] = "",
     folder: NodeFolder = NODE_FOLDER,
     every: Every = 5,
     once: Annotated[bool, Option("--once", help="Poll once, wait until all is done, and exit.")] = False,
 ) -> None:
-    """Make this machine a node, until Ctrl-C: run containers, disks and networks that customers order.
+    """Make this machine a node, until Ctrl-C: run containers, volumes and networks that customers order.
 
     It needs root, podman and WireGuard; `node doctor` says what is missing. Containers go on running when it stops.
     When it starts again, also after a restart of the machine, it makes what is missing.
     """
-    from ..node import Node, Options
-    from ._key_files import Keyring
+    from ..node import Node, Options, problems
 
-    _refuse_problems(farm)
+    _refuse(problems(as_root=as_root()), farm)
     following = session.command_line("reservation new order.yaml")  # without the options that sudo needs
     use_files_of_caller(session)
-    place = folder.absolute()
-    place.mkdir(parents=True, exist_ok=True, mode=0o711)
-    offered = _offered(place, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
-    if nameserver:
-        wanted = "an IPv4 address; example: 192.0.2.53"
-        nameserver = str(address_in(nameserver, IPv4Address, wanted, path="--nameserver"))
-    size = f"{size_in(root_size, 'GiB', path='--root-size')}G"
-    options = Options(place, size, zdb_image, nameserver, _range(public_ip6) if public_ip6 else None)
-    keyring = Keyring(place)
-    keyring.ensure(KEY, no_passphrase=True)  # at the first start
-    key = keyring.get(KEY).open(KEY)
+    root, images = _gibibytes(root_size, "--root-size"), _gibibytes(image_space, "--image-space")
+    registries = tuple(map(_registry, allow_registry or ()))
+    options = Options(_folder(folder), root, zdb_image, _resolver(nameserver), _range(public_ip6), images, registries)
+    offered = _offered(options, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
+    key = _key_in(options.folder)
     session.with_resource(server.logging_to())
     manager = manager_for_node(session, key, farm)
     here = address or next(filter(None, map(address_towards, INTERNET)), "127.0.0.1")
     with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, every) as node:
+        _test_containers(session, options.folder, farm)
+        if not address and _is_behind_nat(here):
+            session.note(PRIVATE.format(here))
         try:
             node.report()
         except Unavailable:  # the server can be away, if the node knows its workloads
-            if not (place / "journal").exists():
+            if not (options.folder / "journal").exists():
                 raise
         say_that_it_polls(session, manager, node.node_id, farm, once=once, following=following)
         if not once:
             node.run(_stopped_by_signals())
             session.note("The containers go on running.")
             return
-        while node.run_once().in_progress:
-            time.sleep(PAUSE)
+        was_busy = True
+        while node.run_once().in_progress and (was_busy or node.is_busy):  # else all that is left waits for a failure
+            was_busy = node.is_busy
+            time.sleep(ONCE_INTERVAL)
 
 
-def _refuse_problems(farm: str) -> None:
-    from ._node_checks import problems
+@command("node podman", "-- ps", "--folder /srv/node -- images", shared=())
+def podman(
+    session: Session,  # noqa: ARG001 - every command gets it
+    arguments: Annotated[list[str], Argument(metavar="-- ARGS", help="What podman gets.")],
+    *,
+    folder: NodeFolder = NODE_FOLDER,
+) -> None:
+    """Run podman on the containers and images of this node, which `podman` alone does not see."""
+    from ..node import run_podman
 
-    if found := problems(as_root=as_root()):
+    if os.geteuid():
+        error = PermissionDenied("only root can see the containers of a node")
+        error.add_note(f"Next: {as_root()}")
+        raise error
+    raise Exit(run_podman(folder, arguments))
+
+
+def _refuse(found: Sequence[host.Check], farm: str) -> None:
+    if found:
         error = Unavailable(f"this machine cannot be a node yet: {'; '.join(check.sentence for check in found)}")
         for check in found:
             error.add_note(f"Next: {check.next}")  # whole: it can be a long command line to copy
@@ -154,21 +180,72 @@ def _refuse_problems(farm: str) -> None:
         raise error
 
 
-def _offered(folder: Path, *, cpu: int, memory: str, hdd: str, ssd: str) -> dict[str, int]:
-    """Return the capacity of this machine, but no more than the options allow."""
-    from ._node_checks import capacity_of
+def _test_containers(session: Session, folder: Path, farm: str) -> None:
+    """Refuse to offer a machine that cannot start containers. One that has workloads has to look after them."""
+    from ..node import check_containers_once
 
+    found = check_containers_once(folder)
+    if not any(folder.glob("workloads/*/")):
+        _refuse(found, farm)
+    for check in found:
+        session.note(f"Warning: {check.sentence}; {check.next}")
+
+
+def _is_behind_nat(address: str) -> bool:
+    return any(ip_address(address) in ip_network(cidr) for cidr in BEHIND_NAT)
+
+
+def _folder(folder: Path) -> Path:
+    os.umask(0o022)  # the users of containers have to pass through
+    folder.mkdir(parents=True, exist_ok=True, mode=0o711)
+    return folder.absolute()
+
+
+def _key_in(folder: Path) -> signing.Key:
+    from ._key_files import Keyring
+
+    keyring = Keyring(folder)
+    keyring.ensure(KEY, no_passphrase=True)  # at the first start
+    return keyring.get(KEY).open(KEY)
+
+
+def _offered(options: Options, *, cpu: int, memory: str, hdd: str, ssd: str) -> dict[str, int]:
+    """Return the capacity of this machine, but no more than the options allow."""
+    from ..node import capacity_of
+
+    capacity = capacity_of(options.folder, options.image_space)
     sizes = (("mru", "--memory", memory), ("hru", "--hdd", hdd), ("sru", "--ssd", ssd))
     limits = {name: size_in(text, "GiB", path=option) for name, option, text in sizes if text}
     limits |= {"cru": cpu} if cpu else {}
-    return {name: min(amount, limits.get(name, amount)) for name, amount in capacity_of(folder).items()}
+    if len(named := [kind for kind in ("hru", "sru") if limits.get(kind)]) == 1:  # virtual disks tell the wrong kind
+        capacity |= {"hru": 0, "sru": 0, named[0]: capacity["hru"] + capacity["sru"]}
+    return {name: min(amount, limits.get(name, amount)) for name, amount in capacity.items()}
 
 
-def _range(text: str) -> IPv6Network:
+def _gibibytes(text: str, option: str) -> str:
+    if text and not (size := size_in(text, "GiB", path=option)):
+        raise InputError("must be at least 1 GiB", path=option)
+    return f"{size}G" if text else ""
+
+
+def _registry(text: str) -> str:
+    registry = text.strip().lower().rpartition("://")[2].removesuffix("/")
+    if not rules.is_registry(registry):
+        raise InputError(f'"{printable(text)}" is not a registry; example: 10.0.0.5:5000', path="--allow-registry")
+    return registry
+
+
+def _resolver(text: str) -> str:
+    return text and str(address_in(text, IPv4Address, "an IPv4 address; example: 192.0.2.53", path="--nameserver"))
+
+
+def _range(text: str) -> IPv6Network | None:
+    if not text:
+        return None
     wanted = "a range of IPv6 addresses; example: 2001:db8:1::/64"
     found = address_in(text, partial(IPv6Network, strict=False), wanted, path="--public-ip6")
-    if found.prefixlen > LONGEST_PREFIX:
-        raise InputError(f"{found} is too small; at least a /{LONGEST_PREFIX} is needed", path="--public-ip6")
+    if found.prefixlen > MAX_PREFIX:
+        raise InputError(f"{found} is too small; at least a /{MAX_PREFIX} is needed", path="--public-ip6")
     return found
 
 

@@ -29,6 +29,7 @@ class Entry(msgspec.Struct):
     until: int = _NEVER  # not used; earlier versions delete the workload then
     pending: bool = True  # whether it still has to be reported
     result: dict[str, Any] | None = None  # the signed result to report; None for a deletion or after the report
+    data_json: str = ""  # of its last result
 
     def __repr__(self) -> str:
         """Leave out the workload, which has secrets."""
@@ -106,12 +107,13 @@ class Journal:
 
 
 @dataclass(slots=True)
-class Care:
+class RestartState:
     """What an agent remembers of a workload until it ends: above all, the attempts to start it again."""
 
     ended: bool = False  # whether it ran before; then it has to run for a whole pause to count as running again
     result: dict[str, Any] | None = None  # the report of the last attempt, if it succeeded
     restoring: bool = False  # whether it ran before the machine restarted; then it is no failure that it does not run
+    workload: Any = None  # that of its entry, as an object
     told: str = ""  # what its customer was told while it was in progress
     _since: float = 0.0  # the time of the last attempt, in seconds since 1970
     _pause: float = 0.0  # the seconds until the next one

@@ -15,12 +15,14 @@ from .. import signing
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError, in_words
 from ..rules import ResultState, embedded_text, parse_gwid
 from ..schema import brief, shown, to_dict
-from ._journal import Care, Entry, Journal
+from ._journal import Entry, Journal, RestartState
 
 logger = logging.getLogger(__name__)
 
-_LONGEST_PAUSE = 60.0  # seconds
-_SHORT_PAUSE = 0.5  # seconds between two rounds while something is in progress
+_MAX_BACKOFF = 60.0  # seconds
+_BUSY_INTERVAL = 0.5  # seconds between two rounds while something is in progress
+_BUSY_BACKOFF = 0.1  # when nothing has changed for long, the interval is this share of that time
+_MAX_MESSAGE = 1000  # characters in the message of a result
 _FINAL = (Conflict, InputError, NotFound, PermissionDenied)  # errors after which a report is not repeated
 
 
@@ -53,7 +55,7 @@ class Round:
 
 
 class NodeAgent:
-    """The agent of one node. ``docs/client.md`` says when it calls ``deploy``, ``delete``, ``check`` and ``replace``.
+    """The agent of one node. ``docs/client.md`` says when it calls ``deploy``, ``delete`` and the other functions.
 
     They run in the thread that calls `run` or `run_once`, once for each workload, in the order in which workloads
     depend on each other. ``client`` can also be the handle of a workload manager in this process. The ``key`` signs the
@@ -74,6 +76,7 @@ class NodeAgent:
         clock: Callable[[], float] = time.time,
         check: Callable[[Workload], str] | None = None,
         replace: Callable[[Workload], object] = lambda _: None,
+        describe: Callable[[Workload], object] = lambda _: None,
     ) -> None:
         if key is None and not node_id:
             raise InputError("give the key or the node_id of the node", path="node_id")
@@ -90,9 +93,10 @@ class NodeAgent:
         self._clock = clock
         self._check = check
         self._replace = replace
+        self._describe = describe
         self._leaving: set[str] = set()  # the workloads that the server wants to be deleted
         self._journal = Journal(journal, self._node_id)
-        self._cares = defaultdict(Care, {gwid: Care(restoring=True) for gwid in self.running})  # by global workload id
+        self._restarts = defaultdict(RestartState, {gwid: RestartState(restoring=True) for gwid in self.running})
         self._round = Round()
         self._error: WorkloadManagerError | None = None
 
@@ -128,15 +132,18 @@ class NodeAgent:
 
     def run(self, stop: threading.Event) -> None:
         """Repeat `run_once` until an event is set. While the server is down, pauses grow if there is no ``check``."""
-        longest = 1.0
+        longest, busy, busy_since = 1.0, list[str](), 0.0
         while not stop.is_set():
             try:
                 done = self.run_once()
-                pause, longest = min(self._interval, _SHORT_PAUSE) if done.in_progress else self._interval, 1.0
+                if done.in_progress != busy or done.reported:
+                    busy, busy_since = done.in_progress, time.monotonic()
+                soon = max(_BUSY_INTERVAL, (time.monotonic() - busy_since) * _BUSY_BACKOFF)
+                pause, longest = min(self._interval, soon) if busy else self._interval, 1.0
             except WorkloadManagerError as error:
                 logger.warning("node %s: %s", self._node_id, error)
                 pause = longest * random.uniform(0.5, 1)  # noqa: S311 - no secret
-                longest = min(2 * longest, self._interval if self._check else _LONGEST_PAUSE)
+                longest = min(2 * longest, self._interval if self._check else _MAX_BACKOFF)
             stop.wait(pause)
 
     def run_once(self) -> Round:
@@ -176,7 +183,7 @@ class NodeAgent:
             if not self._try("replaced", self._replace, _workload_of(entry)):
                 return
             del self._journal.workloads[gwid]
-            self._cares.pop(gwid, None)
+            self._restarts.pop(gwid, None)
             entry = None
         if not workload.to_delete:
             if entry is None:
@@ -192,49 +199,49 @@ class NodeAgent:
     def _deploy(self, workload: Workload) -> None:
         """Deploy a workload, for the first time or again."""
         gwid, now = workload.workload_id, self._clock()
-        entry, care = self._journal.workloads.get(gwid), self._cares[gwid]
-        care.result = None
+        entry, restart = self._journal.workloads.get(gwid), self._restarts[gwid]
+        restart.result = None
         try:
-            care.result = self._result(workload, data=self._deploy_one(workload))
+            restart.result = self._result(workload, data=self._deploy_one(workload))
         except InProgress as progress:
             self._tell(gwid, str(progress))
             return
         except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
-            if not care.is_hopeless():
+            if not restart.is_hopeless():
                 logger.warning("workload %s could not be deployed: %s", gwid, in_words(error))
                 self._record(workload, "failed", self._result(workload, failure=_text_of(error)))
             self._round.failed.append(gwid)
         else:
-            if entry is None or (entry.state == "failed" and not care.ended):
-                self._runs(workload, care)
+            if entry is None or (entry.state == "failed" and not restart.ended):
+                self._runs(workload, restart)
             if entry is None:
                 return
-        care.restoring = False
-        care.note(now)
+        restart.restoring = False
+        restart.note(now)
 
-    def _runs(self, workload: Workload, care: Care) -> None:
+    def _runs(self, workload: Workload, restart: RestartState) -> None:
         """Report that a workload runs, with the result of its last deployment."""
         logger.info("workload %s runs", workload.workload_id)
-        self._record(workload, "runs", care.result)
-        care.ended = False
+        self._record(workload, "runs", restart.result)
+        restart.ended = False
         self._round.deployed.append(workload.workload_id)
 
     def _tell(self, gwid: str, text: str) -> None:
         """Tell the customer once what a workload waits for. An older server does not know this call."""
         self._round.in_progress.append(gwid)
-        if text and self._cares[gwid].told != text:
-            self._cares[gwid].told = text
+        if text and self._restarts[gwid].told != text:
+            self._restarts[gwid].told = text
             with suppress(WorkloadManagerError, AttributeError):
                 self._client.workload_progress(gwid=gwid, message=text, node_id=self._node_id)
 
     def _look_after_all(self) -> None:
         """Start again what does not run."""
         for gwid, entry in list(self._journal.workloads.items()):
-            care = self._cares[gwid]
-            is_waiting = entry.state == "failed" and care.is_waiting(self._clock())
+            restart = self._restarts[gwid]
+            is_waiting = entry.state == "failed" and restart.is_waiting(self._clock())
             if self._check is None or entry.state == "deleted" or gwid in self._leaving or is_waiting:
                 continue
-            workload = _workload_of(entry)
+            workload = restart.workload = restart.workload or _workload_of(entry)
             try:
                 problem = self._check(workload)
             except InProgress:  # nobody knows yet
@@ -242,29 +249,37 @@ class NodeAgent:
                 continue
             except Exception as error:  # noqa: BLE001 - as above
                 problem = _text_of(error)
-            self._look_after(workload, entry, care, problem)
+            self._look_after(workload, entry, restart, problem)
 
-    def _look_after(self, workload: Workload, entry: Entry, care: Care, problem: str) -> None:
+    def _look_after(self, workload: Workload, entry: Entry, restart: RestartState, problem: str) -> None:
         gwid, now = workload.workload_id, self._clock()
-        if problem and entry.state == "runs" and not care.restoring:
+        if problem and entry.state == "runs" and not restart.restoring:
             logger.warning("workload %s does not run: %s", gwid, problem)
-            self._record(workload, "failed", self._result(workload, failure=brief(problem)))
-            care.ended = True
+            self._record(workload, "failed", self._result(workload, failure=_one_line(problem)))
+            restart.ended = True
         if not problem:
-            care.restoring = False
-        if care.is_waiting(now):
+            restart.restoring = False
+        if not problem and entry.state == "runs":
+            self._report_news(workload, entry)
+        if restart.is_waiting(now):
             return
-        if problem or (entry.state == "failed" and care.result is None):
+        if problem or (entry.state == "failed" and restart.result is None):
             self._deploy(workload)
         elif entry.state == "failed":
-            self._runs(workload, care)
+            self._runs(workload, restart)
         else:
-            care.forgive(now)
+            restart.forgive(now)
+
+    def _report_news(self, workload: Workload, entry: Entry) -> None:
+        """Report again on a workload that runs, if the facts about it have changed."""
+        data = self._describe(workload)
+        if data is not None and embedded_text(data) != entry.data_json:
+            self._record(workload, "runs", self._result(workload, data=data))
 
     def _result(self, workload: Workload, *, data: object = None, failure: str = "") -> dict[str, Any]:
         """Return the report of a deployment, signed in the form of 2020 (``docs/signatures.md``, "Results")."""
         state = int(ResultState.error if failure else ResultState.ok)
-        data_json = embedded_text(data)
+        data_json = embedded_text(self._describe(workload) if failure else data)
         result = {
             "category": str(workload.type),
             "workload_id": workload.workload_id,
@@ -295,8 +310,11 @@ class NodeAgent:
         self, workload: Workload, state: Literal["runs", "failed", "deleted"], result: dict[str, Any] | None = None
     ) -> None:
         """Save the new state of a workload before it is reported."""
-        self._cares[workload.workload_id].told = ""
-        self._journal.workloads[workload.workload_id] = Entry(to_dict(workload), state, result=result)
+        restart, data_json = self._restarts[workload.workload_id], result["data_json"] if result else ""
+        restart.told, restart.workload = "", None
+        self._journal.workloads[workload.workload_id] = Entry(
+            to_dict(workload), state, result=result, data_json=data_json
+        )
         self._journal.save()
 
     def _report(self, gwid: str) -> None:
@@ -320,7 +338,7 @@ class NodeAgent:
         entry.pending, entry.result = False, None
         if entry.state == "deleted" and is_final:
             del self._journal.workloads[gwid]
-            self._cares.pop(gwid, None)
+            self._restarts.pop(gwid, None)
 
 
 def _workload_of(entry: Entry) -> Workload:
@@ -335,10 +353,14 @@ def _turn_of(workload: Workload) -> int:
     return 0 if not workload.to_delete else 2 if str(workload.type) in ("network", "volume") else 1
 
 
+def _one_line(text: str) -> str:
+    return brief(" ".join(text.split()), _MAX_MESSAGE)
+
+
 def _text_of(error: Exception) -> str:
     """Return the text of an error in one line, or its type if it has none."""
     try:
-        text = brief(" ".join(str(error).split()))
+        text = _one_line(str(error))
     except Exception:  # noqa: BLE001 - the __str__ of a foreign error can fail
         text = ""
     return text or type(error).__name__

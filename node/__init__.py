@@ -1,5 +1,11 @@
-"""A real node on this machine: it runs workloads with podman, WireGuard and nftables (``docs/nodes.md``)."""
+"""A real node on this machine: it runs workloads with podman, WireGuard and nftables (``docs/nodes.md``).
 
-from ._machine import Machine, Node, Options
+Begin with `_machine`, which gives each workload a task in a thread. `_supervisor` has the life of a container.
+"""
 
-__all__ = ["Machine", "Node", "Options"]
+from ._checks import capacity_of, check_containers_once, examine, problems
+from ._machine import Machine, Options
+from ._node import Node
+from ._storage import run_podman
+
+__all__ = ["Machine", "Node", "Options", "capacity_of", "check_containers_once", "examine", "problems", "run_podman"]

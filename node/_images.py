@@ -1,101 +1,217 @@
-"""The images of containers: loading them, and removing those that nobody uses any more."""
+"""The images in the node's storage: pulling them, and removing those that no container uses.
+
+Each new container asks the registry, and then keeps the image that it got. So a moved tag reaches new reservations and
+never running ones, and a private image serves only those who may pull it.
+"""
 
 import json
-from collections import defaultdict
-from collections.abc import Mapping
-from contextlib import suppress
+import logging
+import platform
+import re
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from hashlib import sha256
 from pathlib import Path
-from threading import Lock
-from typing import Any, cast
+from tempfile import TemporaryDirectory
+from typing import Any
 
-from ._programs import QUICK, Podman, short
-from ._unit import Unit
+from ..rules import Healthcheck, RegistryLogin
+from ._podman import Podman, PodmanHangs
+from ._process import run
+from ._registries import PULL_TIMEOUT, Registries, full_name
+from ._storage import Storage
+from ._tasks import Task, Turns
+from ._workload import RECORD_FILE, Image, LocalWorkload, Record, read_record
+
+logger = logging.getLogger(__name__)
+
+ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}.get(platform.machine(), platform.machine())
+"""The processor of this machine, as images name it."""
 
 _SCHEME, _LOCAL = "docker://", "localhost/"
-_LOADED, _FOUND = ".loaded", ".found"
-"""The endings of the files that name the images in use: those loaded for an order, and those that were here before."""
-_HOLDER = (
-    *("--init", "--entrypoint", "/run/podman-init", "--user", "0", "--network", "none", "--cap-drop", "all"),
-    *("--image-volume", "ignore", "--no-healthcheck", "--log-driver", "none"),
-)
-"""The options of a container that runs nothing from its image, only podman's own program."""
-_LONGEST = 3600.0  # seconds that an image may take to load
+_ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
+_DURATIONS = {
+    "interval": "Interval",
+    "timeout": "Timeout",
+    "start_period": "StartPeriod",
+    "start_interval": "StartInterval",
+}
+"""Those of a health check, with their names in an image, which has nanoseconds."""
+_PULLS_PER_CUSTOMER = 3
+_MIN_FREE_SHARE = 0.05  # of the storage, which pulls leave free, so that the containers of others can start
+_PULL_ATTEMPTS = 3  # an image can be removed as unused in the moment after its pull
+_UNSAFE_ANNOTATIONS = ("org.systemd.", "run.oci.")  # podman hands them to the runtime, which obeys them as root
+
+
+def image_name(workload: LocalWorkload) -> str:
+    """Return the full name of the image of a container."""
+    address: str = workload.spec["flist"]
+    if not address.startswith(_SCHEME):
+        raise RuntimeError(f"this node takes images with addresses such as {_SCHEME}docker.io/library/nginx:1.27")
+    return full_name(address.removeprefix(_SCHEME))
+
+
+def image_from(found: Mapping[str, Any]) -> Image:
+    """Return an image, given what ``podman image inspect`` says of it."""
+    config = found.get("Config") or {}
+    check = found.get("Healthcheck") or config.get("Healthcheck") or {}
+    seconds = {field: max(check.get(name, 0), 0) / 1e9 for field, name in _DURATIONS.items()}
+    retries = max(check.get("Retries", 0), 0)
+    return Image(
+        id=found["Id"],
+        digest=found.get("Digest") or "",
+        entrypoint=tuple(config.get("Entrypoint") or ()),
+        command=tuple(config.get("Cmd") or ()),
+        env=tuple(config.get("Env") or ()),
+        user=config.get("User") or "",
+        ports=tuple(config.get("ExposedPorts") or ()),
+        volumes=tuple(config.get("Volumes") or ()),
+        healthcheck=Healthcheck(tuple(check.get("Test") or ()), retries=retries, **seconds),
+    )
 
 
 class Images:
-    """The images on this machine.
+    """Provides containers with their images. ``workloads`` is the folder in which their records name them."""
 
-    Images that were loaded for an order are removed with the last workload that uses them. Until then, a container that
-    only waits holds each image, as `podman system prune` removes those of which no container runs.
-    """
+    def __init__(self, storage: Storage, farmers: Podman, workloads: Path, allowed_registries: Sequence[str]) -> None:
+        self._storage, self._podman, self._farmers, self._workloads = storage, storage.podman, farmers, workloads
+        self._registries = Registries(storage, allowed_registries)
+        self._by_customer, self._by_name = Turns(_PULLS_PER_CUSTOMER), Turns(1)
+        self._lock = threading.Lock()  # images are not removed while one is written into a record
+        self._users: set[str] = set()  # the containers that have asked for the storage
+        self._pulls = 0
 
-    def __init__(self, node_id: str, folder: Path, podman: Podman) -> None:
-        self._node_id, self._folder, self._podman = node_id, folder, podman
-        self._used: dict[str, str] = {}  # the image of each container
-        self._loading: defaultdict[str, Lock] = defaultdict(Lock)
-        self._removing = Lock()
-        folder.mkdir(parents=True, exist_ok=True)
+    def hold_storage(self, workload: LocalWorkload) -> None:
+        """Open the storage, and keep it until `release`."""
+        with self._lock:
+            self._users.add(workload.name)
+            self._storage.open()
 
-    def use(self, unit: Unit) -> str:
-        """Keep the image of a container until `let_go`, and return its name for podman."""
-        address: str = unit.content["flist"]
-        if not address.startswith(_SCHEME):
-            raise RuntimeError(f"this node takes images with addresses such as {_SCHEME}docker.io/library/nginx:1.27")
-        name = self._used[unit.name] = address.removeprefix(_SCHEME)
-        return name
+    def provide(self, task: Task, record: Record, name: str, login: RegistryLogin | None = None) -> Image:
+        """See that the storage has the image of a container, and return it. A new container gets it into its record."""
+        if record.image and self._podman.inspect("image", record.image.id):
+            return record.image
+        task.set("pending", f"pulling the image {name}")
+        try:
+            with self._by_customer.take(task.workload.customer, task), self._by_name.take(name, task):
+                for _ in range(_PULL_ATTEMPTS):
+                    with self._pulling():
+                        image_id = self._fetch(task, record.image, name, login)
+                        if image := self._pin(task.workload, record, image_id):
+                            return image
+                raise RuntimeError("it was removed from the node meanwhile")
+        except PodmanHangs:
+            raise
+        except RuntimeError as error:
+            self.remove_unused()
+            if record.image:
+                advice = "a retry starts it anew, with the image that has this name now"
+                raise RuntimeError(f"its image {name} is gone from the node, and {error}; {advice}") from error
+            raise RuntimeError(f"the image {name} cannot be pulled: {error}") from error
 
-    def load(self, name: str) -> None:
-        """Load an image, unless it is on this machine. This can take long."""
-        with self._loading[name]:
-            with suppress(RuntimeError):
-                self._podman("image", "exists", "--", name, seconds=QUICK)
-                if not list(self._folder.glob(f"{short(name)}.*")):
-                    self._mark(name, _FOUND)
+    def release(self, workload: LocalWorkload) -> None:
+        """Remove what only a deleted container used: its image, and after the last container the storage."""
+        with self._lock:
+            self._users.discard(workload.name)
+            if not self._users and not any(self._workloads.glob(f"*/{RECORD_FILE}")):
+                self._storage.remove()
                 return
-            if name.startswith(_LOCAL):
-                raise RuntimeError(f"the image {name} is not on this node")
-            self._mark(name, _LOADED)  # first, so that it is removed after a crash, too
+        self.remove_unused()
+
+    def remove_unused(self) -> None:
+        """Remove the images that no record names, and the layers of pulls that did not finish."""
+        with self._lock:
+            if not self._storage.exists:
+                return
             try:
-                self._podman("pull", "--quiet", "--", f"{_SCHEME}{name}", seconds=_LONGEST)
+                self._storage.open()
+                if not self._pulls:
+                    self._name_orphan_layers()
+                records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILE}")))
+                stored = re.findall("[0-9a-f]{64}", self._podman("images", "--all", "--quiet", "--no-trunc"))
+                if unused := set(stored) - {record.image.id for record in records if record.image}:
+                    self._podman.slowly("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
             except RuntimeError as error:
-                raise RuntimeError(f"the image {name} cannot be loaded: {error}") from error
-        self._remove_unused()  # its order can be deleted by now
+                logger.warning("unused images could not be removed: %s", error)
 
-    def about(self, name: str) -> Mapping[str, Any]:
-        """Return what an image says of its containers: its ``Config``, where each part can be missing."""
-        text = self._podman("image", "inspect", "--format", "{{json .Config}}", "--", name)
-        return cast("Mapping[str, Any]", json.loads(text))
+    @contextmanager
+    def _pulling(self) -> Iterator[None]:
+        with self._lock:
+            self._pulls += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._pulls -= 1
 
-    def files(self, name: str) -> Path:
-        """Return the folder with the files of an image. They must not be changed."""
-        holder = self._holder(name)
-        with suppress(RuntimeError):  # it exists
-            self._podman("create", "--name", holder, *_HOLDER, "--", name, "-P")
-        self._podman("start", holder)
-        return Path(self._podman("mount", holder).strip())
+    def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> str:
+        """Get an image into the storage, and return its id."""
+        free_before = self._storage.free_share()
 
-    def let_go(self, unit: Unit) -> None:
-        """Remove the image of a container, if it was loaded for an order and nobody uses it any more."""
-        self._used.pop(unit.name, None)
-        self._remove_unused()
+        def watch() -> None:
+            task.raise_if_cancelled()
+            if self._storage.free_share() < min(_MIN_FREE_SHARE, free_before * 0.9):
+                raise RuntimeError("no space left")
 
-    def _remove_unused(self) -> None:
-        with self._removing:
-            for mark in self._folder.glob("*"):
-                name = mark.read_text(encoding="utf-8")
-                if name not in self._used.values() and self._loading[name].acquire(blocking=False):
-                    try:
-                        self._podman("rm", "--force", "--ignore", self._holder(name))
-                        with suppress(RuntimeError):  # the farmer's own containers can use it
-                            if mark.suffix == _LOADED:
-                                self._podman("image", "rm", "--", name)
-                        mark.unlink()
-                    finally:
-                        self._loading[name].release()
+        is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"
+        if is_farmers or pinned:
+            if found := self._farmers.inspect("image", pinned.id if pinned else name):
+                return self._copy_from_farmer(found["Id"], watch)
+            if name.startswith(_LOCAL):
+                raise RuntimeError("the farmer of this node has not built it")
+        if pinned:
+            repository = re.sub(r"(:[^/:@]+)?(@.*)?$", "", name, count=1)
+            return self._registries.pull(f"{repository}@{pinned.digest}", login, watch)
+        return self._registries.pull(name, login, watch)
 
-    def _mark(self, name: str, how: str) -> None:
-        """Write down that an image is in use, and how it came here."""
-        (self._folder / f"{short(name)}{how}").write_text(name, encoding="utf-8")
+    def _copy_from_farmer(self, image_id: str, watch: Callable[[], None]) -> str:
+        if self._podman.inspect("image", image_id):
+            return image_id
+        with TemporaryDirectory(dir=self._storage.downloads) as folder:
+            save = ("save", "--quiet", "--format", "docker-dir", "--output", f"{folder}/image", image_id)
+            run("podman", *save, timeout=PULL_TIMEOUT, watch=watch)
+            pull = ("pull", "--quiet", f"dir:{folder}/image")
+            return run("podman", *pull, timeout=PULL_TIMEOUT, env=self._podman.env, watch=watch).split()[-1]
 
-    def _holder(self, name: str) -> str:
-        return f"wm-image-{short(self._node_id, name)}"
+    def _pin(self, workload: LocalWorkload, record: Record, image_id: str) -> Image | None:
+        """Write an image into the record of a container, which keeps it from being removed; None if it is too late."""
+        with self._lock:
+            found = self._podman.inspect("image", image_id)
+            if found is None:
+                return None
+            if found["Architecture"] not in ("", ARCHITECTURE, _ALSO_RUNS.get(ARCHITECTURE)):
+                raise RuntimeError(f"it is made for {found['Architecture']}, but this node has {ARCHITECTURE}")
+            if unsafe := [name for name in found.get("Annotations") or () if name.startswith(_UNSAFE_ANNOTATIONS)]:
+                raise RuntimeError(f"its annotation {unsafe[0]} asks for privileges on the node")
+            record.image = image_from(found | {"Digest": record.image.digest} if record.image else found)
+            workload.save_record(record)
+            return record.image
+
+    def _name_orphan_layers(self) -> None:
+        """Make an image of the layers that failed pulls have left, because podman removes layers only with images."""
+        layers, images, containers = (self._storage.index(kind) for kind in ("layers", "images", "containers"))
+        by_id = {layer["id"]: layer for layer in layers}
+        used = {each.get(field) for each in (*layers, *images, *containers) for field in ("parent", "layer")}
+        used |= {layer for image in images for layer in image.get("mapped-layers", ())}
+        for layer in (each for each in layers if each["id"] not in used and "diff-digest" in each):
+            chain = [layer]
+            while parent := by_id.get(chain[0].get("parent")):
+                chain.insert(0, parent)
+            with TemporaryDirectory(dir=self._storage.downloads) as folder, suppress(RuntimeError):
+                _write_image(Path(folder), [(each["diff-digest"], each["diff-size"]) for each in chain])
+                self._podman("pull", "--quiet", f"dir:{folder}")
+
+
+def _write_image(folder: Path, layers: Sequence[tuple[str, int]]) -> None:
+    """Write an image that names layers by their digests and sizes, but lacks them: the storage has them already."""
+    kind, rootfs = "application/vnd.oci.image", {"type": "layers", "diff_ids": [digest for digest, _ in layers]}
+    config = json.dumps({"architecture": ARCHITECTURE, "os": "linux", "config": {}, "rootfs": rootfs}).encode()
+    config_hash = sha256(config).hexdigest()
+    manifest = {
+        "schemaVersion": 2,
+        "config": {"mediaType": f"{kind}.config.v1+json", "digest": f"sha256:{config_hash}", "size": len(config)},
+        "layers": [{"mediaType": f"{kind}.layer.v1.tar", "digest": digest, "size": size} for digest, size in layers],
+    }
+    (folder / config_hash).write_bytes(config)
+    (folder / "manifest.json").write_text(json.dumps(manifest), encoding="ascii")

@@ -1,207 +1,240 @@
-"""This machine as a node: it deploys, checks and deletes workloads, and tells the server what it has and offers."""
+"""This machine's workloads: the functions that a node agent calls to deploy, check and delete them."""
 
-import platform
-import time
+import logging
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv6Network
 from pathlib import Path
-from typing import Any
 
-from .. import signing
-from ..client import InProgress, NodeAgent, Round, Workload
-from ..errors import NotFound
+from ..client import InProgress, Workload
+from ..errors import WorkloadManagerError
+from ._api import Api
 from ._containers import Containers
-from ._firewall import GATE
+from ._dependencies import Dependencies, missing_volume
+from ._disks import GIB, bytes_in, make_passable, mount_disk, remove_folder, unmount
+from ._firewall import Firewall
 from ._images import Images
+from ._inherited import Inherited
 from ._logs import Logs
-from ._networks import Networks
-from ._programs import Jobs, Podman, short
-from ._unit import Unit, make_disk, remove_disk, unmount
+from ._networks import NetworkManager
+from ._podman import Podman
+from ._process import short_hash
+from ._storage import Storage, default_image_space
+from ._supervisor import Supervisor
+from ._tasks import Task, Tasks
+from ._wireguard import NodeHosts, find_endpoints, has_host_names, set_endpoints
+from ._workload import LocalWorkload
 
-_EVERY = 600.0  # seconds between two reports; a node that sends none counts as silent
-_OFTEN = 60.0  # seconds between two looks at the firewall: other programs that load rules can remove those of the node
-_FIRST_TEMPORARY = 32_768  # the first port that programs get for a short time
+logger = logging.getLogger(__name__)
+
+_RESOLVE_INTERVAL, _RESOLVE_BACKOFF = 300.0, 10.0  # seconds until the names of peers are looked up again
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
     """The farmer's choices for the workloads of a node."""
 
-    folder: Path  # has the journal, the disks and the output of containers
+    folder: Path  # has the journal, the volumes, the images and the logs
     root_size: str = "2G"  # the size of the root file system of each container
     zdb_image: str = ""  # the image of 0-db; without it, the node does not offer 0-db
-    nameserver: str = ""  # answers what containers ask for names; by default, the machine's own name server
+    nameserver: str = ""  # the DNS resolver of containers; by default that of the machine
     public_ip6: IPv6Network | None = None  # the range for public IPv6 addresses of containers, if there is one
+    image_space: str = ""  # the size of the file system for images; by default a fifth of the disk, up to 20 GiB
+    registries: tuple[str, ...] = ()  # on this machine or in its LAN, which customers can name: HOST or HOST:PORT
 
 
 class Machine:
-    """The workloads on this machine. Each step can be repeated, so that a node can go on after a crash."""
+    """The workloads on this machine. Each step can be repeated, so that a node can go on after a crash.
 
-    def __init__(self, node_id: str, unseal: Callable[[str], str], options: Options) -> None:
-        folder = options.folder.resolve()  # programs have another working folder, and podman compares paths as texts
-        self._node_id, self._options, self._folder = node_id, options, folder / "workloads"
-        self._folder.mkdir(parents=True, exist_ok=True, mode=0o711)  # users of containers have to pass through
-        self._jobs, podman = Jobs(), Podman()
-        self._images = Images(node_id, folder / "images", podman)
-        self.networks = Networks(node_id, unseal, options.nameserver, options.public_ip6)
-        self.logs, names = Logs(folder / "logs"), self._folder / "resolv.conf"
-        names.write_text(f"nameserver {GATE}\n", encoding="ascii")
-        parts = (podman, self._images, self.networks, self.logs)
-        self._containers = Containers(names, *parts, unseal, options.root_size)
+    The work runs in threads. Until it is done, `deploy` and `delete` raise `InProgress`. Call them from one thread.
+    ``hosts_of`` returns the addresses of another node, which may then be a WireGuard peer in the farmer's LAN.
+    """
+
+    def __init__(
+        self, node_id: str, unseal: Callable[[str], str], options: Options, hosts_of: NodeHosts | None = None
+    ) -> None:
+        folder = make_passable(options.folder.resolve())  # programs have another working folder
+        self._node_id, self._options, self._hosts_of = node_id, options, hosts_of
+        self._folder, self._tasks = make_passable(folder / "workloads"), Tasks()
+        self.firewall = Firewall(options.nameserver, has_public_addresses=options.public_ip6 is not None)
+        self.networks = NetworkManager(node_id, unseal, self.firewall, options.public_ip6)
+        self.logs = Logs(folder / "logs")
+        self._api, farmers = Api(self.logs), Podman()
+        storage = Storage(folder, bytes_in(options.image_space) if options.image_space else default_image_space(folder))
+        self._supervisor = Supervisor(
+            containers=Containers(storage.podman, unseal),
+            farmers_podman=farmers,
+            images=Images(storage, farmers, self._folder, options.registries),
+            inherited=Inherited(node_id, folder, farmers),
+            networks=self.networks,
+            dependencies=Dependencies(self._tasks, self.networks),
+            logs=self.logs,
+            unseal=unseal,
+            root_size=bytes_in(options.root_size),
+        )
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether work is going on. A container that waits for one that failed does not count."""
+        return any(task.state == "pending" and not _is_blocked(task) for task in self._tasks)
 
     def deploy(self, workload: Workload) -> Mapping[str, object]:
         """Make what is missing of a workload, and return facts about it."""
-        unit = self._unit(workload)
-        match str(workload.type):
-            case "network":
-                space = self.networks.make(unit)
-                self.logs.listen(space)
-                return {"subnet": space.gateway}
-            case "volume":
-                make_disk(unit.folder, f"{unit.content['size']}G", unit.first_user)
-                return {"volume_id": unit.gwid}
-            case "container":
-                image = self._images.use(unit)
-                disks = {each["mountpoint"]: self._disk_of(unit, each["volume_id"]) for each in unit.content["volumes"]}
-                run, load = partial(self._containers.run, unit, disks), partial(self._images.load, image)
-                return self._jobs.result(unit.name, "deploy", run, prepare=load, saying=f"loading the image {image}")
-            case "zdb" if self._options.zdb_image:
-                return self._jobs.result(unit.name, "deploy", partial(self._run_zdb, unit))
-        raise RuntimeError(f"this node does not offer {workload.type}")
+        local = self._local(workload)
+        task = self._tasks.get(local.name)
+        has_failed = task is not None and task.is_finished and task.state == "failed" and task.is_reported
+        if task is None or task.deletes or has_failed or (task.is_reported and self._drift(task)):
+            self._tasks.start(local, self._work_for(local))
+            raise InProgress
+        return self._outcome(task)
+
+    def check(self, workload: Workload) -> str:
+        """Return why a workload does not run, or an empty string. This runs no program, and takes no time."""
+        task = self._tasks.get(self._name(workload))
+        if task is None or task.deletes or task.state == "pending":
+            return "it is starting"
+        if (status := task.status)[0] == "failed":
+            return status[1]
+        task.is_reported = True
+        return self._drift(task)
+
+    def describe(self, workload: Workload) -> Mapping[str, object] | None:
+        """Return the present facts about a workload, also one that failed; None if there are none yet."""
+        task = self._tasks.get(self._name(workload))
+        return task.facts if task else None
 
     def delete(self, workload: Workload) -> None:
         """Delete a workload with its data, also one that is not there. What uses it stops."""
-        unit = self._unit(workload)
-        ending = f"delete {unit.user}"
-        match str(workload.type):
-            case "container" | "zdb":
-                self._jobs.result(unit.name, ending, partial(self._remove_container, unit))
-            case _ if self._jobs.has(ending):  # the containers that use it come first
-                raise InProgress
-            case "network":
-                self.logs.close(self.networks.remove(unit))
-            case "volume":
-                self._jobs.result(unit.name, "delete", partial(self._remove_volume, unit))
+        work = {"network": self._delete_network, "volume": self._delete_volume}
+        self._remove(workload, work.get(str(workload.type), self._supervisor.delete))
 
     def set_aside(self, workload: Workload) -> None:
-        """Delete a workload whose id belongs to another order now. Its disk is kept, and is not used any more."""
-        unit = self._unit(workload)
+        """Delete a workload whose id belongs to another reservation now. Its data is kept, and is not used any more."""
         if str(workload.type) in ("container", "network"):
             self.delete(workload)
         else:
-            self._containers.stop(unit)
-            unmount(unit.folder / "disk")
+            self._remove(workload, self._unmount)
 
-    def check(self, workload: Workload) -> str:
-        """Return why a workload does not run, or an empty text."""
-        unit = self._unit(workload)
-        if self._jobs.purpose_of(unit.name) not in ("", "check"):
-            return "it is starting"
-        match str(workload.type):
-            case "network":
-                return self.networks.problem_of(unit)
-            case "volume":
-                return "" if (unit.folder / "disk").is_mount() else "its disk is not there"
-        if not self._containers.has_process(unit):
-            return self._jobs.result(unit.name, "check", partial(self._containers.problem_of, unit))
-        return "" if self._containers.is_connected(unit) else "it is not connected to its network"
-
-    def _unit(self, workload: Workload) -> Unit:
-        gwid, user, created = workload.workload_id, str(workload.user), workload.created
+    def _name(self, workload: Workload) -> str:
         # After a backup was restored, ids are given again. With these names, nobody gets what belongs to others.
-        name = f"wm-{gwid}-{short(self._node_id, user, created)}"
-        return Unit(gwid, user, workload.content, name, self._folder / f"{gwid}.{user}.{created}")
+        return f"wm-{workload.workload_id}-{short_hash(self._node_id, workload.user, workload.created)}"
 
-    def _disk_of(self, unit: Unit, volume_id: str) -> Path:
-        """Return where a disk of the same customer is mounted. It can be of another order."""
-        for place in self._folder.glob(f"{volume_id}.{unit.user}.*/disk"):
-            if place.is_mount():
-                return place
-        raise RuntimeError(f"its disk {volume_id} is not on this node")
+    def _local(self, workload: Workload) -> LocalWorkload:
+        gwid, customer = workload.workload_id, str(workload.user)
+        folder = self._folder / f"{gwid}.{customer}.{workload.created}"
+        return LocalWorkload(gwid, str(workload.type), customer, workload.content, self._name(workload), folder)
 
-    def _remove_volume(self, unit: Unit) -> None:
-        self._containers.stop_users_of(unit.folder / "disk")
-        remove_disk(unit.folder)
+    def _work_for(self, workload: LocalWorkload) -> Callable[[Task], None]:
+        match workload.kind:
+            case "network":
+                return self._run_network
+            case "volume":
+                return _run_volume
+            case "container":
+                return self._supervisor.run_container
+            case "zdb" if self._options.zdb_image:
+                return partial(self._supervisor.run_zdb, image_name=self._options.zdb_image)
+        raise RuntimeError(f"this node does not offer {workload.kind}")
 
-    def _run_zdb(self, unit: Unit) -> Mapping[str, object]:
-        spaces = self.networks.of(unit.user)
-        if not spaces:
-            raise RuntimeError("a 0-db needs a network of its customer on this node: order one, too")
-        space = max(spaces, key=lambda each: each.reservation == unit.reservation)  # that of the same order, if any
-        return self._containers.run_zdb(unit, space, self._options.zdb_image)
+    @staticmethod
+    def _outcome(task: Task) -> Mapping[str, object]:
+        state, message = task.status
+        if state == "pending":
+            raise InProgress(message)
+        task.is_reported = True
+        if state == "failed":
+            raise RuntimeError(message)
+        return task.facts or {}
 
-    def _remove_container(self, unit: Unit) -> None:
-        self._containers.remove(unit)
-        self._images.let_go(unit)
+    def _drift(self, task: Task) -> str:
+        """Return what is missing of a workload whose task has brought it up."""
+        workload = task.workload
+        if task.state == "pending" or (task.is_finished and task.state == "failed"):
+            return ""
+        if workload.kind == "network":
+            return self.networks.check(workload)
+        if workload.kind == "volume":
+            return "" if (workload.folder / "disk").is_mount() else "it is not mounted"
+        return self.networks.check_attached(workload) if workload.kind == "container" and not task.is_finished else ""
+
+    def _remove(self, workload: Workload, work: Callable[[Task], None]) -> None:
+        local = self._local(workload)
+        task = self._tasks.get(local.name)
+        if task is None or not task.deletes or task.is_reported:
+            for user in self._users_of(local) if local.kind == "volume" else ():
+                self._tasks.start(user.workload, partial(self._stop_user, volume=local.gwid))
+            self._tasks.start(local, work, deletes=True)
+            raise InProgress
+        self._outcome(task)
+        self._tasks.forget(task)
+
+    def _users_of(self, volume: LocalWorkload) -> list[Task]:
+        """Return the tasks of the containers that mount a volume, but for jobs that are done, and deletions."""
+        own = [each for each in self._tasks if each.workload.customer == volume.customer and not each.deletes]
+        own = [each for each in own if not (each.is_finished and each.state == "ok")]
+        return [each for each in own if volume.gwid in (m["volume_id"] for m in each.workload.spec.get("volumes", ()))]
+
+    def _stop_user(self, task: Task, volume: str) -> None:
+        self._supervisor.stop(task)
+        raise RuntimeError(missing_volume(volume))
+
+    def _wait_for_containers(self, task: Task) -> None:
+        """Wait until the containers of the customer that are being deleted are gone: they use networks and volumes."""
+        own = [each for each in self._tasks if each.workload.customer == task.workload.customer and each.deletes]
+        leaving = [each for each in own if each.workload.kind in ("container", "zdb")]
+        task.wait_until(lambda: all(each.is_finished for each in leaving))
+
+    def _run_network(self, task: Task) -> None:
+        """Set up a network, and keep the endpoints of its peers up to date. Containers need not wait for these."""
+        workload = task.workload
+        netns, resource = self.networks.setup(workload), self.networks.resource_of(workload)
+        self._api.listen(netns)
+        task.facts, known = {"subnet": netns.gateway_cidr}, dict[str, str]()
+        task.set("pending")  # for the containers that wait
+        while netns.reservation_id == workload.reservation_id:  # else a newer reservation has the say
+            try:
+                found = find_endpoints(workload.spec, resource, self._hosts_of)
+            except WorkloadManagerError as error:
+                logger.warning("network %s waits for the addresses of other nodes: %s", workload.gwid, error)
+                task.sleep(_RESOLVE_BACKOFF)
+                continue
+            set_endpoints(netns.wireguard_interface, netns.path, dict(found.usable.items() - known.items()))
+            known = found.usable
+            task.facts = {"subnet": netns.gateway_cidr} | ({"not_called": found.in_lan[:32]} if found.in_lan else {})
+            if found.unresolved:
+                task.set("failed", f"the host name {found.unresolved[0]} of one of its peers cannot be resolved")
+            elif has_host_names(resource):
+                task.set("ok")
+            else:
+                return
+            task.sleep(_RESOLVE_BACKOFF if found.unresolved else _RESOLVE_INTERVAL)
+
+    def _delete_network(self, task: Task) -> None:
+        self._wait_for_containers(task)
+        self._api.close(self.networks.teardown(task.workload))
+
+    def _delete_volume(self, task: Task) -> None:
+        self._unmount(task)
+        remove_folder(task.workload.folder)
+
+    def _unmount(self, task: Task) -> None:
+        """Unmount the disk of a volume or of a 0-db, after all that uses it has stopped."""
+        if task.workload.kind == "volume":
+            self._wait_for_containers(task)
+            task.wait_until(lambda: all(each.is_finished for each in self._users_of(task.workload)))
+        else:
+            self._supervisor.stop(task)
+        unmount(task.workload.folder / "disk")
 
 
-class Node(NodeAgent):
-    """A node agent that runs workloads on this machine."""
+def _run_volume(task: Task) -> None:
+    workload = task.workload
+    mount_disk(workload.folder, workload.spec["size"] * GIB, workload.uid_base)
+    task.facts = {"volume_id": workload.gwid}
 
-    def __init__(
-        self,
-        manager: Any,  # noqa: ANN401 - `Client` or `WorkloadManager`
-        key: signing.Key,
-        farm: Callable[[], int],  # returns the id of its farm; the server can be away when the node starts
-        address: str,  # where other nodes and customers reach this machine
-        capacity: Mapping[str, int],  # ``cru`` virtual cores, and GiB of memory and disks: ``mru``, ``hru``, ``sru``
-        options: Options,
-        interval: float,  # seconds between two polls
-    ) -> None:
-        self._manager, self._farm, self._address = manager, farm, address
-        self._capacity, self._options = capacity, options
-        self._reported, self._refreshed, self._ports = -_EVERY, 0.0, list[int]()
-        self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options)
-        super().__init__(
-            manager,
-            key=key,
-            interval=interval,
-            journal=options.folder / "journal",
-            deploy=machine.deploy,
-            delete=self._delete,
-            check=machine.check,
-            replace=machine.set_aside,
-        )
 
-    def run_once(self) -> Round:
-        """Report what is new about this machine, then do what `NodeAgent` does."""
-        if time.monotonic() - self._refreshed >= _OFTEN:
-            self._machine.networks.refresh()
-            self._refreshed = time.monotonic()
-        try:
-            self.report()
-        finally:  # the workloads need care, also while the server is away
-            done = super().run_once()
-        return done
-
-    def report(self) -> None:
-        """Tell the server what this machine has and offers, every ten minutes."""
-        if time.monotonic() - self._reported >= _EVERY:
-            about = {"os_version": platform.platform(), "address": self._address, "uptime": int(time.monotonic())}
-            about |= {"node_id": self.node_id, "farm_id": self._farm()}
-            self._manager.nodes_add(node={**about, "total_resources": self._capacity})
-            kinds = ["container", "volume", "network", *["zdb"] * bool(self._options.zdb_image)]
-            public = self._options.public_ip6 is not None
-            with suppress(NotFound):  # an older server, which does not ask
-                self._manager.nodes_offer(node_id=self.node_id, kinds=kinds, images=["docker"], public_ip6=public)
-            self._reported = time.monotonic()
-        self._report_ports()
-
-    def _delete(self, workload: Workload) -> None:
-        """Delete a workload. The server hears of a free port first, so that the same can be ordered again at once."""
-        self._machine.delete(workload)
-        self._report_ports()
-
-    def _report_ports(self) -> None:
-        """Report which UDP ports programs on this machine use, its tunnels among them."""
-        lines = [
-            line for name in ("udp", "udp6") for line in Path("/proc/net", name).read_text("ascii").splitlines()[1:]
-        ]
-        used = {int(line.split()[1].rpartition(":")[2], 16) for line in lines}
-        ports = sorted(port for port in used if 0 < port < _FIRST_TEMPORARY)
-        if ports != self._ports:
-            self._manager.nodes_publish_wg_ports(node_id=self.node_id, ports=ports)
-            self._ports = ports
+def _is_blocked(task: Task) -> bool:
+    """Return whether a container waits for one that failed, also by way of others."""
+    other = task.waits_for()
+    return other is not None and (other.state == "failed" or _is_blocked(other))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from real_node import make_image, run
 
-from workloadmanager.node._programs import inside
+from workloadmanager.node._process import enter_netns
 
 _MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 _NAME = "local/site:1"
@@ -32,7 +32,7 @@ class ImageServer:
         self._folder = folder
         self.is_open, self.broken, self.asked = threading.Event(), 0, []
         self.is_open.set()
-        with inside(f"/run/netns/{space}"):
+        with enter_netns(f"/run/netns/{space}"):
             self._server = ThreadingHTTPServer((address, 0), lambda *words: _Handler(self, *words))
         self._server.daemon_threads = True
         host = f"{address}:{self._server.server_port}"

@@ -9,9 +9,9 @@ from tempfile import TemporaryDirectory
 import pytest
 from real_node import configure_podman, missing, until
 
-from workloadmanager.cli._node_checks import examine, problems
+from workloadmanager.node import examine, problems
 
-PROGRAMS = ("catatonit", "ip", "mkfs.ext4", "nft", "nsenter", "podman", "wg", "wireguard-go")
+PROGRAMS = ("catatonit", "ip", "mkfs.ext4", "nft", "podman", "setpriv", "wg", "wireguard-go")
 FILES = {
     "dev/loop-control": "",
     "dev/net/tun": "",

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from real_node import FAR, NEAR, missing, run, until
 
-from workloadmanager.node._programs import inside
+from workloadmanager.node._process import enter_netns
 
 
 @pytest.fixture
@@ -30,14 +30,14 @@ def test_threads_enter_and_leave_networks_independently(spaces):
         return Path("/proc/thread-self/ns/net").stat().st_ino
 
     def visit():
-        with inside(f"/run/netns/{spaces[1]}"):
+        with enter_netns(f"/run/netns/{spaces[1]}"):
             pass
         return here()
 
     home = here()
     with ThreadPoolExecutor(1) as other:
         other.submit(here).result()  # a thread begins where the one is that starts it
-        with inside(f"/run/netns/{spaces[0]}"):
+        with enter_netns(f"/run/netns/{spaces[0]}"):
             assert other.submit(visit).result() == home
     assert here() == home
 

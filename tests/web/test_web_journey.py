@@ -11,7 +11,7 @@ from real_node import Grid, make_image, until
 from receivers import serving_mail
 
 import workloadmanager
-from workloadmanager.node._programs import inside  # Python 3.11 has no function for this
+from workloadmanager.node._process import enter_netns  # Python 3.11 has no function for this
 from workloadmanager.server import Gedis, Http
 
 from .browsers import PHONE, chromium, download, expect, findings, join, open_page, read_code
@@ -31,7 +31,7 @@ class NewGrid(Grid):
         self.url = f"https://{host.address}"
         files = {"tls_certificate": CERTIFICATES / "certificate.pem", "tls_key": CERTIFICATES / "key.pem"}
         gedis = Gedis(listen=self.address, closed=True, **files)
-        with inside(f"/run/netns/{host.name}"):  # the threads that begin here stay there
+        with enter_netns(f"/run/netns/{host.name}"):  # the threads that begin here stay there
             self.mail = self._stack.enter_context(serving_mail())
             http = Http(listen=f"{self.url}:443", url=self.url, title="Valley grid", notify={"mail": self.mail.url})
             self.manager = self._stack.enter_context(
@@ -64,7 +64,7 @@ def browser(grid):
     settled = "ip -6 address show dev eth0 scope link -tentative"
     until(lambda: "inet6" in grid.laptop.run(*settled.split()), "the address of the link")
     with ExitStack() as stack:
-        with inside(f"/run/netns/{grid.laptop.name}"):
+        with enter_netns(f"/run/netns/{grid.laptop.name}"):
             started = stack.enter_context(chromium())
         yield started
 

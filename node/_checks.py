@@ -3,16 +3,23 @@
 import ctypes
 import os
 import re
+import stat
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
+from shlex import quote
 from shutil import disk_usage, which
-from tempfile import TemporaryDirectory
+from tempfile import mkdtemp
 
 from packaging.version import Version
 
+from ..errors import InputError
 from ..host import Check, State
+from ._disks import GIB, bytes_in
+from ._self_test import start_a_container
+from ._storage import MACHINE_SHARE, default_image_space, machine_settings, usable_disk
+from ._workload import FIRST_UID
 
 OK, WARNING, WRONG = State
 
@@ -23,20 +30,15 @@ PACKAGES = {
     "wireguard-go": "wireguard-go",
     "nft": "nftables",
     "ip": "iproute2",
-    "nsenter": "util-linux",
+    "setpriv": "util-linux",
     "mkfs.ext4": "e2fsprogs",
 }
 """The programs that a node runs, each with the package of Debian that has it."""
 HELPERS = "usr/libexec/podman"
 """Where podman looks for programs that are not on the PATH."""
 OLDEST_PODMAN = "4.3"
-GIB = 2**30
-OWN_MEMORY, OWN_SHARE = 1, 0.1
-"""What a machine keeps for itself: GiB of memory, and a share of the disk."""
-FIRST_USER = 2**31
-"""Customers' containers have user ids from here on."""
-PATIENCE = 20.0
-"""The seconds that a program may take."""
+OWN_MEMORY = 1  # GiB that the machine keeps for itself
+CHECK_TIMEOUT = 20.0  # seconds that a program may take
 UNSYNCHRONISED = 5  # what adjtimex returns then
 
 KERNEL = {
@@ -68,13 +70,14 @@ def problems(*, as_root: str, system: Path = Path("/")) -> list[Check]:
 
 
 def examine(folder: Path, *, as_root: str, system: Path = Path("/")) -> Iterator[Check]:
-    """Check what `problems` does and more, such as the folder for disks. This starts a container, and removes it."""
+    """Check what `problems` does and more, such as the node's folder. This starts a container, and removes it."""
     found = list(_quick_checks(as_root, system))
     yield from found
     if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
-        yield _container()
+        yield _container(Path(mkdtemp(prefix="workloadmanager-", dir="/var/tmp")).resolve())
         yield _firewall()
     yield from _users(system)
+    yield from _folder(folder)
     yield _space(folder)
     yield _clock()
 
@@ -95,7 +98,7 @@ def _quick_checks(as_root: str, system: Path) -> Iterator[Check]:
 def _run(*words: str) -> str:
     """Run a program, and return its output. An error has the last line that it wrote."""
     try:
-        done = subprocess.run(words, capture_output=True, text=True, errors="replace", timeout=PATIENCE, check=False)  # noqa: S603
+        done = subprocess.run(words, capture_output=True, text=True, errors="replace", timeout=CHECK_TIMEOUT)  # noqa: S603
     except subprocess.TimeoutExpired:
         raise RuntimeError(f"{words[0]} does not answer") from None
     except OSError as error:
@@ -155,38 +158,49 @@ def _users(system: Path) -> Iterator[Check]:
     """Check that no other containers get the user ids that those of customers have."""
     for name in ("etc/subuid", "etc/subgid"):
         with suppress(OSError):
-            for line in (system / name).read_text("utf-8").splitlines():
-                owner, first, number = line.split(":")
-                if int(first) + int(number) > FIRST_USER:
+            text = (system / name).read_text("utf-8", "replace")
+            for owner, first, number in re.findall(r"(?m)^\s*([^#:\s]+):([0-9]+):([0-9]+)", text):
+                if int(first) + int(number) > FIRST_UID:
                     sentence = f"containers of {owner} can have the same user ids as those of customers"
-                    yield Check("users", WARNING, sentence, f"keep the range of {owner} in /{name} below {FIRST_USER}")
+                    yield Check("users", WARNING, sentence, f"keep the range of {owner} in /{name} below {FIRST_UID}")
 
 
 def _space(folder: Path) -> Check:
     place = next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
     total, _, free = disk_usage(place)
-    sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for disks in {folder}"
-    if free < total * OWN_SHARE:
+    sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
+    if free < total * MACHINE_SHARE:
         advice = "free some space, or name a folder on another disk with --folder"
         return Check("space", WARNING, f"{sentence}, and a tenth is reserved for the machine", advice)
     return Check("space", OK, sentence)
 
 
-def _container() -> Check:
-    """Start a container with limits and users of its own. It needs no image: podman's own init is its program."""
-    users = f"0:{FIRST_USER}:65536"
-    words = ["--rm", "--replace", "--name", "workloadmanager-doctor", "--network", "none", "--init"]
-    words += ["--memory", "64m", "--cpus", "0.5", "--pids-limit", "16", "--uidmap", users, "--gidmap", users]
-    with TemporaryDirectory() as root:
-        for place in (Path(root), Path(root, "etc")):
-            place.mkdir(exist_ok=True)
-            os.chown(place, FIRST_USER, FIRST_USER)
-        try:
-            _run("podman", "run", *words, "--rootfs", root, "/run/podman-init", "--version")
-        except RuntimeError as error:
-            advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
-            return Check("container", WRONG, f"podman cannot start a container: {error}", advice)
-    return Check("container", OK, "podman starts containers with limits and users of their own")
+def _folder(folder: Path) -> Iterator[Check]:
+    for parent in filter(Path.exists, folder.resolve().parents):
+        if not parent.stat().st_mode & stat.S_IXOTH:
+            advice = f"name another folder with --folder, or: chmod o+x {quote(str(parent))}"
+            yield Check("folder", WRONG, f"the users of containers cannot pass through {parent}", advice)
+
+
+def _container(folder: Path) -> Check:
+    try:
+        start_a_container(folder)
+    except (RuntimeError, OSError) as error:
+        advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
+        return Check("container", WRONG, f"podman cannot start a container: {error}", advice)
+    return Check("container", OK, "podman starts containers with limits, users and a root of their own")
+
+
+def check_containers_once(folder: Path) -> list[Check]:
+    """Return why the node in a folder cannot start containers. It tries once for each podman, kernel and setting."""
+    stamp, setup = folder / "tested", f"{_podman().sentence}\n{os.uname().release}\n{machine_settings()}\n"
+    if stamp.exists() and stamp.read_text(encoding="utf-8") == setup:
+        return []
+    found = list(_folder(folder)) or [_container(folder.resolve() / "test")]
+    if found[0].state == WRONG:
+        return found
+    stamp.write_text(setup, encoding="utf-8")
+    return []
 
 
 def _firewall() -> Check:
@@ -210,12 +224,16 @@ def _clock() -> Check:
     return Check("clock", WARNING, "the clock is not synchronised", "apt-get install systemd-timesyncd")
 
 
-def capacity_of(folder: Path) -> dict[str, int]:
-    """Return the virtual cores, and the GiB of memory and disk, that this machine can offer with a folder for disks."""
+def capacity_of(folder: Path, image_space: str = "") -> dict[str, int]:
+    """Return the virtual cores, and the GiB of memory and disk, that a node with this folder can offer.
+
+    ``image_space`` is as in `Options`. The disk is for volumes and for the roots of containers.
+    """
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // GIB - OWN_MEMORY
-    total, _, free = disk_usage(folder)
-    ours = sum(image.stat().st_size for image in folder.glob("workloads/*/disk.img"))
-    disk, kind = int((free + ours - total * OWN_SHARE) // GIB), "hru" if _is_hard_disk(folder) else "sru"
+    images = bytes_in(image_space) if image_space else default_image_space(folder)
+    if images > (usable := usable_disk(folder)) and image_space:
+        raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
+    disk, kind = (usable - images) // GIB, "hru" if _is_hard_disk(folder) else "sru"
     return {"cru": os.cpu_count() or 1, "mru": max(memory, 0), "hru": 0, "sru": 0, kind: max(disk, 0)}
 
 

@@ -1,0 +1,113 @@
+"""The node's HTTP server in each customer network. It serves logs, as at ``http://10.20.1.1/7-2/log``.
+
+It has no login: whoever is in a network can read the logs of its containers, and nobody else.
+"""
+
+import asyncio
+import re
+import socket
+import threading
+from contextlib import ExitStack, suppress
+from functools import partial
+from pathlib import Path
+from urllib.parse import parse_qsl
+
+from ._logs import Logs, read_text, seek_last_lines
+from ._networks import Namespace
+from ._process import enter_netns
+
+_PORT = 80
+_MAX_READERS = 32  # at a time, in each network; twice as many are told so, and further ones are cut off
+_REQUEST_TIMEOUT = 10.0  # seconds
+_FOLLOW_INTERVAL = 0.3  # seconds between two looks for new lines
+_REQUEST = re.compile(r"GET /([0-9]+-[0-9]+)/log(?:\?(\S*))? HTTP/1")
+_HEAD = (
+    b"HTTP/1.1 %s\r\nContent-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"
+    b"Cache-Control: no-store\r\nConnection: close\r\n\r\n"
+)
+_UNKNOWN = b"This network has no container with these logs. Ask for /7-2/log, with ?lines=100 or ?follow.\n"
+
+
+class Api:
+    """Listens in each network at the node's own address there. Thread-safe."""
+
+    def __init__(self, logs: Logs) -> None:
+        self._logs, self._lock = logs, threading.Lock()
+        self._servers: dict[str, tuple[Namespace, str, asyncio.Server]] = {}  # with their addresses, by namespace name
+        self._loop = asyncio.new_event_loop()  # for all networks: a socket stays in the namespace where it was made
+        threading.Thread(target=self._loop.run_forever, name="api", daemon=True).start()
+
+    def listen(self, netns: Namespace) -> None:
+        """Answer in a network. Idempotent."""
+        with self._lock:
+            if (known := self._servers.get(netns.name)) and known[0] is netns and known[1] == netns.gateway:
+                return
+            self._close(netns.name)
+            with enter_netns(netns.path):
+                family = socket.AF_INET6 if ":" in netns.gateway else socket.AF_INET
+                # A program that is just starting can still hold the listener before this one.
+                listener = socket.create_server((netns.gateway, _PORT), family=family, reuse_port=True)
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)  # notices computers that went to sleep
+            answer = partial(_answer, self._logs.folder_of(netns.name), set())
+            start = asyncio.start_server(answer, sock=listener, limit=8192)
+            server = asyncio.run_coroutine_threadsafe(start, self._loop).result()
+            self._servers[netns.name] = netns, netns.gateway, server
+
+    def close(self, netns_name: str) -> None:
+        """Accept no more connections in a network."""
+        with self._lock:
+            self._close(netns_name)
+
+    def _close(self, netns_name: str) -> None:
+        if known := self._servers.pop(netns_name, None):
+            asyncio.run_coroutine_threadsafe(_stop(known[2]), self._loop).result()
+
+
+async def _stop(server: asyncio.Server) -> None:
+    server.close()
+
+
+async def _answer(
+    folder: Path, clients: set[asyncio.StreamWriter], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    if len(clients) >= 2 * _MAX_READERS:  # each one takes a file descriptor, also while it says nothing
+        writer.transport.abort()
+        return
+    clients.add(writer)
+    with suppress(OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+        head = await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), _REQUEST_TIMEOUT)
+        request = _REQUEST.match(head.decode(errors="replace"))
+        query = dict(parse_qsl(request[2] or "", keep_blank_values=True)) if request else {}
+        lines = query.get("lines", "0")
+        if len(clients) > _MAX_READERS:
+            writer.write(_HEAD % b"503 Service Unavailable" + b"Too many programs read logs in this network.\n")
+        elif request and (folder / request[1]).is_file() and re.fullmatch("[0-9]{1,6}", lines):
+            writer.write(_HEAD % b"200 OK")
+            await _send(folder / request[1], int(lines), reader if "follow" in query else None, writer)
+        else:
+            writer.write(_HEAD % b"404 Not Found" + _UNKNOWN)
+    writer.close()
+    with suppress(OSError):
+        await writer.wait_closed()  # it counts until its descriptor is closed
+    clients.discard(writer)
+
+
+async def _send(path: Path, lines: int, follower: asyncio.StreamReader | None, writer: asyncio.StreamWriter) -> None:
+    """Send the logs in a file, or only the last lines, and what comes later until the follower leaves."""
+    with ExitStack() as files:
+        file = files.enter_context(path.open("rb"))
+        if lines:
+            await asyncio.to_thread(seek_last_lines, file, lines)
+        while True:
+            is_current = path.samefile(f"/proc/self/fd/{file.fileno()}")  # before the end is read
+            while text := read_text(file):
+                writer.write(text)
+                await writer.drain()
+                await asyncio.sleep(0)  # a fast reader must not hold up the other networks
+            if not is_current:  # podman began a new file
+                files.close()
+                file = files.enter_context(path.open("rb"))
+            elif follower is None or follower.at_eof() or writer.is_closing():
+                return
+            else:
+                await asyncio.sleep(_FOLLOW_INTERVAL)

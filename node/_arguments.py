@@ -1,0 +1,115 @@
+"""What ``podman create`` gets for a container: its limits, its program, its environment and its files."""
+
+import json
+import os
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from ipaddress import ip_address
+from pathlib import Path
+
+from ..rules import File, WorkloadOptions, container_room
+from ._firewall import HOST_GATEWAY
+from ._workload import UIDS_PER_CUSTOMER, Image, LocalWorkload
+
+_MAX_PROCESSES = 4096
+_SHARES_PER_CORE = 1024
+_DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_SYSCTLS = ("net.ipv4.ip_unprivileged_port_start=0", f"net.ipv4.ping_group_range=0 {UIDS_PER_CUSTOMER - 1}")
+"""As under Docker, any user can bind port 80 and ping."""
+
+
+def normal_path(path: str) -> str:
+    return posixpath.normpath(f"/{path.lstrip('/')}")
+
+
+def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
+    """Yield the arguments that limit what a container can use, and what it can do."""
+    room, users = container_room(workload.spec["capacity"]), f"0:{workload.uid_base}:{UIDS_PER_CUSTOMER}"
+    # It may use its whole cores while the machine has time. When that is short, the shares count.
+    shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or room.cpu)
+    yield from ("--cpus", room.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)
+    yield from ("--memory", f"{room.memory}m", "--memory-swap", f"{room.memory}m")
+    yield from ("--uidmap", users, "--gidmap", users, "--network", "none")
+    for sysctl in _SYSCTLS:
+        yield from ("--sysctl", sysctl)
+
+
+def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> Iterator[object]:
+    """Yield the arguments that say what runs, and how."""
+    yield from ("--hostname", workload.hostname, "--entrypoint", json.dumps(_argv(workload, options, image)))
+    yield from ("--init",) if options.init else ()
+    for flag, value in (("--user", options.user), ("--workdir", options.working_dir), ("--shm-size", options.shm_size)):
+        yield from (flag, value) if value else ()
+    for text in options.tmpfs:
+        path, _, listed = text.partition(":")
+        known = [each for each in listed.split(",") if each and not each.startswith(("uid=", "gid="))]
+        # As under Docker, it is empty, and its files are not executable.
+        noexec = [] if {"exec", "noexec"} & {*known} else ["noexec"]
+        yield from ("--tmpfs", f"{path}:{','.join(dict.fromkeys([*known, *noexec, 'notmpcopyup']))}")
+
+
+def tmpfs_owners(options: WorkloadOptions) -> Iterator[tuple[str, int, int]]:
+    """Yield the path, user and group of each tmpfs that names an owner, which podman does not take."""
+    for text in options.tmpfs:
+        path, _, listed = text.partition(":")
+        if ids := {name: int(value) for name, value in re.findall(r"\b([ug]id)=([0-9]+)", listed)}:
+            yield path, ids.get("uid", 0) % UIDS_PER_CUSTOMER, ids.get("gid", 0) % UIDS_PER_CUSTOMER
+
+
+def mount_arguments(mounts: Mapping[str, Path]) -> Iterator[object]:
+    for target, source in mounts.items():
+        if ":" in target or "," in target:  # podman would read options behind them
+            raise RuntimeError(f"{target} cannot be a mount point on this node: it contains a colon or a comma")
+        yield from ("--volume", f"{source}:{target}")
+
+
+def _argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> list[str]:
+    """Return the program with its arguments. As under Docker, an entry point also clears the command of the image."""
+    try:
+        entrypoint = shlex.split(workload.spec["entrypoint"]) or options.entrypoint
+    except ValueError as error:
+        raise RuntimeError(f"its entry point is not a command: {error}") from error
+    command = options.command if options.command is not None else image.command if entrypoint is None else ()
+    argv = [*(image.entrypoint if entrypoint is None else entrypoint), *command]
+    if not argv:
+        raise RuntimeError("its image names no program; give it a command")
+    return argv
+
+
+def environment_of(workload: LocalWorkload, image: Image, secrets: Mapping[str, str]) -> dict[str, str]:
+    """Return all variables of a container. An entry of the image without a value is left out: podman would fill it."""
+    of_image = {name: value for name, equals, value in (each.partition("=") for each in image.env) if name and equals}
+    return {"PATH": _DEFAULT_PATH, **of_image, **workload.spec["environment"], **secrets}
+
+
+def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> dict[str, Path]:
+    """Write the small files of a container to its disk, and return them by their paths in it.
+
+    podman would keep some in /run, where a container could make them grow without a limit.
+    """
+    texts = {
+        "/etc/hosts": _hosts(workload),
+        "/etc/hostname": f"{workload.hostname}\n",
+        "/etc/resolv.conf": f"nameserver {HOST_GATEWAY}\n",
+        "/run/.containerenv": "",
+    }
+    files = {path: File(text.encode()) for path, text in texts.items()}
+    files |= {normal_path(path): file for path, file in options.files.items()}
+    sources = {}
+    for number, (path, file) in enumerate(files.items()):
+        source = sources[path] = disk / f"file-{number}"
+        if not source.exists() or source.stat().st_size != len(file.content) or source.read_bytes() != file.content:
+            source.write_bytes(file.content)
+        os.chown(source, workload.uid_base, workload.uid_base)
+        source.chmod(file.mode & 0o777)
+    return sources
+
+
+def _hosts(workload: LocalWorkload) -> str:
+    own = next((each["ipaddress"] for each in workload.spec["network_connection"]), "127.0.1.1")
+    names: dict[str, list[str]] = {"127.0.0.1": ["localhost"], "::1": ["localhost", "ip6-localhost", "ip6-loopback"]}
+    for address, listed in (*workload.spec.get("hosts", {}).items(), (own, [workload.hostname])):
+        names.setdefault(str(ip_address(address)), []).extend(listed)
+    return "".join(f"{address}\t{' '.join(listed)}\n" for address, listed in names.items())

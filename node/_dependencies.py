@@ -1,0 +1,100 @@
+"""What a container waits for before it starts: its networks, its volumes, and the containers of ``depends_on``."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from ._arguments import normal_path
+from ._networks import Namespace, NetworkManager
+from ._tasks import Task, Tasks
+
+T = TypeVar("T")
+
+_ARRIVAL_TIMEOUT = 10.0  # seconds in which the agent hands over all workloads of a poll, or of its journal
+_WAITING = {
+    "service_started": "waiting for {} to start",
+    "service_healthy": "waiting for {} to become healthy",
+    "service_completed_successfully": "waiting for {} to complete",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Dependencies:
+    """Each method waits in the thread of a task. Networks and volumes can be of another reservation of the customer."""
+
+    _tasks: Tasks
+    _networks: NetworkManager
+
+    def networks(self, task: Task) -> list[Namespace]:
+        """Return the networks of a container, in the order of its connections."""
+        find, names = self._networks.find, [each["network_id"] for each in task.workload.spec["network_connection"]]
+        return [
+            self._wait_for(task, partial(find, task.workload.customer, name), f"its network {name} is not on this node")
+            for name in names
+        ]
+
+    def any_network(self, task: Task) -> Namespace:
+        """Return a network of the customer for a 0-db: that of the same reservation, if there is one."""
+        workload = task.workload
+
+        def find() -> Namespace | None:
+            namespaces = (
+                [] if self._is_preparing(workload.customer) else self._networks.list_by_customer(workload.customer)
+            )
+            return max(namespaces, key=lambda each: each.reservation_id == workload.reservation_id, default=None)
+
+        return self._wait_for(task, find, "a 0-db needs a network of its customer on this node: order one, too")
+
+    def volumes(self, task: Task) -> dict[str, Path]:
+        """Return where the volumes of a container are mounted on this machine, by their mount points in it."""
+        found = {}
+        for mount in task.workload.spec["volumes"]:
+            find = partial(self._volume, task.workload.customer, mount["volume_id"])
+            found[normal_path(mount["mountpoint"])] = self._wait_for(task, find, missing_volume(mount["volume_id"]))
+        return found
+
+    def wait_for_containers(self, task: Task) -> None:
+        """Wait for the containers of ``depends_on``, however long that takes: those that failed are tried again."""
+        for name, condition in task.workload.options.depends_on.items():
+            task.waits_for = partial(self._sibling, task, name)
+            task.set("pending", _WAITING[condition].format(name))
+            task.wait_until(partial(self._is_met, task, name, condition))
+        task.waits_for = lambda: None
+
+    def _wait_for(self, task: Task, find: Callable[[], T | None], otherwise: str) -> T:
+        if not task.wait_until(find, _ARRIVAL_TIMEOUT):
+            task.wait_until(lambda: find() or not self._is_preparing(task.workload.customer))
+        if (found := find()) is None:
+            raise RuntimeError(otherwise)
+        return found
+
+    def _is_preparing(self, customer: str) -> bool:
+        """Return whether a network or a volume of a customer is being set up."""
+        own = (each for each in self._tasks if each.workload.customer == customer and not each.deletes)
+        return any(each.state == "pending" and each.workload.kind in ("network", "volume") for each in own)
+
+    def _volume(self, customer: str, gwid: str) -> Path | None:
+        for each in self._tasks:
+            if (each.workload.kind, each.workload.customer, each.workload.gwid) == ("volume", customer, gwid):
+                return each.workload.folder / "disk" if each.state == "ok" and not each.deletes else None
+        return None
+
+    def _sibling(self, task: Task, name: str) -> Task | None:
+        """Return the task of the container that has a name in the same reservation."""
+        own = task.workload.customer, task.workload.reservation_id
+        siblings = (each for each in self._tasks if (each.workload.customer, each.workload.reservation_id) == own)
+        return next((each for each in siblings if each.workload.options.name == name and not each.deletes), None)
+
+    def _is_met(self, task: Task, name: str, condition: str) -> bool:
+        other = self._sibling(task, name)
+        if other is None:
+            return False
+        if condition == "service_started":
+            return other.has_started and not (other.is_finished and other.state == "failed")
+        return other.state == "ok" and (condition == "service_healthy" or other.is_finished)
+
+
+def missing_volume(gwid: str) -> str:
+    return f"its volume {gwid} is not on this node"

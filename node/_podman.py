@@ -1,0 +1,79 @@
+"""The command podman, for the node's own storage or for the farmer's."""
+
+import json
+import os
+import threading
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from ._process import COMMAND_TIMEOUT, CommandTimeout, run
+
+QUERY_TIMEOUT = 20.0  # seconds for a question that needs no work
+
+_AT_ONCE = threading.Semaphore(2 * (os.cpu_count() or 1))
+"""More commands at once only wait for podman's locks, until they time out."""
+
+
+class PodmanHangs(CommandTimeout):
+    """podman did not answer. That is no failure of a workload, which waits for it."""
+
+
+class ContainerState(NamedTuple):
+    """What podman knows of a container."""
+
+    status: str = ""  # such as running or exited; empty if there is no such container
+    pid: int = 0
+    conmon_pid: int = 0
+    exit_code: int | None = None  # None unless its program has ended by itself, as opposed to with the machine
+    is_out_of_memory: bool = False
+    layer: Mapping[str, str] = {}  # the folders of its overlay
+
+    @property
+    def is_running(self) -> bool:
+        return self.status in ("running", "paused")
+
+
+class Podman:
+    """Runs podman. ``env`` is its whole environment, which chooses the storage; by default it is the farmer's."""
+
+    def __init__(self, env: Mapping[str, str] | None = None) -> None:
+        self.env = env
+
+    def __call__(self, *argv: object, timeout: float = COMMAND_TIMEOUT, stdin: str = "") -> str:
+        """Run a short command, and return its output."""
+        with _AT_ONCE:
+            return self.slowly(*argv, timeout=timeout, stdin=stdin)
+
+    def slowly(self, *argv: object, timeout: float = COMMAND_TIMEOUT, stdin: str = "") -> str:
+        """Run a command that mostly waits, as for a program to stop. It keeps no other command waiting."""
+        try:
+            return run("podman", *argv, timeout=timeout, stdin=stdin, env=self.env)
+        except CommandTimeout as error:
+            raise PodmanHangs(str(error)) from None
+
+    def inspect(self, kind: str, name: str) -> dict[str, Any] | None:
+        """Return all about a ``container`` or an ``image``, or None if there is none."""
+        try:
+            found: dict[str, Any] = json.loads(self(kind, "inspect", "--", name, timeout=QUERY_TIMEOUT))[0]
+        except ValueError as error:
+            raise RuntimeError(f"podman does not answer with JSON: {error}") from error
+        except RuntimeError as error:
+            if not any(words in str(error).lower() for words in ("no such", "not known")):
+                raise
+            return None
+        return found
+
+    def state(self, name: str) -> ContainerState:
+        found = self.inspect("container", name)
+        if found is None:
+            return ContainerState()
+        state = found["State"]
+        has_ended = state["Status"] in ("exited", "stopped") and not state["FinishedAt"].startswith("0001-")
+        return ContainerState(
+            status=state["Status"],
+            pid=state["Pid"],
+            conmon_pid=state.get("ConmonPid", 0),
+            exit_code=state["ExitCode"] if has_ended else None,
+            is_out_of_memory=state["OOMKilled"],
+            layer=(found.get("GraphDriver") or {}).get("Data") or {},
+        )

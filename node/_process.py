@@ -1,0 +1,123 @@
+"""Runs the programs that a node needs, such as podman, mount and nft, also in other network namespaces."""
+
+import ctypes
+import subprocess
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from hashlib import sha256
+from pathlib import Path
+from typing import BinaryIO
+
+CURRENT_NETNS = "/proc/thread-self/ns/net"
+COMMAND_TIMEOUT = 60.0  # seconds
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+_CLONE_NEWNET = 0x40000000
+_WATCH_INTERVAL = 0.05  # seconds between two calls of ``watch``
+_WORKING_FOLDER = "/proc"
+"""Nobody can create files there. conmon writes ``oom`` into its working folder if a container runs out of memory."""
+
+
+class CommandTimeout(RuntimeError):
+    """A program did not end in time, and was killed."""
+
+
+def spawn(
+    argv: Iterable[object],
+    *,
+    env: Mapping[str, str] | None = None,
+    gid: int | None = None,
+    stderr: int = subprocess.PIPE,
+) -> subprocess.Popen[bytes]:
+    """Start a program with pipes. It ends with the calling thread, so that the next agent does not work beside it."""
+    group = () if gid is None else (f"--regid={gid}", "--keep-groups")
+    command = ["setpriv", *group, "--pdeathsig", "TERM", "--", *map(str, argv)]
+    pipe = subprocess.PIPE
+    return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=stderr, cwd=_WORKING_FOLDER, env=env, umask=0o022)  # noqa: S603
+
+
+def run(
+    *argv: object,
+    timeout: float = COMMAND_TIMEOUT,
+    stdin: str = "",
+    env: Mapping[str, str] | None = None,
+    gid: int | None = None,
+    watch: Callable[[], None] | None = None,
+) -> str:
+    """Run a program, and return its output.
+
+    Args:
+        argv: the program and its arguments.
+        timeout: in seconds; then it raises `CommandTimeout`.
+        stdin: its input.
+        env: its whole environment; by default that of the node.
+        gid: its group; by default that of the node.
+        watch: is called again and again while the program runs. If it raises, the program is killed.
+
+    Raises:
+        RuntimeError: it failed. The message is the line of its output that tells why.
+    """
+    deadline, data = time.monotonic() + timeout, stdin.encode() or None
+    with spawn(argv, env=env, gid=gid) as process:
+        try:
+            while (output := _output_of(process, data, _WATCH_INTERVAL if watch else timeout)) is None:
+                if time.monotonic() >= deadline:
+                    raise CommandTimeout(f"{argv[0]} did not answer within {timeout:g} seconds")
+                data = None
+                if watch:
+                    watch()
+        except BaseException:
+            process.kill()
+            raise
+    stdout, stderr = (each.decode(errors="replace") for each in output)
+    if process.returncode:
+        lines = [line.strip() for line in stderr.splitlines() if line.strip()] or [f"{argv[0]} failed"]
+        message = next((line for line in reversed(lines) if "Error: " in line), lines[-1])  # nft goes on with its rules
+        raise RuntimeError(message.rpartition("Error: ")[2][-500:])
+    return stdout
+
+
+def _output_of(process: subprocess.Popen[bytes], data: bytes | None, timeout: float) -> tuple[bytes, bytes] | None:
+    try:
+        return process.communicate(data, timeout)
+    except subprocess.TimeoutExpired:
+        return None
+
+
+def short_hash(*parts: object) -> str:
+    """Return ten characters that differ for other parts. Names of interfaces have at most 15."""
+    return sha256("/".join(map(str, parts)).encode()).hexdigest()[:10]
+
+
+@contextmanager
+def enter_netns(path: str) -> Iterator[None]:
+    """Move this thread, and the programs that it starts, into a network namespace."""
+    with Path(CURRENT_NETNS).open("rb") as before, Path(path).open("rb") as there:
+        _setns(there)
+        try:
+            yield
+        finally:
+            _setns(before)
+
+
+def _setns(namespace: BinaryIO) -> None:
+    if LIBC.setns(namespace.fileno(), _CLONE_NEWNET):  # Python has it since 3.12
+        raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
+
+
+def ip(command: str, netns_path: str = CURRENT_NETNS) -> str:
+    """Run a command of ``ip``, and return its output. To add what exists is no error."""
+    try:
+        with enter_netns(netns_path):
+            return run("ip", *command.split())
+    except RuntimeError as error:
+        if "File exists" in str(error):
+            return ""
+        raise
+
+
+def ip_batch(commands: Iterable[str], netns_path: str = CURRENT_NETNS) -> None:
+    """Run many commands of ``ip`` in one process. The first error ends them."""
+    with enter_netns(netns_path):
+        run("ip", "-batch", "-", stdin="".join(f"{command}\n" for command in commands))

@@ -1,0 +1,227 @@
+"""The life of a container on this node, from the pull of its image until it is deleted.
+
+Each function here is the work of one `Task`, and can begin at any point: with nothing, after a crash of the agent, or
+after a restart of the machine.
+"""
+
+import os
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+from ..rules import WorkloadOptions, unseal_options
+from ._containers import Containers, remove_container, remove_secrets
+from ._dependencies import Dependencies
+from ._disks import mount_disk, remove_folder
+from ._images import Images, image_name
+from ._inherited import Inherited
+from ._logs import Logs
+from ._networks import NetworkManager
+from ._podman import ContainerState, Podman, PodmanHangs
+from ._probes import healthcheck_of
+from ._tasks import Task, Turns
+from ._watcher import Watcher, describe_end, is_shutting_down, report_of
+from ._workload import Image, LocalWorkload, Record
+from ._zdb import is_configured, start_zdb, zdb_facts
+
+_STARTS_PER_CUSTOMER, _STOPS_PER_CUSTOMER, _CHECKS_PER_CUSTOMER = 2, 8, 4  # at once, so that others get their turn
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+_NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
+
+
+@dataclass(slots=True)
+class Supervisor:
+    """Runs and removes containers and 0-db."""
+
+    containers: Containers
+    farmers_podman: Podman
+    images: Images
+    inherited: Inherited
+    networks: NetworkManager
+    dependencies: Dependencies
+    logs: Logs
+    unseal: Callable[[str], str]
+    root_size: int  # bytes
+    _starts: Turns = field(default_factory=partial(Turns, _STARTS_PER_CUSTOMER))
+    _stops: Turns = field(default_factory=partial(Turns, _STOPS_PER_CUSTOMER))
+    _checks: Turns = field(default_factory=partial(Turns, _CHECKS_PER_CUSTOMER))
+
+    def run_container(self, task: Task) -> None:
+        """Start a container unless it runs, and watch it. Raise why it ended, unless it is a job that is done."""
+        workload = task.workload
+        record, state = self._look_up(task)
+        task.facts = report_of(workload, record)
+        if not state.is_running and self._is_over(workload, record, state):
+            return self._finish_job(task, record)
+        options = unseal_options(workload.options, self.unseal, workload.spec)
+        if state.is_running:
+            namespaces = self.dependencies.networks(task)
+            with self._starts.take(workload.customer, task):
+                addresses = self.networks.attach(workload, namespaces, state.pid)
+        else:
+            state, addresses = self._start(task, record, state, options)
+        task.has_started = True
+        # Version 0.1 did not run health checks, and an upgrade changes nothing for a container that runs.
+        image = Image("") if record.is_inherited or not record.image else record.image
+        check = healthcheck_of(options.healthcheck, image.healthcheck)
+        with self._process(state) as pidfd:
+            watcher = Watcher(task, record, self._podman_of(record), state.pid, addresses, self._checks)
+            watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
+        state = self._state_after_end(workload, record)
+        if self._is_over(workload, record, state):
+            return self._finish_job(task, record)
+        raise RuntimeError(self._why_it_ended(workload, record, state))
+
+    def run_zdb(self, task: Task, image_name: str) -> None:
+        """Start a 0-db unless it runs, and raise why it ended."""
+        workload = task.workload
+        record, state = self._look_up(task)
+        netns = self.dependencies.any_network(task)
+        is_there = state.is_running and Path(netns.path).samefile(f"/proc/{state.pid}/ns/net")
+        if not (is_there and is_configured(workload)):
+            self.images.hold_storage(workload)
+            image = self.images.provide(task, record, image_name)
+            self._remove(workload, record, state)
+            log_file = self.logs.create(netns.name, workload.gwid)
+            record.is_inherited, record.log_offset = False, log_file.stat().st_size
+            workload.save_record(record)
+            start_zdb(self.containers, workload, image, netns, log_file, self.unseal)
+            state = self.containers.podman.state(workload.name)
+        with self._process(state) as pidfd:
+            task.facts = zdb_facts(workload, netns)
+            task.set("ok")
+            if pidfd is not None:
+                task.sleep(None, pidfd=pidfd)
+        raise RuntimeError(self._why_it_ended(workload, record, self._state_after_end(workload, record)))
+
+    def stop(self, task: Task) -> None:
+        """Stop a container, and remove it from podman. Its disk stays."""
+        workload = task.workload
+        if record := workload.load_record() or self.inherited.adopt(workload):
+            if not record.is_inherited:
+                self.images.hold_storage(workload)
+            with self._stops.take(workload.customer, task):
+                self._remove(workload, record, self._podman_of(record).state(workload.name))
+                remove_secrets(self._podman_of(record), workload.name)
+
+    def delete(self, task: Task) -> None:
+        """Stop a container, and delete its root file system, its logs, and its image if no other one uses that."""
+        workload = task.workload
+        self.stop(task)
+        self.networks.remove_public_address(workload.name)
+        self.logs.remove(workload.gwid)
+        remove_folder(workload.folder)
+        self.images.release(workload)
+        self.inherited.clean_up()
+
+    def _look_up(self, task: Task) -> tuple[Record, ContainerState]:
+        workload = task.workload
+        with self._starts.take(workload.customer, task):
+            record = workload.load_record() or self.inherited.adopt(workload) or Record()
+            if not record.is_inherited:
+                self.images.hold_storage(workload)
+            return record, self._podman_of(record).state(workload.name)
+
+    def _start(
+        self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions
+    ) -> tuple[ContainerState, dict[str, str]]:
+        """Create a container anew and start it. Return its state, and its addresses."""
+        workload, had_image = task.workload, record.image is not None
+        self.images.hold_storage(workload)
+        image = self.images.provide(task, record, image_name(workload), options.registry_login)
+        task.facts = report_of(workload, record)
+        self.dependencies.wait_for_containers(task)
+        task.set("pending")
+        namespaces, volumes = self.dependencies.networks(task), self.dependencies.volumes(task)
+        with self._starts.take(workload.customer, task):
+            self._remove(workload, record, old)
+            disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
+            if record.is_inherited:
+                self.inherited.convert_root(workload, disk, has_same_image=had_image)
+                record.is_inherited = False
+                workload.save_record(record)
+                self.inherited.clean_up()
+            log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
+            with _program_errors():
+                state = self.containers.prepare(
+                    workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file
+                )
+                addresses = self.networks.attach(workload, namespaces, state.pid)
+                record.is_prepared, record.log_offset = True, log_file.stat().st_size
+                record.boot_id = _BOOT_ID.read_text(encoding="ascii")
+                workload.save_record(record)
+                self.containers.start(workload)
+        return state, addresses
+
+    def _remove(self, workload: LocalWorkload, record: Record, state: ContainerState) -> None:
+        remove_container(self._podman_of(record), workload.name, state)
+        if record.is_inherited:
+            remove_secrets(self.farmers_podman, workload.name)
+
+    def _is_over(self, workload: LocalWorkload, record: Record, state: ContainerState) -> bool:
+        """Return whether a container is a job that does not run again, and write down how it ended."""
+        policy = workload.options.restart
+        if record.is_done or record.failure or policy == "always" or state.exit_code is None:
+            return record.is_done or bool(record.failure)
+        # A shutdown stops all programs, and a server then ends with code 0, too.
+        is_interrupted = record.boot_id != _BOOT_ID.read_text(encoding="ascii") or is_shutting_down()
+        if state.exit_code == 0 and (policy == "no" or not is_interrupted):
+            record.is_done = True
+        elif policy == "no" and not is_interrupted:
+            record.failure = self._why_it_ended(workload, record, state)
+        else:
+            return False
+        workload.save_record(record)
+        return True
+
+    @staticmethod
+    def _finish_job(task: Task, record: Record) -> None:
+        task.facts, task.has_started = report_of(task.workload, record), True
+        if record.failure:
+            raise RuntimeError(record.failure)
+
+    def _why_it_ended(self, workload: LocalWorkload, record: Record, state: ContainerState) -> str:
+        lines = self.logs.last_lines(workload.gwid, record.log_offset)
+        return f"{describe_end(workload, state)}; its last output: {lines}" if lines else describe_end(workload, state)
+
+    def _state_after_end(self, workload: LocalWorkload, record: Record) -> ContainerState:
+        podman = self._podman_of(record)
+        if (state := podman.state(workload.name)).is_running:  # conmon has not told podman yet
+            podman.slowly("wait", "--interval", "50ms", workload.name)
+            return podman.state(workload.name)
+        return state
+
+    def _podman_of(self, record: Record) -> Podman:
+        return self.farmers_podman if record.is_inherited else self.containers.podman
+
+    @staticmethod
+    @contextmanager
+    def _process(state: ContainerState) -> Iterator[int | None]:
+        """Yield a descriptor that becomes readable when the program of a container ends; None if it has ended."""
+        try:
+            pidfd = os.pidfd_open(state.pid)
+        except OSError:
+            yield None
+            return
+        try:
+            yield pidfd
+        finally:
+            os.close(pidfd)
+
+
+@contextmanager
+def _program_errors() -> Iterator[None]:
+    """Reword the errors of runc and crun about a program that cannot start."""
+    try:
+        yield
+    except PodmanHangs:
+        raise
+    except RuntimeError as error:
+        if not (found := _NO_PROGRAM.search(str(error))):
+            raise
+        reason = "Permission denied" if "permission" in str(error).lower() else "No such file or directory"
+        advice = "check its entrypoint and command"
+        raise RuntimeError(f"its program {found['runc'] or found['crun']} cannot start: {reason}; {advice}") from error

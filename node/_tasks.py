@@ -1,0 +1,170 @@
+"""The work on each workload runs in a thread of its own, so that none holds up another, or the polls."""
+
+import logging
+import os
+import select
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Literal
+
+from ..errors import InputError, in_words
+from ._podman import PodmanHangs
+from ._workload import LocalWorkload
+
+logger = logging.getLogger(__name__)
+
+State = Literal["pending", "ok", "failed"]
+
+_HANG_BACKOFF = 5.0  # seconds until podman is asked again
+_CANCEL_INTERVAL = 0.2  # seconds after which a task that waits for its turn notices that it is cancelled
+
+
+class Cancelled(Exception):
+    """Ends the thread of a task that another one replaces."""
+
+
+class Task:
+    """Brings a workload up and watches it, or deletes it. The agent's thread only reads its attributes.
+
+    A task is ``pending`` at first. It is ``ok`` when its work says so or returns, and ``failed`` when its work says so
+    or raises. As long as the work goes on, it can change between the two.
+    """
+
+    def __init__(self, workload: LocalWorkload, changed: threading.Condition, *, deletes: bool) -> None:
+        self.workload, self.deletes = workload, deletes
+        self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
+        self.facts: Mapping[str, object] | None = None  # the data of its result
+        self.has_started = False  # whether the program of its container was started
+        self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
+        self.is_finished = False  # whether its thread has ended
+        self.is_reported = False  # whether the agent knows that it is no longer pending
+        self._changed, self._is_cancelled = changed, False
+        self._wakeup = os.eventfd(0, os.EFD_CLOEXEC)
+
+    @property
+    def state(self) -> State:
+        return self.status[0]
+
+    def set(self, state: State, message: str = "") -> None:
+        with self._changed:
+            self.status = state, message
+            self._changed.notify_all()
+
+    def cancel(self) -> None:
+        """End the work at its next wait. What it has started goes on."""
+        with self._changed:
+            self._is_cancelled = True
+            if not self.is_finished:
+                os.eventfd_write(self._wakeup, 1)
+            self._changed.notify_all()
+
+    def raise_if_cancelled(self) -> None:
+        if self._is_cancelled:
+            raise Cancelled
+
+    def sleep(self, seconds: float | None, *, pidfd: int | None = None) -> bool:
+        """Wait for some seconds, or without an end. Return True as soon as the process ``pidfd`` has ended."""
+        poll = select.poll()
+        for descriptor in (self._wakeup, *([] if pidfd is None else [pidfd])):
+            poll.register(descriptor, select.POLLIN)
+        events = poll.poll(None if seconds is None else max(seconds, 0) * 1000)
+        self.raise_if_cancelled()
+        return bool(events)
+
+    def wait_until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
+        """Wait for something that other tasks do, and return whether it happened in time."""
+        with self._changed:
+            happened = self._changed.wait_for(lambda: self._is_cancelled or condition(), timeout)
+        self.raise_if_cancelled()
+        return bool(happened)
+
+    def run(self, work: "Callable[[Task], None]", previous: "Task | None") -> None:
+        """Do the work, after the previous task of the workload has ended."""
+        outcome: tuple[State, str] = "pending", ""
+        try:
+            with self._changed:
+                self._changed.wait_for(lambda: previous is None or previous.is_finished)
+            self._repeat_while_podman_hangs(work)
+            outcome = "ok", ""
+        except Cancelled:
+            pass
+        except Exception as error:  # noqa: BLE001 - it concerns only this workload, whose customer reads it
+            outcome = "failed", str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
+        finally:
+            with self._changed:
+                self.status, self.is_finished = outcome, True
+                os.close(self._wakeup)
+                self._changed.notify_all()
+
+    def _repeat_while_podman_hangs(self, work: "Callable[[Task], None]") -> None:
+        while True:
+            self.raise_if_cancelled()
+            try:
+                return work(self)
+            except PodmanHangs as error:
+                logger.warning("%s; workload %s waits for it", error, self.workload.gwid)
+                if self.state == "pending":
+                    self.set("pending", "podman does not answer on this node")
+                self.sleep(_HANG_BACKOFF)
+
+
+class Tasks:
+    """The latest task of each workload."""
+
+    def __init__(self) -> None:
+        self._tasks: dict[str, Task] = {}
+        self._changed = threading.Condition()
+
+    def __iter__(self) -> Iterator[Task]:
+        return iter(list(self._tasks.values()))
+
+    def get(self, name: str) -> Task | None:
+        return self._tasks.get(name)
+
+    def start(self, workload: LocalWorkload, work: Callable[[Task], None], *, deletes: bool = False) -> Task:
+        """Start a task, which replaces the one that the workload has."""
+        previous, task = self._tasks.get(workload.name), Task(workload, self._changed, deletes=deletes)
+        if previous:
+            previous.cancel()
+            task.facts = previous.facts
+        self._tasks[workload.name] = task
+        threading.Thread(target=task.run, args=(work, previous), name=workload.name, daemon=True).start()
+        return task
+
+    def forget(self, task: Task) -> None:
+        del self._tasks[task.workload.name]
+
+
+class Turns:
+    """Lets only so many tasks with the same key do something at once, such as those of one customer."""
+
+    def __init__(self, at_once: int) -> None:
+        self._at_once, self._lock = at_once, threading.Lock()
+        self._semaphores: dict[Hashable, threading.Semaphore] = {}
+        self._users = defaultdict[Hashable, int](int)
+
+    @contextmanager
+    def take(self, key: Hashable, task: Task) -> Iterator[None]:
+        with self._lock:
+            semaphore = self._semaphores.setdefault(key, threading.Semaphore(self._at_once))
+            self._users[key] += 1
+        try:
+            while not semaphore.acquire(timeout=_CANCEL_INTERVAL):
+                task.raise_if_cancelled()
+            try:
+                yield
+            finally:
+                semaphore.release()
+        finally:
+            with self._lock:
+                self._users[key] -= 1
+                if not self._users[key]:
+                    del self._users[key], self._semaphores[key]
+
+
+def seconds_until(deadline: float) -> float:
+    """Return the seconds until a value of `time.monotonic`."""
+    return deadline - time.monotonic()

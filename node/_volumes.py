@@ -1,0 +1,92 @@
+"""Fills an empty volume with the files that the image has at its mount point, as Docker does.
+
+The node does this as root, while the customer controls both sides: the image can have links that lead out of it, and
+another container can have the volume mounted. So no path is followed; folders are opened once, and used by descriptor.
+"""
+
+import ctypes
+import os
+import stat
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path, PurePosixPath
+
+from ._process import LIBC, run
+
+_OPENAT2 = 437  # the number of this system call, on all processors
+_RESOLVE_IN_ROOT, _RESOLVE_NO_MAGICLINKS = 0x10, 0x02
+_STAGE = ".workloadmanager-copy"  # belongs to root of the machine, so no container can enter it
+_COPY_TIMEOUT = 3600.0  # seconds
+
+
+@contextmanager
+def open_folder(root: Path, path: str) -> Iterator[int]:
+    """Open a folder as if ``root`` were ``/``, so that no link leads out of it."""
+    how = (ctypes.c_uint64 * 3)(os.O_DIRECTORY | os.O_CLOEXEC, 0, _RESOLVE_IN_ROOT | _RESOLVE_NO_MAGICLINKS)
+    start = os.open(root, os.O_PATH | os.O_CLOEXEC)
+    folder: int = LIBC.syscall(_OPENAT2, start, os.fsencode(path), how, ctypes.c_size_t(ctypes.sizeof(how)))
+    errno = ctypes.get_errno()
+    os.close(start)
+    if folder < 0:
+        raise OSError(errno, os.strerror(errno), path)
+    try:
+        yield folder
+    finally:
+        os.close(folder)
+
+
+def make_folder(root: Path, path: str, owner: int) -> None:
+    """Create a folder with its parents in the root file system of a container."""
+    for each in (*reversed(PurePosixPath(path).parents[:-1]), PurePosixPath(path)):
+        with open_folder(root, str(each.parent)) as parent, suppress(FileExistsError):
+            os.mkdir(each.name or ".", dir_fd=parent)
+            os.chmod(each.name, 0o755, dir_fd=parent)  # noqa: S103 - as any folder of an image
+            os.chown(each.name, owner, owner, dir_fd=parent)
+
+
+def is_empty(volume: Path) -> bool:
+    """Return whether a volume has no files, or only a part of those of an image after a crash."""
+    with os.scandir(volume) as entries:
+        return _is_copied(volume).exists() or all(entry.name == _STAGE for entry in entries)
+
+
+def fill_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
+    """Give an empty volume the files, the owner and the mode of a folder in the root file system of a container.
+
+    If the folder is missing, or is empty and belongs to the user ``keeps_open_for``, all users can write to the volume.
+    """
+    with suppress(FileNotFoundError, NotADirectoryError), open_folder(root, mountpoint) as source:
+        status = os.stat(source)  # noqa: PTH116 - a descriptor
+        if os.listdir(source):  # noqa: PTH208 - a descriptor
+            _copy(source, volume)
+        elif status.st_uid == keeps_open_for:
+            return
+        os.chown(volume, status.st_uid, status.st_gid)
+        volume.chmod(stat.S_IMODE(status.st_mode))
+
+
+def _copy(source: int, volume: Path) -> None:
+    """Copy into a folder that containers cannot enter, and then move the files up. It can go on after a crash."""
+    (volume / _STAGE).mkdir(mode=0o700, exist_ok=True)
+    stage = os.open(volume / _STAGE, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    try:
+        if os.stat(stage).st_uid != 0:  # noqa: PTH116 - a descriptor
+            raise RuntimeError(f"its volume cannot be filled, as it has a folder {_STAGE}")
+        files = Path(f"/proc/{os.getpid()}/fd/{stage}/files")
+        if not _is_copied(volume).exists():
+            run("rm", "-rf", files, timeout=_COPY_TIMEOUT)
+            run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", files, timeout=_COPY_TIMEOUT)
+            run("sync", "--file-system", volume, timeout=_COPY_TIMEOUT)
+            _is_copied(volume).touch()
+        for entry in list(files.glob("*")):
+            entry.rename(volume / entry.name)
+        run("rm", "-rf", files)
+        (volume / _STAGE).rmdir()
+        _is_copied(volume).unlink()
+    finally:
+        os.close(stage)
+
+
+def _is_copied(volume: Path) -> Path:
+    """Return the file that exists while a complete copy is moved into place."""
+    return volume.with_name("copied")

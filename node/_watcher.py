@@ -1,0 +1,137 @@
+"""Watches a container that was started, and says whether it works."""
+
+import math
+import subprocess
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path, PurePosixPath
+
+import msgspec
+
+from ..rules import ContainerReport, Healthcheck
+from ._arguments import normal_path
+from ._networks import Namespace
+from ._podman import ContainerState, Podman
+from ._probes import NOT_HTTP, answers_http, listening_ports, run_healthcheck
+from ._process import spawn
+from ._tasks import Task, Turns, seconds_until
+from ._workload import Image, LocalWorkload, Record
+
+_SETTLE_TIME = 3.0  # seconds that a program without a health check has to run to count as running
+_FIRST_CHECK = 0.25  # seconds after the start
+_MIN_INTERVAL, _MIN_HEALTHY_INTERVAL = 0.5, 30.0  # seconds between health checks: each costs the node a podman command
+_PORT_SEARCH, _BLIND_PORT_SEARCH = 600.0, 30.0  # seconds for which HTTP is looked for; the latter without EXPOSE
+_MAX_LISTED, _MAX_LISTED_LENGTH = 32, 200  # of an image's ports and volumes in a result
+_KILLED = 137  # the exit code of a program that got SIGKILL
+
+
+def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ...] = ()) -> dict[str, object]:
+    """Return the data of a container's result, without its addresses."""
+    image = record.image or Image("")
+    mounted = {normal_path(each["mountpoint"]) for each in workload.spec["volumes"]}
+    mounted |= {normal_path(each.partition(":")[0]) for each in workload.options.tmpfs}
+    paths = (PurePosixPath(normal_path(each)) for each in image.volumes)
+    in_root = [str(path) for path in paths if mounted.isdisjoint(map(str, (path, *path.parents)))]
+    ports, volumes = (
+        tuple(each[:_MAX_LISTED_LENGTH] for each in part[:_MAX_LISTED]) for part in (image.ports, in_root)
+    )
+    report = ContainerReport(image.digest, ports, http_ports, volumes, record.is_done)
+    return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report)}
+
+
+def describe_end(workload: LocalWorkload, state: ContainerState) -> str:
+    """Return why the program of a container does not run any more."""
+    if state.exit_code is None:
+        return "its container is not there"
+    if state.is_out_of_memory:
+        return "it ran out of memory"
+    why = f"it ended with code {state.exit_code}"
+    if state.exit_code == _KILLED:  # not every podman knows the reason
+        return f"{why}: it was killed, probably because it ran out of memory"
+    if state.exit_code == 0 and workload.kind == "container":
+        return f"{why}, but it has to keep running; a job needs restart: no"
+    return why
+
+
+def is_shutting_down() -> bool:
+    """Return whether systemd is stopping the machine."""
+    if not Path("/run/systemd/system").exists():
+        return False
+    with spawn(("systemctl", "is-system-running"), stderr=subprocess.DEVNULL) as process:
+        return process.communicate()[0].strip() == b"stopping"
+
+
+@dataclass(slots=True)
+class Watcher:
+    """Keeps the state and the facts of a task true while its container runs."""
+
+    _task: Task
+    _record: Record
+    _podman: Podman
+    _pid: int
+    _addresses: Mapping[str, str]
+    _turns: Turns  # for health checks
+    _started: float = field(default_factory=time.monotonic)
+    _speaks_http: dict[int, bool] = field(default_factory=dict)  # by port
+    _was_healthy: bool = False
+    _failures: int = 0  # of its health check, in a row
+
+    def watch(self, pidfd: int | None, check: Healthcheck | None, netns: Namespace | None) -> None:
+        """Return when the program has ended. ``netns`` is its first network."""
+        self._task.set("pending", "waiting for its health check to pass" if check else "starting")
+        next_check, next_search = self._started + (_FIRST_CHECK if check else _SETTLE_TIME), math.inf
+        while pidfd is not None:
+            due = min(next_check, next_search)
+            if self._task.sleep(None if due == math.inf else seconds_until(due), pidfd=pidfd):
+                return
+            if due == next_search:
+                next_search = self._search_http(netns)
+                continue
+            problem = self._run(check) if check else ""
+            if self._task.sleep(0, pidfd=pidfd):
+                return
+            if not problem and not self._was_healthy:
+                next_search = self._search_http(netns)
+            next_check = time.monotonic() + self._judge(check, problem)
+
+    @property
+    def _age(self) -> float:
+        return time.monotonic() - self._started
+
+    def _run(self, check: Healthcheck) -> str:
+        with self._turns.take(self._task.workload.customer, self._task):
+            return run_healthcheck(self._podman, self._task, self._pid, check)
+
+    def _judge(self, check: Healthcheck | None, problem: str) -> float:
+        """Set the state of the task after a health check, and return the seconds until the next one.
+
+        As under Docker, a container is not restarted if its health check fails.
+        """
+        if not problem or not check:
+            self._was_healthy, self._failures = True, 0
+            self._task.set("ok")
+            return max(check.interval, _MIN_HEALTHY_INTERVAL) if check else math.inf
+        self._failures += 1
+        if self._was_healthy:
+            is_unhealthy, interval = self._failures >= check.retries, check.interval
+        else:  # it is asked more often than it says, but gets all its time
+            is_unhealthy = self._age > check.start_period + check.retries * check.interval
+            interval = min(check.start_interval, check.interval)
+        if is_unhealthy:
+            self._task.set("failed", f"its health check fails: {problem}")
+        return max(interval, _MIN_INTERVAL, min(self._failures / 10, _MIN_HEALTHY_INTERVAL))
+
+    def _search_http(self, netns: Namespace | None) -> float:
+        """Find the ports that answer HTTP, and return when to look again."""
+        workload = self._task.workload
+        for port in set(listening_ports(self._pid)) - self._speaks_http.keys() if netns else ():
+            address = workload.spec["network_connection"][0]["ipaddress"]
+            if netns and (answer := answers_http(netns.path, address, port)) is not None:
+                self._speaks_http[port] = answer
+        http_ports = tuple(sorted(port for port, speaks in self._speaks_http.items() if speaks))
+        self._task.facts = {**report_of(workload, self._record, http_ports), **self._addresses}
+        exposed = [each.removesuffix("/tcp") for each in self._record.image.ports] if self._record.image else []
+        is_open = {int(each) for each in exposed if each.isdecimal()} - NOT_HTTP - self._speaks_http.keys()
+        limit = _PORT_SEARCH if is_open else 0 if exposed or self._speaks_http else _BLIND_PORT_SEARCH
+        return time.monotonic() + max(self._age / 2, 1) if self._age < limit else math.inf
