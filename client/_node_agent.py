@@ -22,6 +22,7 @@ logger = logging.getLogger(__name__)
 _MAX_BACKOFF = 60.0  # seconds
 _BUSY_INTERVAL = 0.5  # seconds between two rounds while something is in progress
 _BUSY_BACKOFF = 0.1  # when nothing has changed for long, the interval is this share of that time
+_RESTORE_TIMEOUT = 120.0  # seconds for which a workload that ran before counts as running while it starts again
 _MAX_MESSAGE = 1000  # characters in the message of a result
 _FINAL = (Conflict, InputError, NotFound, PermissionDenied)  # errors after which a report is not repeated
 
@@ -90,7 +91,7 @@ class NodeAgent:
         self._deploy_one = deploy
         self._delete_one = delete
         self._interval = interval
-        self._clock = clock
+        self._clock, self._started = clock, clock()
         self._check = check
         self._replace = replace
         self._describe = describe
@@ -137,8 +138,8 @@ class NodeAgent:
             try:
                 done = self.run_once()
                 if done.in_progress != busy or done.reported:
-                    busy, busy_since = done.in_progress, time.monotonic()
-                soon = max(_BUSY_INTERVAL, (time.monotonic() - busy_since) * _BUSY_BACKOFF)
+                    busy, busy_since = done.in_progress, self._clock()
+                soon = max(_BUSY_INTERVAL, (self._clock() - busy_since) * _BUSY_BACKOFF)
                 pause, longest = min(self._interval, soon) if busy else self._interval, 1.0
             except WorkloadManagerError as error:
                 logger.warning("node %s: %s", self._node_id, error)
@@ -205,6 +206,9 @@ class NodeAgent:
             restart.result = self._result(workload, data=self._deploy_one(workload))
         except InProgress as progress:
             self._tell(gwid, str(progress))
+            if restart.restoring and str(progress) and now - self._started > _RESTORE_TIMEOUT:
+                restart.restoring, failure = False, f"it is not back after a restart of its node: {progress}"
+                self._record(workload, "failed", self._result(workload, failure=_one_line(failure)))
             return
         except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
             if not restart.is_hopeless():

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import threading
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -10,6 +11,7 @@ from ._process import COMMAND_TIMEOUT, CommandTimeout, run
 
 QUERY_TIMEOUT = 20.0  # seconds for a question that needs no work
 
+_MISSING = re.compile("no such (container|object|image)|image not known", re.IGNORECASE)
 _AT_ONCE = threading.Semaphore(2 * (os.cpu_count() or 1))
 """More commands at once only wait for podman's locks, until they time out."""
 
@@ -58,7 +60,7 @@ class Podman:
         except ValueError as error:
             raise RuntimeError(f"podman does not answer with JSON: {error}") from error
         except RuntimeError as error:
-            if not any(words in str(error).lower() for words in ("no such", "not known")):
+            if not _MISSING.search(str(error)):
                 raise
             return None
         return found

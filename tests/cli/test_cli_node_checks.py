@@ -1,15 +1,15 @@
 """What a machine lacks to be a node, told with the command that mends it."""
 
 import os
-from contextlib import suppress
+import shutil
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from real_node import configure_podman, missing, until
+from real_node import configure_podman, missing
 
-from workloadmanager.node import examine, problems
+from workloadmanager.node import check_containers_once, examine, problems
 
 PROGRAMS = ("catatonit", "ip", "mkfs.ext4", "nft", "podman", "setpriv", "wg", "wireguard-go")
 FILES = {
@@ -168,12 +168,17 @@ def test_ranges_of_users_that_overlap_those_of_customers_are_told(machine):
     assert advice == "keep the range of containers in /etc/subuid below 2147483648"
 
 
-@needs_root
-def test_the_words_of_podman_tell_why_no_container_starts(machine):
-    machine.install("podman", '[ "$1" = --version ] && echo podman 5.4 && exit\necho "Error: no cgroups" >&2; exit 126')
-    state, sentence, advice = machine.find("container")
-    assert (state, sentence) == ("wrong", "podman cannot start a container: no cgroups")
-    assert advice
+def test_blank_lines_and_comments_among_the_ranges_of_users_do_no_harm(machine):
+    machine.write("etc/subuid", "# ranges\n\nalice:100000:65536\r\n\nbob:2147483648:65536\n")
+    assert machine.find("users")[1].startswith("containers of bob ")
+
+
+def test_a_folder_that_the_users_of_containers_cannot_reach_is_told(machine):
+    machine.root.chmod(0o700)
+    found = [
+        check for check in examine(machine.root / "disks", as_root="", system=machine.root) if check.name == "folder"
+    ]
+    assert found[0].sentence == f"the users of containers cannot pass through {machine.root}"
 
 
 @needs_root
@@ -191,21 +196,50 @@ def test_a_firewall_that_drops_what_containers_send_is_told(machine, name, begin
     assert machine.find("firewall")[0] == "ok"
 
 
-def is_used(folder):
-    """Whether a program runs that was started with this folder."""
-    for path in Path("/proc").glob("[0-9]*/cmdline"):
-        with suppress(OSError):  # it has ended
-            if folder.encode() in path.read_bytes():
-                return True
-    return False
-
-
-@pytest.mark.skipif(bool(missing()), reason=missing())
-def test_a_real_container_starts_and_leaves_nothing(tmp_path, monkeypatch):
-    with TemporaryDirectory(prefix="wm-") as short:  # podman hangs if the path of its runroot is over 50 characters
-        for name, value in configure_podman(Path(short)).items():
+@pytest.fixture
+def real_podman(monkeypatch):
+    """The machine's podman, and a folder that the users of containers can pass through."""
+    if reason := missing():
+        pytest.skip(reason)
+    with TemporaryDirectory(prefix="wm-") as folder:
+        Path(folder).chmod(0o711)
+        for name, value in configure_podman(Path(folder)).items():
             monkeypatch.setenv(name, value)
-        (found,) = (check for check in examine(tmp_path, as_root="") if check.name == "container")
-        until(lambda: not is_used(short), "the end of podman")
-        assert (str(found.state), found.next) == ("ok", ""), found.sentence
-        assert list(Path(short, "storage/overlay-containers").glob("*/")) == []
+        yield Path(folder)
+
+
+def put_before_podman(folder, monkeypatch, script):
+    (folder / "podman").write_text(f'#!/bin/sh\n{script}\nexec {shutil.which("podman")} "$@"\n')
+    (folder / "podman").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
+
+
+@pytest.mark.slow
+def test_a_real_container_starts_once_for_each_podman_and_leaves_nothing(real_podman, monkeypatch):
+    folder = real_podman / "node"
+    folder.mkdir()
+    assert check_containers_once(folder) == []
+    assert [each.name for each in folder.iterdir()] == ["tested"]
+    assert str(folder) not in Path("/proc/self/mounts").read_text()
+    put_before_podman(real_podman, monkeypatch, '[ "$1" = --version ] || exit 1')
+    assert check_containers_once(folder) == []
+
+
+@pytest.mark.slow
+def test_the_words_of_podman_tell_why_no_container_starts(real_podman, monkeypatch):
+    put_before_podman(real_podman, monkeypatch, '[ "$1" = create ] && echo "Error: no cgroups" >&2 && exit 126')
+    (found,) = (check for check in examine(real_podman, as_root="") if check.name == "container")
+    assert (str(found.state), found.sentence) == ("wrong", "podman cannot start a container: no cgroups")
+    assert found.next
+
+
+@pytest.mark.slow
+def test_a_podman_that_does_not_keep_a_root_on_its_disk_is_refused(real_podman, monkeypatch):
+    """This one keeps the upper layer somewhere else than it says."""
+    elsewhere = f"{real_podman}/elsewhere"
+    script = f"""[ "$1 $2" = "container inspect" ] && {{
+        mkdir -p {elsewhere}/Upper {elsewhere}/Work; found=$({shutil.which("podman")} "$@") || exit
+        printf '%s' "$found" | sed -E 's#"(Upper|Work)Dir": "[^"]*"#"\\1Dir": "{elsewhere}/\\1"#'; exit; }}"""
+    put_before_podman(real_podman, monkeypatch, script)
+    (found,) = check_containers_once(real_podman)
+    assert found.sentence.endswith("cannot limit the size of its root file system")

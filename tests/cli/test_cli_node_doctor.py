@@ -15,6 +15,7 @@ def diagnose(cli, folder, monkeypatch):
     program.parent.mkdir()
     program.touch(mode=0o755)
     monkeypatch.setattr("os.geteuid", lambda: 1000)
+    monkeypatch.delenv("WORKLOADMANAGER_CHECK_IMAGES", raising=False)  # it would be among those that sudo keeps
 
     def run(*arguments):
         typed = ("node", "doctor", *arguments)

@@ -271,6 +271,42 @@ def test_a_restart_of_the_machine_is_no_failure(world, host, keeper):
     assert result_of(world, reservation) == ("error", "the disk is broken")
 
 
+def test_what_does_not_come_back_after_a_restart_of_the_machine_stops_counting_as_running(world, host, keeper):
+    reservation = world.deployed(expiration_reservation="+30d")
+    with keeper() as agent:
+        agent.run_once()
+    host.runs.clear()
+    host.busy = "waiting for db to start"
+    with keeper() as agent:
+        agent.run_once()
+        assert result_of(world, reservation) == ("ok", "")
+        world.clock.now += 121
+        agent.run_once()
+        assert result_of(world, reservation) == ("error", f"it is not back after a restart of its node: {host.busy}")
+        host.busy = ""
+        agent.run_once()
+    assert result_of(world, reservation) == ("ok", "")
+
+
+def test_new_facts_about_a_workload_are_reported_once_and_go_with_its_failure(world, host, keeper):
+    reservation, facts = world.deployed(expiration_reservation="+30d"), {}
+
+    def data():
+        return json.loads(world.get(reservation).reservation.results[0].data_json)
+
+    with keeper(describe=lambda _: facts or None) as agent:
+        agent.run_once()
+        facts["http_ports"] = [80]
+        assert [agent.run_once().reported for _ in range(2)] == [1, 0]
+        assert data() == {"http_ports": [80]}
+    with keeper(describe=lambda _: facts) as agent:
+        assert agent.run_once().reported == 0
+        facts["image_volumes"] = ["/data"]
+        host.runs.clear()
+        agent.run_once()
+    assert (result_of(world, reservation)[0], data()) == ("error", facts)
+
+
 def test_what_takes_its_time_holds_up_nothing_else(world, host, keeper):
     """It is asked again in each round, and nothing is reported before it is done."""
     reservation = world.deployed(expiration_reservation="+30d")
@@ -354,6 +390,21 @@ class Stop(threading.Event):
         if len(self.seconds) >= self._left:
             self.set()
         return self.is_set()
+
+
+def test_a_workload_that_stays_in_progress_does_not_keep_the_polls_fast(world, host, keeper):
+    """A container can wait for another one for days."""
+
+    class Passing(Stop):
+        def wait(self, timeout=None):
+            world.clock.now += 20
+            return super().wait(timeout)
+
+    world.deployed(expiration_reservation="+30d")
+    host.busy, stop = "waiting for db to start", Passing(5)
+    with keeper(interval=5) as agent:
+        agent.run(stop)
+    assert stop.seconds == [0.5, 2, 4, 5, 5]
 
 
 def test_run_makes_rounds_until_it_is_told_to_stop(node):
