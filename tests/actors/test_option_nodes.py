@@ -1,0 +1,196 @@
+"""What nodes offer to containers, what they refuse before anybody pays, and the room that containers take."""
+
+import pytest
+from option_orders import APP, DB, VOLUME, offer, order
+from world import NOW
+
+from workloadmanager import rules
+from workloadmanager.errors import InputError
+
+REFUSING = pytest.mark.parametrize("own", [{"overbooking": "refuse"}], indirect=True)
+FIRST = "data_reservation.containers[0]"
+
+
+def mistakes(world, data):
+    with pytest.raises(InputError) as caught:
+        world.register(data)
+    return {each.path: each.message for each in caught.value.problems}
+
+
+def equip(world, *, root_size=0, **total):
+    """Let the node north offer options, with some hardware."""
+    offer(world, world.north, root_size=root_size)
+    amounts = {"cru": 2, "mru": 64, "hru": 100} | total
+    world.call("nodes_update_total_capacity", node_id=world.north.node_id, resource=amounts)
+
+
+def found(world, **wanted):
+    return next(
+        (each for each in world.call("nodes_find", **wanted).nodes if each.node_id == world.north.node_id), None
+    )
+
+
+def fractions(world, millicores):
+    return order(world, [{"workload_id": number, "millicores": millicores} for number in (DB, APP)])
+
+
+def disk(world, size):
+    return world.order(volumes=[{"workload_id": 1, "node_id": world.north.node_id, "size": size}])
+
+
+def test_a_node_is_found_with_its_offer_until_it_makes_another(own):
+    more = {"features": ["options", "later"], "root_size": 2, "architecture": "arm64", "registries": ["10.0.0.5:5000"]}
+    offer(own, own.north, **more)
+    assert {name: getattr(found(own), name) for name in more} == more
+    own.call("nodes_offer", node_id=own.north.node_id, kinds=["volume"])
+    assert not any(getattr(found(own), name) for name in more)
+
+
+def test_the_mistakes_of_an_offer_come_at_once(own):
+    wrong = {"root_size": -1, "registries": ["a.example", "https://a.example", "a:70000"], "features": ["x" * 5000]}
+    refusal = own.refused("nodes_offer", node_id=own.north.node_id, kinds=["volume"], **wrong)
+    assert {each.path for each in refusal.problems} == {"features[0]", "root_size", "registries[1]", "registries[2]"}
+
+
+@pytest.mark.parametrize("has_offered", [False, True])
+def test_a_node_that_does_not_announce_options_gets_none(own, has_offered):
+    if has_offered:
+        offer(own, own.north, features=[])
+    options = [{"workload_id": DB, "init": True}, {"workload_id": VOLUME, "name": "data"}]
+    assert mistakes(own, order(own, options)).keys() == {f"{FIRST}.node_id", "data_reservation.volumes[0].node_id"}
+    own.register(order(own))
+
+
+def test_a_container_beside_named_ones_needs_a_node_that_knows_names(own):
+    offer(own, own.north)
+    data = order(own, [{"workload_id": DB, "name": "db"}])
+    data["containers"][1]["node_id"] = own.south.node_id
+    data["containers"][1]["network_connection"][0]["ipaddress"] = "10.1.2.3"
+    assert list(mistakes(own, data)) == ["data_reservation.containers[1].node_id"]
+    own.register(data | {"options": [{"workload_id": DB, "init": True}]})
+
+
+def test_several_networks_need_a_node_that_joins_them_or_made_no_offer(own):
+    def in_two():
+        data, other = order(own), order(own)["networks"][0] | {"workload_id": 5}
+        data["networks"].append(other)
+        data["containers"][0]["network_connection"].append({"network_id": other["name"], "ipaddress": "10.1.1.9"})
+        return data
+
+    own.register(in_two())
+    offer(own, own.north, features=["options"])
+    assert list(mistakes(own, in_two())) == [f"{FIRST}.network_connection[1]"]
+    offer(own, own.north)
+    own.register(in_two())
+
+
+def test_a_node_that_made_an_offer_keeps_its_system_ports(own):
+    data = order(own)
+    for resource in data["networks"][0]["network_resources"]:
+        resource["wireguard_listen_port"] = 1023
+    offer(own, own.north, features=[])
+    assert list(mistakes(own, data)) == ["data_reservation.networks[0].network_resources[0].wireguard_listen_port"]
+    data["networks"][0]["network_resources"][0]["wireguard_listen_port"] = 1024
+    own.register(data)
+
+
+def test_a_private_registry_needs_the_consent_of_the_farmer(own):
+    image = "docker://10.0.0.5:5000/app:1"
+    offer(own, own.north, features=[])
+    own.register(order(own, flist=image))
+    offer(own, own.north)
+    assert "--allow-registry 10.0.0.5:5000" in mistakes(own, order(own, flist=image))[f"{FIRST}.flist"]
+    own.register(order(own, flist="docker://localhost/app:1"))
+    offer(own, own.north, registries=["10.0.0.5"])
+    own.register(order(own, flist=image))
+
+
+@pytest.mark.parametrize(
+    "registry",
+    [
+        *("127.0.0.1", "127.9.9.9:5000", "0.0.0.0:80", "10.0.0.5", "172.16.0.1:1", "192.168.1.1", "169.254.1.1"),
+        *("100.64.0.1", "[::1]:5000", "[::]", "[fd00::1]", "[fe80::1]", "[::ffff:7f00:1]", "LOCALHOST:5000"),
+        *("localhost.:5000", "a.localhost", "127.1", "2130706433:5000", "0x7f000001:5000", "0177.0.0.1"),
+    ],
+)
+def test_a_local_registry_is_refused_in_every_spelling_unless_it_is_allowed(registry):
+    assert not rules.may_pull_from(registry, ["10.9.9.9", "docker.io"])
+    assert rules.may_pull_from(registry, [registry])
+
+
+@pytest.mark.parametrize("registry", ["docker.io", "a1.example:5000", "203.0.113.5", "[2001:db8::1]:443", "localhost"])
+def test_other_registries_need_no_consent(registry):
+    assert rules.may_pull_from(registry)
+
+
+def test_a_registry_that_is_allowed_with_a_port_is_allowed_only_there():
+    asked = ("10.0.0.5:5000", "10.0.0.5:22", "10.0.0.5", "10.0.0.6", "")
+    answers = [rules.may_pull_from(each, ["10.0.0.5:5000", "10.0.0.6:443"]) for each in asked]
+    assert answers == [True, False, False, True, False]
+
+
+def test_a_mountpoint_has_no_colon_at_a_node_with_options(own):
+    offer(own, own.north)
+    data = order(own, volumes=[{"volume_id": f"-{VOLUME}", "mountpoint": "/data:ro"}])
+    assert list(mistakes(own, data)) == [f"{FIRST}.volumes[0].mountpoint"]
+
+
+@REFUSING
+@pytest.mark.parametrize(("millicores", "orders"), [(250, 4), (100, 10)])
+def test_fractions_fill_the_cores_exactly(own, millicores, orders):
+    equip(own)
+    for _ in range(orders - 1):
+        own.register(fractions(own, millicores))
+    assert (bool(found(own, millicores=2 * millicores)), found(own, millicores=2 * millicores + 1)) == (True, None)
+    node = found(own)
+    assert (node.reserved.cpu, node.free.cpu, node.free.millicores) == (2, 0, 2 * millicores)
+    last = own.register(fractions(own, millicores))
+    message = mistakes(own, fractions(own, millicores))[f"{FIRST}.capacity.cpu"]
+    assert message.startswith(f"needs {millicores / 1000} cores, but its node has 0 cores free")
+    own.sign(last, "delete", own.bob, own.carol)
+    assert found(own).free.millicores == 2 * millicores
+
+
+def test_a_quarter_of_a_core_costs_a_quarter_and_roots_cost_nothing(own):
+    equip(own, root_size=2)
+    own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 8, "hru": 1}])
+    month = {"expiration_reservation": NOW + 30 * 86400}
+    prices = [own.status(own.register(data | month)).prices[0].amount for data in (order(own), fractions(own, 250))]
+    assert prices == ["26.00", "14.00"]
+
+
+def test_roots_have_to_fit_beside_the_volumes_of_an_order(own):
+    equip(own, root_size=2, hru=13)
+    words = (
+        "needs 14 GiB of hard disk with the workloads before it and the roots of its containers, but its node has 13"
+    )
+    assert mistakes(own, order(own))["data_reservation.volumes[0].size"].startswith(words)
+    equip(own, root_size=2, hru=10, sru=3)
+    assert mistakes(own, order(own)) == {
+        "data_reservation.containers[1].node_id": (
+            "needs 4 GiB of solid-state disk for its root with the workloads before it, "
+            "but its node has 3 GiB of solid-state disk"
+        )
+    }
+
+
+def test_a_node_with_roots_never_has_its_disk_overbooked_but_its_cores(own):
+    equip(own, root_size=2)
+    own.register(order(own))
+    own.register(order(own))
+    assert "72 GiB of hard disk free" in mistakes(own, disk(own, 73))["data_reservation.volumes[0].size"]
+    dry = {"customer_tid": own.alice.tid, "data_reservation": disk(own, 73)}
+    with pytest.raises(InputError):
+        own.call("reservation_register", reservation=dry, dry_run=True)
+    own.register(disk(own, 72))
+
+
+def test_the_roots_of_earlier_containers_count_from_the_offer_until_their_deletion(own):
+    equip(own)
+    earlier = own.bring("deploy", order(own))
+    assert found(own).free.hdd == 90
+    equip(own, root_size=3)
+    assert (found(own).free.hdd, found(own, containers=29), bool(found(own, containers=28))) == (84, None, True)
+    own.sign(earlier, "delete", own.bob, own.carol)
+    own.gone(f"{earlier.id}-{APP}", own.north)
+    assert found(own).free.hdd == 87
