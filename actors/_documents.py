@@ -49,7 +49,7 @@ class _Body(msgspec.Struct, frozen=True, array_like=True):
 
 
 class _NamedBody(_Body, frozen=True, array_like=False, forbid_unknown_fields=True):
-    """The body of a reservation with options. Versions without them refuse a map, but would drop the end of a list."""
+    """The body of a reservation with options. Earlier versions refuse a map, but would drop the end of a list."""
 
 
 _encode = msgspec.msgpack.Encoder().encode

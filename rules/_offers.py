@@ -1,4 +1,4 @@
-"""What nodes offer, and which workloads they therefore refuse (``docs/directory.md``, "Offers")."""
+"""What nodes offer, and which workloads they therefore refuse (``docs/directory.md``, "Which orders a node gets")."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from shlex import quote

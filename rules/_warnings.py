@@ -1,4 +1,4 @@
-"""What the people of a reservation should know before data is lost (``docs/lists.md``, "Warnings")."""
+"""What the people of a reservation should know before data is lost (``docs/registration.md``, "Warnings")."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType

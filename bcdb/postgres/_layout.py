@@ -11,7 +11,7 @@ from psycopg import errors
 from ...errors import InputError
 from ._connections import LONG, Connection, Connections, translated
 
-LAYOUT = 3  # the version of the tables
+LAYOUT = 4  # the version of the tables
 WRITER = f"writer_{LAYOUT}"
 """The table of servers. Its name changes with each layout, so that servers with an earlier one cannot write."""
 
@@ -49,9 +49,7 @@ _TABLES = (
     f"INSERT INTO layout (version) VALUES ({LAYOUT})",
 )
 
-_UPGRADE = f"""
-    BEGIN ISOLATION LEVEL READ COMMITTED;
-    ALTER TABLE writer_2 RENAME TO {WRITER};
+_FROM_2 = """
     DELETE FROM counter WHERE value = int8send(0);
     INSERT INTO counter (key, value)
         SELECT '\\xff00'::bytea || substr(int2send(state), 2), int8send(sum(number)::bigint) FROM tally GROUP BY state;
@@ -61,10 +59,11 @@ _UPGRADE = f"""
         SELECT substr(int2send(length(node_id)::smallint), 2) || node_id || int8send(reservation_id)
             || int8send(workload_id), ''::bytea FROM pending;
     DROP TABLE pending;
-    ALTER TABLE queue RENAME TO pending;
-    UPDATE layout SET version = {LAYOUT};
-    COMMIT"""
+    ALTER TABLE queue RENAME TO pending;"""
 """Layout 2 had a table for the numbers of reservations in each state, columns for queues, and counters that are 0."""
+
+_UPGRADES = {2: _FROM_2, 3: ""}
+"""What converts the tables of each earlier layout. Layout 3 has the same, but its reservations lack options."""
 
 _HAS_LAYOUT = """
     SELECT count(*) FROM information_schema.tables
@@ -79,8 +78,11 @@ def prepare(connections: Connections, *, upgrade: bool = False) -> int:
     try:
         with connections.open(LONG) as connection:
             before = find_layout(connection, LOCK_LAYOUT) or _create(connection)
-            if before == LAYOUT - 1 and upgrade:
-                connection.execute(_UPGRADE)
+            if before in _UPGRADES and upgrade:
+                connection.execute(
+                    f"BEGIN ISOLATION LEVEL READ COMMITTED; ALTER TABLE writer_{before} RENAME TO {WRITER};"  # noqa: S608
+                    f"{_UPGRADES[before]} UPDATE layout SET version = {LAYOUT}; COMMIT"
+                )
                 return before
     except psycopg.Error as error:
         raise translated(error) from error

@@ -4,6 +4,8 @@ import base64
 import json
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 from option_orders import APP, DB, VOLUME, offer, order
 from world import World, key_of
 
@@ -30,8 +32,8 @@ def world():
 def mistakes(world, data):
     """The messages by their paths in the options; the same whether they come as data or as the signed text."""
     as_data, as_text = (
-        world.refused("reservation_register", reservation={"customer_tid": world.alice.tid, **given}).problems
-        for given in ({"data_reservation": data}, {"json": json.dumps(data)})
+        world.refused("reservation_register", reservation={"customer_tid": world.alice.tid, **sent}).problems
+        for sent in ({"data_reservation": data}, {"json": json.dumps(data)})
     )
     assert as_data == as_text
     return {each.path.removeprefix("data_reservation.options"): each.message for each in as_data}
@@ -161,6 +163,31 @@ def test_all_mistakes_come_at_once_with_those_of_the_workloads(world):
         "data_reservation.containers[0].capacity.memory",
     }
     assert found["[0].comand"].endswith("did you mean command?")
+
+
+NAMES = st.sampled_from([*rules.WorkloadOptions.__struct_fields__, "test", "interval", "content", "mode", "/a", "db"])
+TEXTS = st.text(st.characters(), max_size=8) | st.sampled_from(["/a", "CMD", "aGk=", "db", "no", "/\ud800", "\ud800"])
+ANYTHING = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats() | TEXTS,
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(NAMES | TEXTS, inner, max_size=3),
+    max_leaves=5,
+)
+
+
+@settings(max_examples=150)
+@given(fields=st.dictionaries(NAMES, ANYTHING, max_size=2), key=st.booleans())
+def test_any_options_are_refused_in_words_or_stored_as_they_are_signed(world, fields, key):
+    data = order(world, [{"workload_id": DB, **fields}])
+    try:
+        reservation = world.register(data, idempotency_key=f"any {world.orders}" * key)
+    except InputError as error:
+        json.dumps([str(each) for each in error.problems], ensure_ascii=False).encode()
+    else:
+        (signed,) = rules.options_of(reservation.json)
+        assert (
+            rules.options_in(world.call("workload_get", gwid=f"{reservation.id}-{signed.workload_id}").content)
+            == signed
+        )
 
 
 def test_options_in_the_data_are_a_list(world):

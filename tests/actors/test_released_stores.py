@@ -20,7 +20,7 @@ STATES = ("create", "sign", "pay", "deploy", "deploy", "delete", "delete", "dele
 DAY = 86400
 
 
-@pytest.fixture(params=["d7722aa", "afbab64"])
+@pytest.fixture(params=["d7722aa", "afbab64", "711fa72"])
 def version(request):
     return request.param
 

@@ -1,0 +1,121 @@
+"""What the pages say of containers: their options, their failures and the warnings, and to whom."""
+
+import json
+
+import pytest
+from option_orders import APP, DB, VOLUME, offer, order
+
+from .conftest import Page
+
+MALLORY = "mallory-0123456789-abcdef"
+OPTIONS = [
+    {
+        "workload_id": DB,
+        "name": "db",
+        "command": ["-c", "<b>max connections</b>"],
+        "files": {"/etc/motd": {"content": "aGkK"}},
+        "millicores": 250,
+        "sealed": "ab" * 48,
+    },
+    {"workload_id": APP, "name": "app", "depends_on": {"db": "service_healthy"}, "restart": "no"},
+    {"workload_id": VOLUME, "name": "data"},
+]
+SHOWN = ("nginx:1.27", "/start.sh", "-c '<b>max connections</b>'", r"/etc/motd (3 bytes, mode 644): hi\n", "sealed")
+SHOWN += ("db is healthy", "runs once", "0.25 cores")
+
+
+@pytest.fixture
+def data(own):
+    """An order with options, for a node that takes it."""
+    offer(own, own.north)
+    return order(own, OPTIONS, entrypoint="/start.sh")
+
+
+@pytest.mark.parametrize("state", ["create", "sign", "pay"])
+def test_everybody_who_signs_reads_what_will_run(own, look_alone, data, state):
+    made = own.bring(state, data)
+    path = look_alone(f"/reservations/{made.id}/sign", status=303).response.headers["location"]
+    words = str(look_alone(path)).partition("The exact text")[0]
+    assert [each for each in (*SHOWN, f"Container {made.id}-{DB} (db)", "disk data") if each not in words] == []
+
+
+def test_an_entrypoint_is_shown_without_options_too(own, look_alone):
+    made = own.register(order(own, entrypoint="/start.sh"))
+    assert "entrypoint: /start.sh" in look_alone(f"/reservations/{made.id}/sign?purpose=customer&as={own.alice.tid}")
+
+
+def test_the_page_of_an_order_shows_options_to_parties_and_names_to_everybody(own, look_alone, data):
+    made = own.register(data)
+    page = look_alone(f"/reservations/{made.id}")
+    assert [each for each in SHOWN if each not in page] == []
+    for path in ("", f"/sign?purpose=customer&as={own.alice.tid}"):
+        foreign = look_alone(f"/reservations/{made.id}{path}", secret=MALLORY)
+        assert [each for each in SHOWN if each in foreign] == ["0.25 cores"]
+        assert "container db" in foreign
+
+
+def test_a_failed_container_has_its_logs_and_only_parties_read_why(own, look_alone, data):
+    made = own.bring("deploy", data)
+    own.report(f"{made.id}-{DB}", own.north, "error", message="it ended, and said:\nhunter2")
+    page = look_alone(f"/reservations/{made.id}")
+    assert f"The container {made.id}-{DB} (db) failed it ended, and said: hunter2" in page
+    assert ("How to reach it" in page, "answers at" in page) == (True, False)
+    assert f"http://10.1.1.1/{made.id}-{DB}/log?lines=100" in page.links
+    assert "hunter2" in look_alone("/now")
+    for path in ("/now", "/reservations", f"/reservations/{made.id}", f"/people/{own.alice.tid}"):
+        assert "hunter2" not in look_alone(path, secret=MALLORY).response.text
+
+
+@pytest.mark.parametrize("path", ["/api/v2/reservations", "/api/v2/reservations/1", "/api/v2/attention"])
+def test_the_api_quotes_no_logs_to_others(own, look_alone, data, path):
+    made = own.bring("deploy", data)
+    own.report(f"{made.id}-{DB}", own.north, "error", message="hunter2", data_json='{"log": "hunter2"}')
+    assert "hunter2" not in look_alone(path, secret=MALLORY, accept="application/json").response.text
+
+
+def test_a_database_gets_no_link_and_a_job_is_done(own, look_alone, data):
+    made, digest = own.bring("deploy", data), f"sha256:{'ab' * 32}"
+    own.report(f"{made.id}-{DB}", own.north, data_json=json.dumps({"ports": ["5432/tcp"], "image_digest": digest}))
+    own.report(f"{made.id}-{APP}", own.north, data_json='{"done": true}')
+    page = look_alone(f"/reservations/{made.id}")
+    assert ("it answers at: 10.1.1.2:5432 Last lines" in page, digest in page, "done" in page.words) == (True,) * 3
+    assert not [each for each in page.links if "10.1.1.2" in each]
+
+
+def test_data_in_a_root_is_named_and_deleted_only_with_consent(own, look_alone, ask_alone, data):
+    made = own.bring("deploy", data)
+    own.report(f"{made.id}-{DB}", own.north, "error", data_json='{"image_volumes": ["/var/lib/mysql"]}')
+    assert "has no disk at /var/lib/mysql" in look_alone(f"/reservations/{made.id}")
+    page = look_alone(f"/reservations/{made.id}/retry?workload={DB}")
+    assert ("All data on it is lost" in page, "--delete-data" in page) == (True, True)
+
+
+def test_a_second_writer_is_named_before_anybody_signs(own, look_alone, ask_alone, data):
+    first = own.bring("deploy", data)
+    second = order(own, volumes=[{"volume_id": f"{first.id}-{VOLUME}", "mountpoint": "/data"}])
+    reservation, warning = {"customer_tid": own.alice.tid, "data_reservation": second}, "both write to disk"
+    dry = ask_alone("POST", "/api/v2/reservations?dry_run=true&status=true", json=reservation).json()
+    assert (dry["customer_tid"], warning in dry["status"]["warnings"][0]) == (own.alice.tid, True)
+    assert warning in look_alone(f"/reservations/{own.register(second).id}/sign?purpose=customer&as={own.alice.tid}")
+
+
+def test_ordering_again_says_what_the_form_leaves_out(own, look_alone, data):
+    page = look_alone(f"/order?again={own.register(data).id}")
+    assert "container db: name, entrypoint, command, file, reserves, sealed" in page
+    assert "that 2 of 3 people are enough to agree to the order" in page
+    plain = own.register(order(own) | {"signing_request_provision": None, "signing_request_delete": None})
+    assert "leaves out" not in look_alone(f"/order?again={plain.id}")
+
+
+def test_the_form_offers_only_places_with_room_for_the_roots(own, ask_alone):
+    for machine, disk in ((own.north, 11), (own.south, 12)):
+        offer(own, machine, root_size=2)
+        own.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 2, "mru": 2, "sru": disk})
+    page = Page(ask_alone("POST", "/order", data={"image": "nginx", "cpu": "1", "memory": "1", "disk": "10"}))
+    assert ("north farm" in page, "south farm" in page) == (False, True)
+
+
+def test_the_page_of_nodes_counts_fractions_of_cores(own, look_alone, data):
+    own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource={"cru": 2, "mru": 8, "hru": 99})
+    own.register(data)
+    assert "0.75 free" in look_alone("/nodes")
