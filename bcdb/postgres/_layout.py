@@ -80,7 +80,7 @@ def prepare(connections: Connections, *, upgrade: bool = False) -> int:
             before = find_layout(connection, LOCK_LAYOUT) or _create(connection)
             if before in _UPGRADES and upgrade:
                 connection.execute(
-                    f"BEGIN ISOLATION LEVEL READ COMMITTED; ALTER TABLE writer_{before} RENAME TO {WRITER};"  # noqa: S608
+                    f"BEGIN ISOLATION LEVEL READ COMMITTED; ALTER TABLE writer_{before} RENAME TO {WRITER};"
                     f"{_UPGRADES[before]} UPDATE layout SET version = {LAYOUT}; COMMIT"
                 )
                 return before

@@ -176,7 +176,7 @@ def _value(name: str, text: str, front: Front) -> object:
         if not (text.isascii() and text.isdecimal() and len(text) < 10 and 1 <= int(text) <= most):
             raise InputError(f"must be a number from 1 to {most}")
         return int(text)
-    if name in ("history", "dry_run", "lost", "ends"):
+    if name in ("history", "dry_run", "lost", "ends", "status"):
         if text not in _TRUTHS:
             raise InputError("must be true or false")
         return _TRUTHS[text]

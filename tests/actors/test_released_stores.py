@@ -1,7 +1,8 @@
 """Orders that released versions stored are looked after like new ones.
 
 Each file in ``released`` was written by the commit of its name: 40 orders of alice on the nodes of fred, which go
-through the states in turns of eight. For each, bob or carol has to sign, too.
+through the states in turns of eight. For each, bob or carol has to sign, too. Those of 711fa72 have more, of which
+order 46 was extended by that version.
 """
 
 import json
@@ -48,8 +49,12 @@ def with_new_key(manager, name):
     return person
 
 
-def test_its_orders_are_there_and_one_that_is_extended_outlives_the_others(stored):
-    clock = Clock()
+def running(manager):
+    return [each.id for each in manager.reservation_list(state="deploy").reservations]
+
+
+def test_its_orders_are_there_and_one_that_is_extended_outlives_the_others(stored, version):
+    clock, later = Clock(), [46] if version == "711fa72" else []
     with workloadmanager.start(stored, clock=clock, packages=None) as manager:
         orders = manager.reservation_list(limit=40).reservations
         assert [str(each.next_action) for each in orders] == [*STATES] * 5
@@ -60,7 +65,7 @@ def test_its_orders_are_there_and_one_that_is_extended_outlives_the_others(store
             call(reservation_id=extended.id, until=until, tid=person.tid, signature=signature)
     clock.now = until - 1
     with workloadmanager.start(stored, clock=clock, packages=None) as manager:
-        assert [each.id for each in manager.reservation_list(state="deploy").reservations] == [extended.id]
+        assert running(manager) == [extended.id, *later]
         clock.now = until
-        assert manager.reservation_list(state="deploy").reservations == []
+        assert running(manager) == later
         assert manager.store.check() == []

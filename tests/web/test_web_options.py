@@ -82,7 +82,7 @@ def test_a_database_gets_no_link_and_a_job_is_done(own, look_alone, data):
     assert not [each for each in page.links if "10.1.1.2" in each]
 
 
-def test_data_in_a_root_is_named_and_deleted_only_with_consent(own, look_alone, ask_alone, data):
+def test_data_in_a_root_is_named_and_deleted_only_with_consent(own, look_alone, data):
     made = own.bring("deploy", data)
     own.report(f"{made.id}-{DB}", own.north, "error", data_json='{"image_volumes": ["/var/lib/mysql"]}')
     assert "has no disk at /var/lib/mysql" in look_alone(f"/reservations/{made.id}")
@@ -118,4 +118,4 @@ def test_the_form_offers_only_places_with_room_for_the_roots(own, ask_alone):
 def test_the_page_of_nodes_counts_fractions_of_cores(own, look_alone, data):
     own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource={"cru": 2, "mru": 8, "hru": 99})
     own.register(data)
-    assert "0.75 free" in look_alone("/nodes")
+    assert "0.75 cores free" in look_alone("/nodes")
