@@ -2,7 +2,7 @@
 
 Each file in ``released`` was written by the commit of its name: 40 orders of alice on the nodes of fred, which go
 through the states in turns of eight. For each, bob or carol has to sign, too. Those of 711fa72 have more, of which
-order 46 was extended by that version.
+order 46 was extended by that version, by 30 days.
 """
 
 import json
@@ -67,5 +67,5 @@ def test_its_orders_are_there_and_one_that_is_extended_outlives_the_others(store
     with workloadmanager.start(stored, clock=clock, packages=None) as manager:
         assert running(manager) == [extended.id, *later]
         clock.now = until
-        assert running(manager) == later
+        assert running(manager) == []
         assert manager.store.check() == []
