@@ -1,137 +1,213 @@
-"""Benchmarks of a real node: it needs root, podman and WireGuard."""
+"""Benchmarks of a real node, with real images from a registry. They need what the tests of real nodes need."""
 
 from __future__ import annotations
 
+import io
 import os
 import statistics
-import subprocess
 import sys
+import threading
 import time
 from collections.abc import Iterator
-from functools import partial
-from itertools import count
+from contextlib import contextmanager, redirect_stdout, suppress
+from datetime import datetime
+from itertools import count, pairwise
 from pathlib import Path
 from typing import Any
 
-from measuring import Row, row_of
-from real_node import IMAGE, configure_podman, make_image, missing, new_keys, run
+from measuring import Row, limited, row_of
+from support import applications
+from support.hosts import FAR, Host, Internet, Missing, until
+from support.nodes import RealNode, missing, new_keys
+from support.registries import Registry
 from world import World
 
 import workloadmanager
-from workloadmanager.node import Node, Options
-from workloadmanager.node._process import enter_netns
-from workloadmanager.signing import Key, seal
-from workloadmanager.threebot import WorkloadManager
+from workloadmanager.signing import seal
 
-SPACE = f"bench-{os.getpid()}"
-CONTAINERS = 20
-INTERVAL = 5.0
-"""Seconds between two polls."""
-ROUNDS = 200
-"""The rounds of an agent in which its processor time is measured."""
+FILES = 135_000
+NETWORKS, CONTAINERS_EACH = 50, 2
+EXTRA = 1.0
+"""The seconds that a start may take longer than by hand."""
+SILENCE = 10.0
+"""The most seconds between two polls."""
+MINUTES = 2
+"""How long an agent is watched after a restart, and while it is idle. Some of its work comes once in a minute."""
+TIMEOUT = 1800
 
 
 def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
-    """Compare the start of a container with that by hand, and the processor time of an agent with a limit."""
-    if reason := missing():
-        print(f"not measured: {reason}", file=sys.stderr)
-        return
-    os.environ |= configure_podman(folder)
-    make_image(folder)
-    folder.chmod(0o711)  # users of containers have to pass through
-    run("ip", "netns", "add", SPACE)
+    """Compare the start of a container with that by hand, and a node that has many containers with fixed limits."""
     try:
-        with enter_netns(f"/run/netns/{SPACE}"):  # the rules of the node's firewall are not for this machine
-            yield from _measure(folder, min(rounds, CONTAINERS - 2))  # each round leaves a container
+        if reason := missing():
+            raise Missing(reason)
+        nginx = applications.nginx()
+    except Missing as error:
+        print(f"not measured: {error}", file=sys.stderr)
+        return
+    many = nginx.but({f"/opt/{number // 1000}/{number}.js": "" for number in range(FILES)})
+    with _grid(folder) as grid:
+        images = [grid.registry.push(f"library/nginx:{tag}", image) for tag, image in (("1", nginx), ("many", many))]
+        grid.start_node("--every", "0.05")
+        yield _start("start of nginx, its image present", grid, images[0], rounds)
+        yield _start(f"the same with {FILES:,} more files", grid, images[1], rounds)
+        grid.start_node()
+        yield from _many_containers(grid, images[0])
+
+
+class Grid:
+    """A workload manager in this process, and a registry and a node on computers of their own."""
+
+    def __init__(self, wm: Any, internet: Internet) -> None:
+        self.wm, self.world, self._numbers = wm, World(wm), count(1)
+        self.registry = Registry(Host(internet, 5, FAR))
+        place = ("--farm", self.world.farm_id, "--connect", wm.addresses[0])
+        self.node = RealNode(internet, 1, *place, "--root-size", "1GiB", "--image-space", "4GiB")
+        self.node.mount_disk(self.node.folder, "200G")  # for the roots of all containers
+
+    def start_node(self, *options: str) -> None:
+        """Start the agent anew, and wait for its first poll."""
+        self.node.restart_agent(*options)
+        self._node_id, begun = self.node.node_id, time.monotonic()
+        until(lambda: self.last_poll() > begun, "the first poll")
+
+    def last_poll(self) -> float:
+        """Return when the node polled last, by `time.monotonic`."""
+        polls = self.wm._runtime.context.meters.polls  # noqa: SLF001 - metrics have only the oldest poll of all nodes
+        return polls.seen.get(self._node_id, 0.0)
+
+    def network(self) -> dict[str, Any]:
+        """Return a new network on the node alone."""
+        (private, public), number = new_keys(), next(self._numbers)
+        resource = {"node_id": self._node_id, "iprange": "10.30.1.0/24", "wireguard_listen_port": 2000 + number}
+        resource |= {"wireguard_private_key_encrypted": seal(self._node_id, private), "wireguard_public_key": public}
+        return {"workload_id": 1, "name": f"net{number}", "iprange": "10.30.0.0/16", "network_resources": [resource]}
+
+    def container(self, image: str, network: dict[str, Any], number: int) -> dict[str, Any]:
+        """Return a container whose workload id is the end of its address."""
+        connection = {"network_id": network["name"], "ipaddress": f"10.30.1.{number}"}
+        ordered = {"flist": image, "capacity": {"cpu": 1, "memory": 128}, "network_connection": [connection]}
+        return {"workload_id": number, "node_id": self._node_id, **ordered}
+
+    def order(self, **workloads: object) -> Any:
+        """Order and pay workloads, and return the reservation."""
+        order = self.world.signed(description=f"order {next(self._numbers)}", **workloads)
+        reservation = self.wm.reservation_register(reservation=order)
+        self.wm.sign_farmer(**self.world.payment(reservation.id, order["json"]))
+        return reservation
+
+    def wait(self, reservation: Any) -> Any:
+        """Wait until all workloads of a reservation run."""
+        until(lambda: self.runs(reservation), f"the start of reservation {reservation.id}", TIMEOUT)
+        return reservation
+
+    def runs(self, reservation: Any) -> bool:
+        """Return whether all its workloads run. None may have failed."""
+        workloads = self.wm.reservation_get(reservation_id=reservation.id, status=True).status.workloads
+        if failed := [each.message for each in workloads if each.status == "error"]:
+            raise RuntimeError(f"reservation {reservation.id} has failed: {failed}")
+        return all(each.status == "ok" for each in workloads)
+
+    def delete(self, reservation: Any) -> None:
+        """Delete a reservation, and wait until it is gone."""
+        number, signature = reservation.id, self.world.agreed(reservation)
+        self.wm.sign_delete(reservation_id=number, tid=self.world.customer_tid, signature=signature)
+        until(lambda: self.wm.reservation_get(reservation_id=number).next_action.name == "deleted", "the deletion")
+
+
+@contextmanager
+def _grid(folder: Path) -> Iterator[Grid]:
+    folder.chmod(0o711)  # users of containers have to pass through
+    with workloadmanager.start(path=folder / "store", gedis=f"unix://{folder}/socket") as wm:
+        internet = Internet(folder)
+        try:
+            yield Grid(wm, internet)
+        finally:
+            with redirect_stdout(io.StringIO()):  # the log of the node is not for the table
+                internet.close()
+
+
+def _start(what: str, grid: Grid, image: str, rounds: int) -> Row:
+    """Measure from the payment, and from the command, until podman has started the program."""
+    network, name = grid.network(), image.removeprefix("docker://")
+    first = grid.wait(grid.order(networks=[network], containers=[grid.container(image, network, 2)]))  # has the image
+    grid.node.run("podman", "pull", "--quiet", name, timeout=TIMEOUT)
+    started = ("inspect", "--format", "{{json .State.StartedAt}}")
+
+    def ordered() -> float:
+        reservation = grid.order(containers=[grid.container(image, network, 3)])
+        begun = time.time()
+        grid.wait(reservation)
+        found = grid.node.podman("ps", "--quiet", "--filter", f"name=^wm-{reservation.id}-")
+        seconds = _unix_time(grid.node.podman(*started, found)) - begun
+        grid.delete(reservation)
+        return seconds
+
+    def by_hand() -> float:
+        begun = time.time()
+        found = grid.node.run("podman", "run", "--detach", "--network", "none", "--memory", "128m", "--cpus", "1", name)
+        seconds = _unix_time(grid.node.run("podman", *started, found)) - begun
+        grid.node.run("podman", "rm", "--force", "--time", "0", found)
+        return seconds
+
+    found = [(ordered(), by_hand()) for _ in range(rounds + 1)][1:]
+    grid.delete(first)
+    ours, theirs = (statistics.median(side) for side in zip(*found, strict=True))
+    ratios = [here / (there + EXTRA) for here, there in found]
+    return row_of(what, f"{ours:.2f} s", f"{theirs:.2f} s + {EXTRA:g} s", ratios, "≤ 1.00")
+
+
+def _unix_time(quoted: str) -> float:
+    return datetime.fromisoformat(quoted.strip('"')).timestamp()
+
+
+def _many_containers(grid: Grid, image: str) -> Iterator[Row]:
+    """Order all containers at once, kill the agent and start it again, and leave it alone."""
+    what = f"{NETWORKS * CONTAINERS_EACH} containers in {NETWORKS} networks"
+    with _polls(grid) as gaps:
+        reservations = []
+        for network in (grid.network() for _ in range(NETWORKS)):
+            containers = [grid.container(image, network, 2 + number) for number in range(CONTAINERS_EACH)]
+            reservations.append(grid.order(networks=[network], containers=containers))
+        for reservation in reservations:
+            grid.wait(reservation)
+    yield limited(f"{what}: longest time without a poll while they start", SILENCE, [max(gaps)])
+    with _polls(grid) as gaps:
+        grid.start_node()
+        time.sleep(60 * MINUTES)
+    if not all(map(grid.runs, reservations)):
+        raise RuntimeError("not all containers run after the restart of the agent")
+    yield limited("the same over a restart of the agent", SILENCE, [max(gaps)])
+    before = _processor_time(grid.node)
+    time.sleep(60 * MINUTES)
+    share = (_processor_time(grid.node) - before) / (60 * MINUTES)
+    yield row_of("processor time of that node while it is idle", f"{share:.2%}", "1%", [share / 0.01], "≤ 1.00")
+
+
+@contextmanager
+def _polls(grid: Grid) -> Iterator[list[float]]:
+    """Yield a list that gets the seconds between the polls of a block, and from the last one to its end."""
+    gaps: list[float] = []
+    polls, done = {grid.last_poll()}, threading.Event()
+
+    def watch() -> None:
+        while not done.wait(0.1):
+            polls.add(grid.last_poll())
+
+    watcher = threading.Thread(target=watch)
+    watcher.start()
+    try:
+        yield gaps
     finally:
-        run("ip", "netns", "delete", SPACE)
-        run("umount", folder / "storage/overlay", check=False)  # podman sometimes leaves its storage mounted
+        done.set()
+        watcher.join()
+    gaps += (later - earlier for earlier, later in pairwise([*sorted(polls), time.monotonic()]))
 
 
-def _measure(folder: Path, rounds: int) -> Iterator[Row]:
-    key = Key.generate()
-    with workloadmanager.start(path=folder / "store") as wm:
-        world = World(wm)
-        options, offered = Options(folder / "node", root_size="1G"), {"cru": 100, "mru": 100, "sru": 100}
-        options.folder.mkdir(mode=0o711)
-        with Node(wm, key, lambda: world.farm_id, "127.0.0.1", offered, options, INTERVAL) as agent:
-            agent.run_once()
-            _pay(wm, world, networks=[_network(key)])
-            agent.run_once()
-            order = partial(_order, wm, world, key, count(2))
-            found = [(_deployed(agent, order()), _by_hand()) for _ in range(rounds + 1)][1:]
-            yield _compared("from the poll to the running container, more than `podman run`", found)
-            _deployed(agent, order(CONTAINERS - rounds - 1))
-            yield _share(f"processor time of an agent with {CONTAINERS} containers", _processor_time(agent))
-            for each in wm.reservation_list().reservations:
-                wm.sign_delete(reservation_id=each.id, tid=world.customer_tid, signature=world.agreed(each))
-            while agent.running:
-                agent.run_once()
-
-
-def _network(key: Key) -> dict[str, Any]:
-    """Return a network on the node alone."""
-    private, public = new_keys()
-    resource = {"node_id": key.node_id, "iprange": "10.30.1.0/24", "wireguard_listen_port": 2000}
-    keys = {"wireguard_private_key_encrypted": seal(key.node_id, private), "wireguard_public_key": public}
-    return {"workload_id": 1, "name": "bench", "iprange": "10.30.0.0/16", "network_resources": [{**resource, **keys}]}
-
-
-def _order(wm: WorkloadManager, world: World, key: Key, hosts: Iterator[int], number: int = 1) -> int:
-    """Order and pay containers; return how many."""
-    container = {"node_id": key.node_id, "flist": IMAGE, "capacity": {"cpu": 1, "memory": 64}}
-    containers = []
-    for workload_id in range(1, number + 1):
-        connection = {"network_id": "bench", "ipaddress": f"10.30.1.{next(hosts)}"}
-        containers.append({"workload_id": workload_id, **container, "network_connection": [connection]})
-    _pay(wm, world, containers=containers)
-    return number
-
-
-def _pay(wm: WorkloadManager, world: World, **workloads: object) -> None:
-    order = world.signed(**workloads)
-    wm.sign_farmer(**world.payment(wm.reservation_register(reservation=order).id, order["json"]))
-
-
-def _deployed(agent: Node, count: int) -> float:
-    """Return the seconds from the poll that brings containers until they run."""
-    begun, running = time.perf_counter(), len(agent.running)
-    while len(agent.running) < running + count:
-        agent.run_once()
-        time.sleep(0.05)
-    return time.perf_counter() - begun
-
-
-def _by_hand() -> float:
-    """Return the seconds in which podman starts the same container."""
-    begun = time.perf_counter()
-    name = IMAGE.removeprefix("docker://")
-    command = ["podman", "run", "--detach", "--init", "--network", "none", "--memory", "64m", "--cpus", "1", name]
-    started = subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
-    seconds = time.perf_counter() - begun
-    subprocess.run(["podman", "rm", "--force", "--time", "0", started], check=True, capture_output=True)  # noqa: S607
-    return seconds
-
-
-def _processor_time(agent: Node) -> list[float]:
-    """Return the shares of a core that an agent needs, with all programs that it starts."""
-
-    def used() -> float:
-        return sum(os.times()[:4])
-
-    shares = []
-    for _ in range(5):
-        before = used()
-        for _ in range(ROUNDS):
-            agent.run_once()
-        shares.append((used() - before) / ROUNDS / INTERVAL)
-    return shares
-
-
-def _compared(what: str, found: list[tuple[float, float]]) -> Row:
-    ours, theirs = (f"{statistics.median(side):.2f} s" for side in zip(*found, strict=True))
-    return row_of(what, ours, theirs, [here - there for here, there in found], "≤ 3.00")
-
-
-def _share(what: str, shares: list[float]) -> Row:
-    return row_of(what, f"{statistics.median(shares):.2%}", "1%", [share / 0.01 for share in shares], "≤ 1.00")
+def _processor_time(computer: RealNode) -> float:
+    """Return the seconds that all processes of a computer have used, with those that have ended."""
+    ticks = 0
+    for file in computer.path("/proc").glob("[0-9]*/stat"):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            ticks += sum(map(int, file.read_text().rpartition(")")[2].split()[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK")

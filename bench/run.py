@@ -2,7 +2,7 @@
 
     python bench/run.py                    everything
     python bench/run.py --only calls       one part: calls, growth, start, server, postgres, node or people
-    python bench/run.py --docs             everything, and write the table into docs/performance.md
+    python bench/run.py --docs             write the tables of what it measures into docs/performance.md
 
 The exit status is 1 if a result misses its limit.
 """
@@ -224,15 +224,14 @@ def _printed(*command: str) -> str:
 
 
 PARTS = {part.__name__: part for part in (calls, growth, start, server, postgres, node, people)}
-HEAD = "| | workload manager | peer | ratio | spread | bar | |\n|---|---:|---:|---:|---:|---:|---|"
+HEAD = "| | workload manager | beside | ratio | spread | bar | |\n|---|---:|---:|---:|---:|---:|---|"
 
 
 def main() -> int:
     """Run the selected parts, and print their table."""
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    scope = options.add_mutually_exclusive_group()
-    scope.add_argument("--only", action="append", choices=PARTS, help="measure only this part; can be repeated")
-    scope.add_argument("--docs", action="store_true", help="write the table into docs/performance.md")
+    options.add_argument("--only", action="append", choices=PARTS, help="measure only this part; can be repeated")
+    options.add_argument("--docs", action="store_true", help="write their tables into docs/performance.md")
     options.add_argument("--rounds", type=int, default=7, help="how often each figure is measured")
     options.add_argument("--stored", type=int, default=100_000, help="how many reservations the large store has")
     chosen = options.parse_args()
@@ -241,22 +240,23 @@ def main() -> int:
         f"Python {platform.python_version()}, workloadmanager {version('workloadmanager')}, {chosen.rounds} rounds"
     )
     print(f"{conditions}\n\n{HEAD}", flush=True)
-    rows = []
+    missed = 0
     for name in chosen.only or PARTS:
+        rows = []
         with TemporaryDirectory(prefix="bench-") as folder:
             for row in PARTS[name](Path(folder), chosen.rounds, chosen.stored):
                 print(row, flush=True)
                 rows.append(row)
-    if chosen.docs:
-        _write("\n".join([f"*{conditions}*", "", HEAD, *map(str, rows)]))
-    missed = sum(not row.holds for row in rows)
+        if chosen.docs and rows:
+            _write(name, "\n".join([f"*{conditions}*", "", HEAD, *map(str, rows)]))
+        missed += sum(not row.holds for row in rows)
     print(f"\n{missed} bars missed")
     return int(missed > 0)
 
 
-def _write(table: str) -> None:
-    """Put the table between its marks in docs/performance.md."""
-    before, begin, rest = PAGE.read_text(encoding="utf-8").partition("<!-- table -->\n")
+def _write(part: str, table: str) -> None:
+    """Put the table of a part between its marks in docs/performance.md."""
+    before, begin, rest = PAGE.read_text(encoding="utf-8").partition(f"<!-- table {part} -->\n")
     PAGE.write_text(f"{before}{begin}{table}\n{rest[rest.index('<!-- table end -->') :]}", encoding="utf-8")
 
 

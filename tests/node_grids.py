@@ -1,25 +1,36 @@
 """Real nodes: they run where root has podman and WireGuard."""
 
+import itertools
 import os
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from real_node import Grid, configure_podman, make_image, missing
+from real_node import Grid, shell
+from support import applications
+from support.hosts import Missing
+from support.nodes import missing
+
+
+def lacks(reason):
+    """Skip a test for which this machine lacks something. In CI, it fails."""
+    (pytest.fail if os.environ.get("CI") else pytest.skip)(reason)
 
 
 @pytest.fixture(scope="session")
-def podman(tmp_path_factory):
-    """A storage for podman that the tests of this process share, with an image of busybox."""
+def podman():
+    """This machine can run real nodes."""
     if reason := missing():
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(reason)
-    folder = tmp_path_factory.mktemp("podman")
-    os.environ |= configure_podman(folder)
-    make_image(folder)
-    yield
-    for name in ("CONTAINERS_CONF", "CONTAINERS_STORAGE_CONF"):
-        os.environ.pop(name, None)  # trials have their own storage
+        lacks(reason)
+
+
+def application(name, *arguments):
+    """The image of a real application, by its name in `support.applications`."""
+    try:
+        return getattr(applications, name)(*arguments)
+    except Missing as error:
+        return lacks(str(error))
 
 
 @contextmanager
@@ -32,7 +43,7 @@ def _grids():
 
 @pytest.fixture
 def grid(podman):  # noqa: ARG001 - it has to be there
-    """Makes a grid with real nodes: ``grid(2)``. Afterwards, nothing of them may be left."""
+    """Makes a grid with real nodes, and options of theirs: ``grid(2)``."""
     with _grids() as make:
         yield make
 
@@ -46,9 +57,10 @@ def shared_grid(podman):  # noqa: ARG001 - as above
 
 @pytest.fixture(scope="module")
 def here(shared_grid):
-    """One node, with a network for all containers. Afterwards, nothing may be left."""
+    """One node, with a network for all containers and the customer's computer. Afterwards, nothing may be left."""
     grid = shared_grid()
     network = grid.wait(grid.order(networks=[grid.network(*grid.nodes)]))
+    grid.connect_laptop()
     yield grid
     grid.delete(network)
     assert grid.traces() == []
@@ -67,3 +79,20 @@ def order(here):
     for reservation in reversed(ordered):
         if here.world.state(reservation) != "deleted":
             here.delete(reservation)
+
+
+@pytest.fixture
+def container(here):
+    """Describes containers for the shared node, at 10.10.1.2 and on: ``container("exit 3")`` runs a script."""
+    addresses = (f"10.10.1.{number}" for number in itertools.count(2))
+
+    def describe(script="", **changes):
+        return here.container(here.nodes[0], next(addresses), **{"entrypoint": script and shell(script), **changes})
+
+    return describe
+
+
+@pytest.fixture
+def launch(order, container):
+    """Orders one such container, and returns its reservation: ``launch("exit 3")``."""
+    return lambda *script, **changes: order(containers=[container(*script, **changes)])

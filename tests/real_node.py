@@ -1,98 +1,34 @@
-"""Real nodes for tests: machines in network namespaces of their own, with podman, WireGuard and a customer's computer.
-
-Two networks that a router connects stand for the internet: nodes and customers are in ``NEAR``, servers in ``FAR``.
-Everything has a random name, and is removed by its name, so several tests can run at once.
-"""
+"""A grid for tests: a workload manager, real nodes that poll it, a registry, and a customer's computer."""
 
 from __future__ import annotations
 
+import itertools
 import json
-import os
-import re
-import resource
-import secrets
-import shutil
-import signal
-import subprocess
-import sys
+import shlex
 import time
-from contextlib import ExitStack, contextmanager, suppress
-from functools import partial
+from contextlib import ExitStack, contextmanager
 from ipaddress import ip_network
 from pathlib import Path
 
+from support.hosts import FAR, NEAR, TIMEOUT, Host, Internet, run, until
+from support.images import busybox
+from support.nodes import PodmanHost, RealNode, containers_conf, missing, new_keys
+from support.registries import Registry
 from world import World
 
 import workloadmanager
-from workloadmanager.signing import Key, seal
+from workloadmanager.signing import seal
 
-PROGRAMS = ("podman", "wg", "nft", "ip", "nsenter", "busybox", "curl")
-PATIENCE = 60.0
-IMAGE = "docker://localhost/local/busybox:1"
-IMAGE_OF_NGINX = "docker.io/library/nginx:stable"
-"""What `reservation new` orders by default. Tests give the name to an image of their own."""
-NEAR, FAR = "198.51.100", "203.0.113"
-RANGES = {NEAR: "2001:db8:a::", FAR: "2001:db8:b::"}
-"""The beginnings of the addresses in each network, and of those of version 6."""
-NAMES = r"""
-import socket, sys
-server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-server.bind((sys.argv[2], 53))
-while True:
-    query, client = server.recvfrom(512)
-    question = query[12 : query.index(0, 12) + 5]
-    found = b"\xc0\x0c\0\1\0\1\0\0\0\x3c\0\4" + socket.inet_aton(sys.argv[1]) if question[-3] == 1 else b""
-    server.sendto(query[:2] + b"\x81\x80\0\1\0%c\0\0\0\0" % bool(found) + question + found, client)
-"""
-"""A name server that gives all names one IPv4 address."""
-APPLETS = (
-    *("sh", "sleep", "httpd", "hostname", "echo", "cat", "ls", "ip", "ping"),
-    *("timeout", "wget", "nslookup", "nc", "id", "dd", "df", "ps"),
-)
+__all__ = ["IMAGE", "Grid", "configure_podman", "missing", "run", "sealed", "shell", "until"]
 
-
-def missing():
-    """Why this machine cannot run real nodes, or an empty text."""
-    if os.geteuid():
-        return "real nodes need root"
-    lacking = [name for name in PROGRAMS if not shutil.which(name)]
-    if not (Path("/sys/module/wireguard").exists() or shutil.which("wireguard-go")):
-        lacking.append("wireguard-go")
-    if (
-        "busybox" not in lacking
-        and not subprocess.run(["ldd", shutil.which("busybox")], capture_output=True).returncode
-    ):
-        lacking.append("busybox-static")  # the image has no libraries
-    return f"real nodes need {', '.join(lacking)}" if lacking else ""
-
-
-def run(*words, check=True, **options):
-    """Run a program, and return what it printed."""
-    done = subprocess.run([str(word) for word in words], capture_output=True, text=True, timeout=PATIENCE, **options)
-    assert done.returncode == 0 or not check, f"{' '.join(map(str, words))}: {done.stderr or done.stdout}"
-    return done.stdout.strip()
-
-
-def until(condition, what="it", patience=PATIENCE):
-    """Wait for something that other processes do, and return it."""
-    deadline = time.monotonic() + patience
-    while time.monotonic() < deadline:
-        if found := condition():
-            return found
-        time.sleep(0.05)
-    raise AssertionError(f"{what} did not happen in {patience:g} seconds")
+IMAGE = "docker://docker.io/library/busybox:1"
+SMALL = ("--root-size", "1GiB", "--image-space", "2GiB")
+"""Options that let a node take little of this machine's disk."""
 
 
 def configure_podman(folder):
-    """Give podman a storage of its own, and return the environment that says so."""
-    lines = ["[engine]", 'events_logger = "file"', f'tmp_dir = "{folder}/run/libpod"', 'lock_type = "file"']
-    if not Path("/run/systemd/system").exists():
-        lines.append('cgroup_manager = "cgroupfs"')
-    if not Path("/sys/fs/cgroup/cgroup.controllers").exists() and shutil.which("runc"):
-        lines.append('runtime = "runc"')  # crun does not know all forms of the first version of cgroups
-    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 2**20:  # in a sandbox, root cannot raise it
-        lines += ["[containers]", 'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]']
-    (folder / "containers.conf").write_text("\n".join(lines))
+    """Give the podman of this machine a storage in a folder, and return the environment that says so."""
+    (folder / "containers.conf").write_text(containers_conf(tmp_dir=f"{folder}/run/libpod", lock_type="file"))
     storage = {"driver": "overlay", "runroot": f"{folder}/run", "graphroot": f"{folder}/storage"}
     text = "\n".join(f'{name} = "{value}"' for name, value in storage.items())
     (folder / "storage.conf").write_text(f"[storage]\n{text}\n")
@@ -102,155 +38,14 @@ def configure_podman(folder):
     }
 
 
-def make_image(folder, name="local/busybox:1", changes=(), **files):
-    """Make an image of busybox with some more files, by their names in its folder ``/srv``, and other settings."""
-    root = folder / "image"
-    for part in ("bin", "etc", "tmp", "srv"):
-        (root / part).mkdir(parents=True, exist_ok=True)
-    shutil.copy(shutil.which("busybox"), root / "bin/busybox")
-    for applet in APPLETS:
-        (root / "bin" / applet).unlink(missing_ok=True)
-        (root / "bin" / applet).symlink_to("busybox")
-    for file, text in files.items():
-        (root / "srv" / file).write_text(text)
-    archive = subprocess.run(["tar", "-C", str(root), "-c", "."], capture_output=True, check=True).stdout
-    lines = ("ENV PATH=/bin", "WORKDIR /srv", 'CMD ["httpd","-f","-p","80"]', *changes)
-    command = ["podman", "import", "--quiet", *(f"--change={line}" for line in lines), "-", name]
-    subprocess.run(command, input=archive, capture_output=True, check=True)
-    shutil.rmtree(root)
+def shell(script):
+    """The entry point of a container that runs a script."""
+    return shlex.join(["sh", "-c", script])
 
 
-def make_zdb_image(name="local/zdb:1"):
-    """Make an image of the program ``zdb`` on this machine, which needs no libraries, and return its name."""
-    archive = subprocess.run(
-        ["tar", "-C", Path(shutil.which("zdb")).parent, "-c", "zdb"], capture_output=True, check=True
-    ).stdout
-    words = ["podman", "import", "--quiet", '--change=ENTRYPOINT ["/zdb"]', "-", name]
-    subprocess.run(words, input=archive, capture_output=True, check=True)
-    return f"localhost/{name}"
-
-
-class Host:
-    """A computer in a network namespace of its own."""
-
-    def __init__(self, internet, number, network=NEAR):
-        self.name = f"{internet}-{number}"
-        self.address, self.address6 = f"{network}.{number}", f"{RANGES[network]}{number}"
-        run("ip", "netns", "add", self.name)
-        cable = f"{internet}{number}"
-        run("ip", "link", "add", cable, "netns", internet, "type", "veth", "peer", "name", "eth0", "netns", self.name)
-        run("ip", "-n", internet, "link", "set", cable, "master", network, "up")
-        for words in (
-            ("link", "set", "lo", "up"),
-            ("address", "add", f"{self.address}/24", "dev", "eth0"),
-            ("address", "add", f"{self.address6}/64", "dev", "eth0", "nodad"),
-            ("link", "set", "eth0", "up"),
-            ("route", "add", "default", "via", f"{network}.254"),
-            ("route", "add", "default", "via", f"{RANGES[network]}254"),
-        ):
-            run("ip", "-n", self.name, *words)
-        self.set("ipv4/ip_forward", 0)  # the machine gives its own setting to all namespaces
-
-    def run(self, *words, **options):
-        """Run a program on this computer. The files are those of the machine."""
-        return run("nsenter", f"--net=/run/netns/{self.name}", *words, **options)
-
-    def fetch(self, url, *options):
-        """What a web server answers; empty if it does not answer."""
-        return self.run("curl", "--noproxy", "*", "-sS", "--max-time", "5", *options, url, check=False)
-
-    def set(self, name, value):
-        """Change a setting of its kernel, such as ``ipv4/ip_forward``."""
-        self.run("sh", "-c", f"echo {value} > /proc/sys/net/{name}")
-
-    def get(self, name):
-        """A setting of its kernel."""
-        return self.run("cat", f"/proc/sys/net/{name}")
-
-    def serve(self, folder, text):
-        """Answer web requests at all of its addresses with a text."""
-        pages = folder / f"pages-{self.name}"
-        pages.mkdir()
-        (pages / "index.html").write_text(f"{text}\n")
-        self.run("busybox", "httpd", "-p", "80", "-h", pages)
-        return self
-
-    def answer_names(self, address, own=""):
-        """Answer DNS queries for all names with one address, at one or all of its own."""
-        self.run("sh", "-c", '"$0" -c "$1" "$2" "$3" > /dev/null 2>&1 &', sys.executable, NAMES, address, own)
-        return self
-
-    def close(self):
-        """Remove it, with all that runs in it."""
-        for pid in run("ip", "netns", "pids", self.name, check=False).split():
-            with suppress(ProcessLookupError):
-                os.kill(int(pid), signal.SIGKILL)
-        run("ip", "netns", "delete", self.name, check=False)
-
-
-class RealNode(Host):
-    """A computer that runs ``workloadmanager node run``."""
-
-    def __init__(self, grid, number, *options, network=NEAR):
-        super().__init__(grid.internet, number, network)
-        self.folder = grid.folder / self.name
-        self.started_in = grid.folder / f"shell-{self.name}"
-        self.started_in.mkdir()
-        folder = os.path.relpath(self.folder, self.started_in)
-        self._command = [sys.executable, "-m", "workloadmanager.cli", "node", "run", "--folder", folder]
-        self._command += ["--farm", grid.farm, "--connect", grid.address, "--every", "0.3", "--root-size", "1GiB"]
-        self._command += ["--address", self.address, *options]
-        self.log = grid.folder / f"{self.name}.log"
-        self.process, self.environment = None, {}
-        self.wireguard, self.port = new_keys(), 2000 + number
-
-    def start(self, *options):
-        """Start the agent, with the variables in ``environment``."""
-        command = ["nsenter", f"--net=/run/netns/{self.name}", *map(str, [*self._command, *options])]
-        with self.log.open("ab") as log:
-            environment = {**os.environ, **self.environment}
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=environment, cwd=self.started_in)
-        return self
-
-    def kill(self, number=signal.SIGKILL):
-        """End the agent, and return its exit status."""
-        if self.process is None:
-            return None
-        with suppress(ProcessLookupError):
-            os.kill(self.process.pid, number)
-        status = self.process.wait(PATIENCE)
-        self.process = None
-        return status
-
-    def restart(self, environment):
-        """Kill the agent, and start it with more variables."""
-        self.kill()
-        self.environment |= environment
-        self.start()
-
-    @property
-    def key(self):
-        """Its key, which it made at the first start."""
-        path = self.folder / "node.key"
-        until(lambda: path.exists() and path.read_text(), f"the start of the node: {self.log.read_text()}")
-        return Key.from_hex(json.loads(path.read_text())["seed"])
-
-    @property
-    def node_id(self):
-        """Its id."""
-        return self.key.node_id
-
-    def close(self):
-        """Stop the agent, and remove the computer. If the test fails, pytest shows the log."""
-        self.kill()
-        sys.stdout.write(self.log.read_text())
-        super().close()
-
-
-def new_keys():
-    """A new private key of WireGuard, and its public half."""
-    private = run("wg", "genkey")
-    return private, run("wg", "pubkey", input=private)
+def sealed(node, **options):
+    """Options of a container that only its node can read."""
+    return {"sealed": seal(node.node_id, json.dumps(options))}
 
 
 class Grid:
@@ -259,30 +54,27 @@ class Grid:
     Attributes:
         world: the people, and the workload manager, whose server nodes reach over a socket in the file system.
         nodes: the machines.
+        registry: stands in for docker.io, and has `IMAGE`.
         laptop: the customer's computer.
-        spaces: the network namespaces of customers.
     """
 
     farm = "valley"
 
     def __init__(self, folder, nodes=1, *options):
-        self.folder, self._stack, self.spaces = folder, ExitStack(), set()
-        self.address = f"unix://{folder}/socket"
-        self.internet = f"wt{secrets.token_hex(3)}"
-        run("ip", "netns", "add", self.internet)
-        self._stack.callback(run, "ip", "netns", "delete", self.internet)
-        for network, six in RANGES.items():
-            run("ip", "-n", self.internet, "link", "add", network, "type", "bridge")
-            run("ip", "-n", self.internet, "address", "add", f"{network}.254/24", "dev", network)
-            run("ip", "-n", self.internet, "address", "add", f"{six}254/64", "dev", network, "nodad")
-            run("ip", "-n", self.internet, "link", "set", network, "up")
-        for version in ("ipv4", "ipv6"):
-            words = f"echo 1 > /proc/sys/net/{version}/conf/all/forwarding"
-            run("nsenter", f"--net=/run/netns/{self.internet}", "sh", "-c", words)
-        self._start_manager()
-        self.nodes = [self.add_node(*options) for _ in range(nodes)]
-        self.laptop = self._add(Host(self.internet, 200))
-        self.wireguard = new_keys()
+        self.folder, self.address = folder, f"unix://{folder}/socket"
+        self._numbers, self.wireguard = itertools.count(1), new_keys()
+        self._names = {}  # of containers, by their global ids
+        with ExitStack() as self._stack:
+            self.internet = Internet(folder)
+            self._stack.callback(self.internet.close)
+            self._start_manager()
+            self.nodes = []
+            for _ in range(nodes):
+                self.add_node(*options).start_agent()
+            self.registry = Registry(self.add_host(5))
+            self.registry.push("library/busybox:1", busybox())
+            self.laptop = PodmanHost(self.internet, 200)
+            self._stack = self._stack.pop_all()
 
     def _start_manager(self):
         self.world = self._stack.enter_context(World({"gedis": self.address}, str(self.folder / "store")))
@@ -292,26 +84,17 @@ class Grid:
         return self
 
     def __exit__(self, *_):
-        self._note_spaces()
         self._stack.close()
-        self._clean_up()
 
-    def add_host(self, number, network=FAR, others=()):
-        """Add a computer, with other addresses that the whole internet of this test reaches."""
-        host = self._add(Host(self.internet, number, network))
-        for address in others:
-            host.run("ip", "address", "add", address, "dev", "lo")
-            run("ip", "-n", self.internet, "route", "add", address, "via", host.address)
-        return host
+    def add_host(self, number, network=FAR):
+        """Add a computer."""
+        return Host(self.internet, number, network)
 
-    def _add(self, host):
-        self._stack.callback(host.close)
-        return host
-
-    def add_node(self, *options, **where):
-        """Add a machine that runs a node."""
-        self._numbers = getattr(self, "_numbers", 0) + 1
-        return self._add(RealNode(self, self._numbers, *options, **where).start())
+    def add_node(self, *options, network=NEAR, sizes=SMALL):
+        """Add a node whose agent does not run yet."""
+        usual = ("--farm", self.farm, "--connect", self.address, "--every", "0.3", *sizes)
+        self.nodes.append(RealNode(self.internet, next(self._numbers), *usual, *options, network=network))
+        return self.nodes[-1]
 
     def network(self, *nodes, name="shop", first=10, ports=0, is_six=False):
         """A network over nodes, with the customer's computer as a peer of each. Others need other ``ports``."""
@@ -346,7 +129,7 @@ class Grid:
 
     @staticmethod
     def container(node, address="10.10.1.2", **changes):
-        """A container that serves the files of its image, in the network ``shop``."""
+        """A container that serves the files of its image, in the network ``shop``. It can have ``options``."""
         return {
             "node_id": node.node_id,
             "flist": IMAGE,
@@ -357,14 +140,16 @@ class Grid:
 
     def order(self, customer=None, **workloads):
         """Order and pay workloads for alice or another customer, and return the reservation."""
-        data = {"networks": [], "volumes": [], "zdbs": [], "containers": [], **workloads}
-        numbered = [each for kind in ("networks", "volumes", "zdbs", "containers") for each in data[kind]]
-        for number, each in enumerate(numbered, 1):
-            each["workload_id"] = number
+        ids, data, options = itertools.count(1), {}, []
+        for kind in ("networks", "volumes", "zdbs", "containers"):
+            data[kind] = [{**each, "workload_id": next(ids)} for each in workloads.get(kind, ())]
+            options += [
+                {"workload_id": one["workload_id"], **one.pop("options")} for one in data[kind] if "options" in one
+            ]
         self.wait_for_offers()
         alone = {"signers": [], "quorum_min": 0}
         whole = self.world.order(**data, signing_request_provision=alone, signing_request_delete=alone)
-        reservation = self.world.register_signed(whole, customer)
+        reservation = self.world.register_signed(whole | ({"options": options} if options else {}), customer)
         self.world.sign(reservation, "farmer", self.world.frank)
         return reservation
 
@@ -381,36 +166,36 @@ class Grid:
         nodes, found = {node.node_id for node in self.nodes}, self.world.manager.nodes_find
         until(lambda: nodes <= {each.node_id for each in found().nodes if each.kinds}, "the offer of all nodes")
 
+    def _workloads(self, reservation):
+        """What the status says of its workloads, by their numbers. The worst part counts on several nodes."""
+        ranked = sorted(self.world.status(reservation).workloads, key=lambda each: each.status == "ok", reverse=True)
+        return {each.workload_id.partition("-")[2]: each for each in ranked}
+
     def status(self, reservation):
-        """The status of its workloads by their numbers, as ``{"1": "ok"}``. The worst one counts on several nodes."""
-        self._note_spaces()
-        found = self.world.call("reservation_get", reservation_id=reservation.id, status=True).status.workloads
-        ranked = sorted(found, key=lambda each: each.status == "ok", reverse=True)
-        return {each.workload_id.partition("-")[2]: str(each.status) for each in ranked}
+        """The status of its workloads by their numbers, as ``{"1": "ok"}``."""
+        return {number: str(each.status) for number, each in self._workloads(reservation).items()}
 
     def messages(self, reservation):
         """The messages of its workloads by their numbers."""
-        found = self.world.call("reservation_get", reservation_id=reservation.id, status=True).status.workloads
-        return {each.workload_id.partition("-")[2]: each.message for each in found}
-
-    def output(self, reservation, number=1):
-        """What a container wrote, with the time of each line."""
-        found = list(self.folder.glob(f"wt*/logs/*/{reservation.id}-{number}"))
-        return found[0].read_text() if found else ""
+        return {number: each.message for number, each in self._workloads(reservation).items()}
 
     def address_of(self, reservation, number):
         """Where one of its workloads can be reached."""
-        found = self.world.call("reservation_get", reservation_id=reservation.id, status=True).status.workloads
-        return next(each.address for each in found if each.workload_id == f"{reservation.id}-{number}")
+        return self._workloads(reservation)[str(number)].address
 
-    def wait(self, reservation, status="ok"):
+    def report(self, reservation, number=1):
+        """The facts in the last result of one of its workloads."""
+        results = self.world.get(reservation).results
+        return json.loads(next(each for each in results if each.workload_id.endswith(f"-{number}")).data_json)
+
+    def output(self, reservation, number=1):
+        """What a container of the first node wrote, as the customer's computer reads it in the network ``shop``."""
+        return self.laptop.fetch(f"http://10.10.1.1/{reservation.id}-{number}/log", "--fail")
+
+    def wait(self, reservation, status="ok", timeout=TIMEOUT):
         """Wait until all workloads have a status."""
-
-        def is_there():
-            return set(self.status(reservation).values()) == {status}
-
         try:
-            until(is_there, f"{status} of all")
+            until(lambda: set(self.status(reservation).values()) == {status}, f"{status} of all", timeout)
         except AssertionError as error:
             logs = "\n".join(node.log.read_text()[-3000:] for node in self.nodes)
             raise AssertionError(f"{error}: {self.messages(reservation)}\n{logs}") from error
@@ -420,67 +205,40 @@ class Grid:
         """Sign the deletion as its customer, and wait until the nodes have done it."""
         (customer,) = (each for each in (self.world.alice, self.world.bob) if each.tid == reservation.customer_tid)
         self.world.sign(reservation, "delete", customer)
-        until(partial(self._is_gone, reservation), "the deletion")
+        until(lambda: self.world.state(reservation) == "deleted", "the deletion")
 
-    def _is_gone(self, reservation):
-        return self.world.state(reservation) == "deleted"
-
-    @staticmethod
-    def name_of(reservation, number):
-        """The name of a container that runs, for podman."""
-        return run("podman", "ps", "--filter", f"name=^wm-{reservation.id}-{number}-", "--format", "{{.Names}}")
+    def podman(self, reservation, number, command, *arguments, **options):
+        """Run a command of podman, such as ``"exec --user 0"``, with the name of a container that runs."""
+        workload = self._workloads(reservation)[str(number)]
+        (node,) = (each for each in self.nodes if each.node_id == workload.node_id)
+        if not (name := self._names.get(gwid := workload.workload_id)):
+            name = self._names[gwid] = node.podman("ps", "--filter", f"name=^wm-{gwid}-", "--format", "{{.Names}}")
+        assert name, f"{gwid} does not run: {workload.message}"
+        return node.podman(*command.split(), name, *arguments, **options)
 
     def inside(self, reservation, number, script):
-        """What a script prints that runs in a container."""
-        return run("podman", "exec", self.name_of(reservation, number), "sh", "-c", script, check=False)
+        """What a script prints that runs in a container. It may fail, but it has to run."""
+        return self.podman(reservation, number, "exec", "sh", "-c", f"({script}\n) || true")
 
-    def connect_laptop(self, first=10):
-        """Connect the customer's computer to the network, as `wg-quick` does it."""
-        inside = ["nsenter", f"--net=/run/netns/{self.laptop.name}"]
-        tunnel = f"{self.internet}-shop"  # wireguard-go has a file with this name for the whole machine
-        if subprocess.run([*inside, "ip", "link", "add", tunnel, "type", "wireguard"], capture_output=True).returncode:
-            socket = Path("/run/wireguard", f"{tunnel}.sock")
-            self._stack.callback(socket.unlink, missing_ok=True)  # nobody else removes it after the program was killed
-            nothing = subprocess.DEVNULL
-            subprocess.run([*inside, "wireguard-go", tunnel], check=True, stdin=nothing, stdout=nothing, stderr=nothing)
-            until(
-                lambda: not subprocess.run([*inside, "wg", "show", tunnel], capture_output=True).returncode,
-                "the tunnel",
-            )
-        words = []
+    def give_laptop_to_alice(self):
+        """Let commands on the customer's computer reach the server, and put her key there as ``alice.seed``."""
+        self.world.clock.now = int(time.time())  # as commands read the clock of the machine
+        seed = self.laptop.home / "alice.seed"
+        seed.touch(mode=0o600)
+        seed.write_text(self.world.alice.key.seed_hex())
+        self.laptop.environment["WORKLOADMANAGER_CONNECT"] = self.address
+
+    def connect_laptop(self):
+        """Connect the customer's computer to the network ``shop``."""
+        lines = ["[Interface]", f"PrivateKey = {self.wireguard[0]}", "Address = 10.10.255.2/32"]
         for position, node in enumerate(self.nodes, 1):
-            words += ["peer", node.wireguard[1], "allowed-ips", f"10.{first}.{position}.0/24"]
-            words += ["endpoint", f"{node.address}:{node.port}", "persistent-keepalive", "5"]
-        self.laptop.run("wg", "set", tunnel, "private-key", "/dev/stdin", *words, input=self.wireguard[0])
-        for line in ("address add 10.{0}.255.2/32 dev {1}", "link set {1} up", "route add 10.{0}.0.0/16 dev {1}"):
-            self.laptop.run("ip", *line.format(first, tunnel).split())
+            lines += ["[Peer]", f"PublicKey = {node.wireguard[1]}", f"AllowedIPs = 10.10.{position}.0/24"]
+            lines += [f"Endpoint = {node.address}:{node.port}", "PersistentKeepalive = 5"]
+        file = self.laptop.home / "shop.conf"
+        file.write_text("\n".join(lines))
+        self.laptop.run("wg-quick", "down", file, check=False)  # a new session begins at once, and not after 15 s
+        self.laptop.run("wg-quick", "up", file)
 
     def traces(self):
-        """What the nodes left on this machine: containers, secrets, networks, rules, mounts, files and processes."""
-        found = run("podman", "ps", "--all", "--format", "{{.Names}}").split()
-        found += run("podman", "secret", "ls", "--quiet").split()
-        found += [line.split()[0] for line in run("ip", "netns").splitlines() if line.split()[0] in self.spaces]
-        found += self._mounts() + [str(path) for path in self.folder.glob("wt*/*/*") if path.name != "resolv.conf"]
-        for node in self.nodes:
-            found += node.run("nft", "list", "ruleset").splitlines()
-            found += [line for line in node.run("ip", "-br", "link").splitlines() if not re.match("lo|eth0", line)]
-            own = () if node.process is None else (str(node.process.pid),)
-            others = [pid for pid in run("ip", "netns", "pids", node.name).split() if pid not in own]
-            found += [run("ps", "-o", "args=", "-p", pid, check=False) for pid in others]
-        return found
-
-    def _clean_up(self):
-        """Remove what a failed test left behind."""
-        run("podman", "rm", "--all", "--force", "--time", "0", check=False)
-        for place in reversed(self._mounts()):
-            run("umount", place, check=False)
-        for space in self.spaces:
-            run("ip", "netns", "delete", space, check=False)
-
-    def _mounts(self):
-        places = [line.split()[1] for line in Path("/proc/mounts").read_text().splitlines()]
-        return [place for place in places if place.startswith(f"{self.folder}/")]
-
-    def _note_spaces(self):
-        """Remember the network namespaces of customers, which are the names of the folders with their output."""
-        self.spaces |= {path.name for path in self.folder.glob("wt*/logs/wn-*")}
+        """What workloads have left on the nodes."""
+        return [trace for node in self.nodes for trace in node.traces()]

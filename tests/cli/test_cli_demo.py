@@ -10,8 +10,7 @@ from tempfile import TemporaryDirectory
 import pytest
 from node_grids import grid as real_grid
 from node_grids import podman
-from real_node import make_image
-from real_node import run as output_of
+from support.images import busybox
 
 from workloadmanager.cli._demo_web import Grid
 
@@ -136,14 +135,14 @@ def test_whoever_has_seen_enough_leaves_nothing_behind(tmp_path, number):
 def test_containers_end_with_a_demo_that_is_stopped(real_grid):
     """Those of root really run. Afterwards, the fixture looks for what is left of them."""
     here = real_grid(0)
-    make_image(here.folder, "docker.io/library/busybox:stable")
-    command = ["nsenter", f"--net=/run/netns/{here.laptop.name}", sys.executable, "-m", "workloadmanager.cli", "demo"]
-    with subprocess.Popen(
-        command, env=environment(here.folder), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    here.registry.push("library/busybox:stable", busybox())
+    command = [sys.executable, "-m", "workloadmanager.cli", "demo"]
+    with here.laptop.start(
+        *command, env=environment(here.folder), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as process:
         assert any("node north    deploys" in line for line in process.stdout)
         process.terminate()
         _, complaint = process.communicate(timeout=60)
     assert (process.returncode, complaint) == (128 + signal.SIGTERM, "")
-    assert output_of("podman", "ps", "--all", "--quiet") == ""
+    assert "conmon" not in here.laptop.run("ps", "-e")
     assert list(here.folder.glob("workloadmanager-demo-*")) == []

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from itertools import pairwise
 
 import pytest
-from real_node import IMAGE_OF_NGINX, make_image
+from node_grids import application
 
 from .pages import REPOSITORY, Block
 from .terminal import commands_of, variables
@@ -26,33 +26,34 @@ def steps():
     return list(commands_of(Block("console", shown.replace(ROOT, "workloadmanager"), 0, "", "")))
 
 
+def start(*words, **options):
+    """Start a program on this machine."""
+    return subprocess.Popen(words, **options)
+
+
 class Terminal:
     """Types commands in a folder, perhaps on another computer."""
 
-    def __init__(self, folder, *computer):
-        self._folder, self._computer = folder, computer
-        self._environment = {**os.environ, **variables(folder)}
+    def __init__(self, folder, computer=None):
+        self._folder, self._start = folder, computer.start if computer else start
+        self._environment = computer.environment if computer else {**os.environ, **variables(folder)}
 
     def type(self, command):
         """Type a command, and return what it prints."""
-        done = subprocess.run(
-            [*self._computer, "bash", "-c", command],
-            cwd=self._folder,
-            env=self._environment,
-            capture_output=True,
-            text=True,
-            timeout=120,
+        with self._run("bash", "-c", command, stderr=subprocess.PIPE) as running:
+            printed, complaint = running.communicate(timeout=120)
+        assert running.returncode == 0, complaint
+        return printed
+
+    def _run(self, *words, **options):
+        return self._start(
+            *words, cwd=self._folder, env=self._environment, stdout=subprocess.PIPE, text=True, **options
         )
-        assert done.returncode == 0, done.stderr
-        return done.stdout
 
     @contextmanager
     def keep(self, command, lines):
         """Run a command during a block, which gets the first lines that it prints."""
-        words = [*self._computer, *command.split()]
-        with subprocess.Popen(
-            words, cwd=self._folder, env=self._environment, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
-        ) as running:
+        with self._run(*command.split(), stderr=subprocess.DEVNULL) as running:
             try:
                 yield "".join(running.stdout.readline() for _ in range(lines))
             finally:
@@ -61,17 +62,18 @@ class Terminal:
 
 @pytest.mark.slow
 def test_each_command_prints_what_the_readme_shows_until_the_page_answers(grid, steps):
-    """It also names the next command. In the end, a web server answers through the customer's own WireGuard peer."""
+    """It also names the next command. In the end, nginx from the registry answers through the customer's tunnel."""
     for step, following in pairwise(steps):
         assert following.text.startswith(step.shown.splitlines()[-1].removeprefix("Next: "))
     here = grid(0)
-    make_image(here.folder, IMAGE_OF_NGINX, **{"index.html": "Welcome to nginx!"})
-    terminal = Terminal(here.folder, "nsenter", f"--net=/run/netns/{here.laptop.name}")
+    here.registry.push("library/nginx:stable", application("nginx"))
+    here.laptop.mount_disk("/var/lib", "16G")  # where the node has its folder
+    terminal = Terminal(here.laptop.home, here.laptop)
     first, second, node, *others = steps
     for step in (first, second):
         assert step.prints(terminal.type(step.text)), step.text
     assert node.text.startswith(STAYS)
-    with terminal.keep(f"{node.text} --folder {here.folder}/node", len(node.shown.splitlines())) as printed:
+    with terminal.keep(node.text, len(node.shown.splitlines())) as printed:
         assert node.prints(printed)
         for step in others:
             printed = terminal.type(step.text)

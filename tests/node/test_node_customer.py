@@ -4,30 +4,23 @@ import re
 import signal
 import subprocess
 import sys
-import time
 
 import pytest
 from real_node import IMAGE
+from support.nodes import COMMAND
 
 pytestmark = pytest.mark.slow
-COMMAND = (sys.executable, "-m", "workloadmanager.cli")
 ON_A_TERMINAL = (sys.executable, "-c", "import pty, sys; pty.spawn(sys.argv[1:])")
 PROGRAM = r"""sh -c 'printf "\033[2Jopen\n"; echo fresh bread > index.html; exec httpd -f -p 80'"""
 
 
 @pytest.fixture
-def here(grid, monkeypatch, ctrl_c):  # noqa: ARG001
+def here(grid, ctrl_c):  # noqa: ARG001
     """Two real nodes, and the key of alice, in a folder where she types commands."""
     found = grid(2)
     found.wait_for_offers()
-    found.world.clock.now = int(time.time())  # as commands read the clock of the machine
-    seed = found.folder / "alice.seed"
-    seed.touch(mode=0o600)
-    seed.write_text(found.world.alice.key.seed_hex())
-    monkeypatch.chdir(found.folder)
-    monkeypatch.setenv("WORKLOADMANAGER_CONNECT", found.address)
-    monkeypatch.setenv("WORKLOADMANAGER_KEYS", str(found.folder / "keys"))
-    monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")  # no page may go through it
+    found.give_laptop_to_alice()
+    found.laptop.environment["http_proxy"] = "http://127.0.0.1:9"  # no page may go through it
     return found
 
 
@@ -35,13 +28,12 @@ def test_an_order_from_the_command_line_answers_to_its_customer(here):
     def typed(words):
         return here.laptop.run(*COMMAND, *words.split())
 
-    name = here.internet  # the tunnel gets it, and wireguard-go has a file of this name for the whole machine
     containers = " ".join(f"--container {IMAGE} --node {node.node_id}" for node in here.nodes)
-    assert "wg-quick up" in typed(f"reservation new {name}.yaml --customer alice.3bot --yes {containers}")
-    order = here.folder / f"{name}.yaml"
+    assert "wg-quick up" in typed(f"reservation new shop.yaml --customer alice.3bot --yes {containers}")
+    order = here.laptop.home / "shop.yaml"
     order.write_text(order.read_text().replace("entrypoint: ''", f"entrypoint: {PROGRAM!r}".replace("\\'", "''")))
     register = (*COMMAND, "reservation", "register", order, "--sign-with", "./alice.seed", "--wait")
-    with subprocess.Popen(register, stdout=subprocess.PIPE, text=True) as waiting:
+    with here.laptop.start(*register, stdout=subprocess.PIPE, text=True) as waiting:
         assert "waits for frank.3bot to confirm payment" in waiting.stdout.readline()
         here.world.sign(here.world.call("reservation_get", reservation_id=1), "farmer", here.world.frank)
         out = waiting.stdout.read()
@@ -54,8 +46,7 @@ def test_an_order_from_the_command_line_answers_to_its_customer(here):
         assert [here.laptop.fetch(page) for page in pages] == ["fresh bread"] * 2
         assert typed("workload logs 1-2 --lines 1") == "\x1b[2Jopen"
         assert r"\x1b[2Jopen" in here.laptop.run(*ON_A_TERMINAL, *COMMAND, "workload", "logs", "1-1")
-        following = ("nsenter", f"--net=/run/netns/{here.laptop.name}", *COMMAND, "workload", "logs", "1-1", "--follow")
-        with subprocess.Popen(following, stdout=subprocess.PIPE) as follower:
+        with here.laptop.start(*COMMAND, "workload", "logs", "1-1", "--follow", stdout=subprocess.PIPE) as follower:
             assert follower.stdout.readline() == b"\x1b[2Jopen\n"
             follower.send_signal(signal.SIGINT)
         assert follower.returncode == 130

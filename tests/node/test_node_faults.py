@@ -4,8 +4,8 @@ import shutil
 import signal
 
 import pytest
-from node_faults import Programs, restart_machine
-from real_node import run, until
+from node_faults import Programs
+from real_node import until
 
 from workloadmanager.signing import seal
 
@@ -15,11 +15,11 @@ HUNG = '[ "${0##*/}" = podman ] && exec sleep 600'
 
 
 @pytest.fixture(scope="module")
-def programs(here, tmp_path_factory):
+def programs(here):
     """The programs of the node, which can fail."""
     (node,) = here.nodes
-    found = Programs(tmp_path_factory.mktemp("programs"))
-    node.restart(found.environment)
+    found = Programs(node)
+    node.restart_agent()
     return found
 
 
@@ -52,7 +52,7 @@ def shop(here, node, order):
 
 def starts(node):
     """How often the container of an order has started."""
-    return sum(path.read_text().count("secret\n") for path in node.folder.glob("workloads/*/disk/starts"))
+    return sum(path.read_text().count("secret\n") for path in node.path(node.folder).glob("workloads/*/disk/starts"))
 
 
 def until_survived(node, condition):
@@ -63,7 +63,7 @@ def until_survived(node, condition):
         nonlocal kills
         if node.process.poll() is not None:
             kills += 1
-            node.start()
+            node.start_agent()
         return condition()
 
     until(is_done, "the end", 600)
@@ -83,7 +83,7 @@ def test_an_agent_that_is_killed_again_and_again_does_everything_once(here, node
 def test_all_runs_again_with_its_data_after_a_restart_of_the_machine(here, node, shop):
     reservation = here.wait(shop())
     until(lambda: starts(node) == 1, "the first start")
-    restart_machine(node)
+    node.reboot().start_agent()
     seen = set()
 
     def is_back():
@@ -105,21 +105,22 @@ def test_workloads_wait_for_a_podman_that_hangs_and_others_do_not(here, programs
 
 def test_workloads_go_on_while_the_server_is_away(here, node, shop):
     reservation = here.wait(shop())
+    name = here.podman(reservation, 2, "inspect --format {{.Name}}")
     with here.manager_away():
-        run("podman", "kill", here.name_of(reservation, 2))
+        node.podman("kill", name)
         until(lambda: starts(node) == 2, "the second start")
-        node.kill(signal.SIGTERM)
-        node.start()
+        node.kill_agent(signal.SIGTERM)
+        node.start_agent()
     here.wait(reservation)
     assert starts(node) == 2
 
 
 def test_a_second_agent_with_the_same_folder_is_refused(node):
-    node.kill()
+    node.kill_agent()
     node.log.write_text("")
-    first = node.start().process
+    first = node.start_agent().process
     until(lambda: "polls until" in node.log.read_text(), "the start of the first one")
-    second = node.start("--once").process
+    second = node.start_agent("--once").process
     node.process = first
     assert second.wait() == 1
     assert "is in use by another agent" in node.log.read_text()
@@ -130,35 +131,34 @@ def test_the_disk_of_an_id_that_repeats_stays_with_its_customer(here, node):
     with here.manager_away() as store:
         shutil.copytree(store, here.folder / "backup")
     lost = here.wait(here.order(volumes=[volume(node)]))
-    (disk,) = node.folder.glob(f"workloads/{lost.id}-1.*/disk")
+    (disk,) = node.path(node.folder).glob(f"workloads/{lost.id}-1.*/disk")
     (disk / "letter").write_text("dear Alice")
     with here.manager_away() as store:
         shutil.rmtree(store)
         (here.folder / "backup").rename(store)
     other = here.wait(here.order(here.world.bob, volumes=[volume(node)]))
     assert other.id == lost.id
-    (fresh,) = set(node.folder.glob(f"workloads/{lost.id}-1.*/disk")) - {disk}
+    (fresh,) = set(node.path(node.folder).glob(f"workloads/{lost.id}-1.*/disk")) - {disk}
     assert (list(fresh.iterdir()), disk.is_mount()) == ([], False)
-    run("mount", "-o", "loop", disk.with_name("disk.img"), disk)
+    place = node.folder / disk.relative_to(node.path(node.folder))
+    node.run("mount", "-o", "loop", place.with_name("disk.img"), place)
     assert (disk / "letter").read_text() == "dear Alice"
-    run("umount", disk)
+    node.run("umount", place)
     here.delete(other)
     shutil.rmtree(disk.parent)
 
 
-def test_a_disk_that_does_not_fit_is_an_error_that_says_so(here, node, order, tmp_path):
+def test_a_disk_that_does_not_fit_is_an_error_that_says_so(here, node, order):
     """Its file does not stay, so what fits is deployed."""
-    node.kill()
-    small, place = tmp_path / "small.img", node.folder / "workloads"
-    run("truncate", "--size", "2G", small)
-    run("mkfs.ext4", "-q", small)
-    run("mount", "-o", "loop", small, place)
-    node.start()
+    node.kill_agent()
+    place = node.folder / "workloads"
+    node.mount_disk(place, "2G")
+    node.start_agent()
     large = here.wait(order(volumes=[{"node_id": node.node_id, "size": 5}]), "error")
     assert "No space left on device" in here.messages(large)["1"]
-    assert list(place.glob("*/disk.*")) == []
+    assert list(node.path(place).glob("*/disk.*")) == []
     fits = here.wait(order(volumes=[volume(node)]))
     here.delete(large)
     here.delete(fits)
-    node.kill()
-    run("umount", place)
+    node.kill_agent()
+    node.run("umount", place)

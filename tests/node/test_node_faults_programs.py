@@ -1,7 +1,8 @@
 """Unusual programs, images and disks, and what customers read if a container does not run. The tests share one node."""
 
 import pytest
-from real_node import make_image, until
+from real_node import until
+from support.images import busybox
 
 from workloadmanager.signing import seal
 
@@ -13,7 +14,7 @@ TEXT = 'it\'s "one" line\nand $HOME, 日本 = \\ two'
 def lines_of(here, reservation):
     """What the container of a reservation wrote, until its last line is there."""
     until(lambda: "that is all" in here.output(reservation), "the output")
-    return "\n".join(line.split(" ", 3)[3] for line in here.output(reservation).splitlines())
+    return here.output(reservation)
 
 
 def test_texts_arrive_as_they_were_written(here, order):
@@ -30,10 +31,10 @@ def test_texts_arrive_as_they_were_written(here, order):
     assert lines_of(here, reservation) == f"Grüße, 日本!\n{TEXT}\n{TEXT}\nthat is all"
 
 
-def test_the_user_and_the_missing_folder_of_an_image_are_respected(here, order, tmp_path):
-    make_image(tmp_path, "local/user:1", ["USER 33:44", "WORKDIR missing"])
+def test_the_user_and_the_missing_folder_of_an_image_are_respected(here, order):
+    image = here.registry.push("local/user:1", busybox(User="33:44", WorkingDir="/srv/missing"))
     script = "sh -c 'id -u; id -g; pwd; echo that is all; sleep 600'"
-    shop = here.container(here.nodes[0], flist="docker://localhost/local/user:1", entrypoint=script)
+    shop = here.container(here.nodes[0], flist=image, entrypoint=script)
     reservation = here.wait(order(containers=[shop]))
     assert lines_of(here, reservation) == "33\n44\n/srv/missing\nthat is all"
 
@@ -43,7 +44,7 @@ def test_a_container_that_never_started_leaves_nothing(here, order):
     reservation = here.wait(order(containers=[container]), "error")
     assert here.messages(reservation) == {"1": "its entry point is not a command: No closing quotation"}
     here.delete(reservation)
-    assert [*here.folder.glob("wt*/logs/*"), *here.folder.glob("wt*/workloads/*/")] == []
+    assert [*here.folder.glob("*/node/logs/*/*"), *here.folder.glob("*/node/workloads/*/")] == []
 
 
 def test_an_entry_point_that_does_not_exist_is_an_error(here, order):

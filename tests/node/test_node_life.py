@@ -1,7 +1,8 @@
 """The whole life of an order on a real node."""
 
 import pytest
-from real_node import make_image, until
+from real_node import until
+from support.images import busybox
 
 pytestmark = pytest.mark.slow
 
@@ -25,7 +26,7 @@ def test_an_order_is_looked_after_until_its_end(grid):
     assert [(each.amount, each.account) for each in world.status(order).prices] == [("1.00", "X1")]  # for one hour
     until(lambda: here.status(order) == {"1": "ok", "2": "ok", "3": "ok", "4": "error"}, "the failure of one container")
 
-    make_image(here.folder, "local/late:1")
+    node.build("local/late:1", busybox(), here.registry)
     world.call("workload_retry", gwid=f"{order.id}-4")
     here.wait(order)
     here.inside(order, 3, "echo precious > /data/file")

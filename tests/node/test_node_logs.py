@@ -13,34 +13,13 @@ LINES = 12_000
 TALK = f"pad=$(printf %01000d 0); i=0; while [ $i -lt {LINES} ]; do i=$((i + 1)); echo line $i $pad; done"
 
 
-@pytest.fixture
-def follow():
-    """Reads an address to the end in the background, and returns the process."""
-    readers = []
-
-    def start(host, url, *options):
-        words = [
-            "nsenter",
-            f"--net=/run/netns/{host.name}",
-            "curl",
-            "--noproxy",
-            "*",
-            "-sSN",
-            "--max-time",
-            "60",
-            *options,
-            url,
-        ]
-        readers.append(subprocess.Popen(words, stdout=subprocess.PIPE, text=True))
-        return readers[-1]
-
-    yield start
-    for reader in readers:
-        reader.kill()
-        reader.communicate()
+def follow(host, url, *options):
+    """Read an address to the end in the background, and return the process."""
+    words = ("curl", "--noproxy", "*", "-sSN", "--max-time", "60", *options, url)
+    return host.start(*words, stdout=subprocess.PIPE, text=True)
 
 
-def test_a_customer_reads_and_follows_the_output_of_containers(grid, follow):
+def test_a_customer_reads_and_follows_the_output_of_containers(grid):
     here = grid()
     (node,) = here.nodes
     script = f"echo the shop opens; echo and closes; printf bread; nc -l -p 90 < /dev/null; {TALK}; exec sleep 600"
@@ -72,9 +51,9 @@ def test_a_customer_reads_and_follows_the_output_of_containers(grid, follow):
     assert here.laptop.fetch(f"{log}?lines=1").startswith(f"line {LINES}")
     assert all(each.poll() is None for each in slow)
 
-    node.kill()
+    node.kill_agent()
     assert reader.wait(10) != 0 or reader.stdout.read() == ""
-    node.start()
+    node.start_agent()
     until(lambda: here.laptop.fetch(f"{log}?lines=1").startswith(f"line {LINES}"), "the output after a restart")
     here.delete(order)
     assert here.traces() == []

@@ -1,43 +1,32 @@
 """The networks of customers on real nodes."""
 
-import os
-import secrets
-import signal
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from real_node import FAR, NEAR, missing, run, until
+from support.hosts import FAR, NEAR, until
 
 from workloadmanager.node._process import enter_netns
 
-
-@pytest.fixture
-def spaces():
-    """The names of two network namespaces."""
-    if reason := missing():
-        pytest.skip(reason)
-    names = [f"wt{secrets.token_hex(3)}" for _ in range(2)]
-    for name in names:
-        run("ip", "netns", "add", name)
-    yield names
-    for name in names:
-        run("ip", "netns", "delete", name)
+pytestmark = pytest.mark.slow
 
 
-def test_threads_enter_and_leave_networks_independently(spaces):
+def test_threads_enter_and_leave_networks_independently(grid):
+    internet = grid(0)
+    spaces = [f"/proc/{host.pid}/ns/net" for host in (internet.laptop, internet.internet)]
+
     def here():
         return Path("/proc/thread-self/ns/net").stat().st_ino
 
     def visit():
-        with enter_netns(f"/run/netns/{spaces[1]}"):
+        with enter_netns(spaces[1]):
             pass
         return here()
 
     home = here()
     with ThreadPoolExecutor(1) as other:
         other.submit(here).result()  # a thread begins where the one is that starts it
-        with enter_netns(f"/run/netns/{spaces[0]}"):
+        with enter_netns(spaces[0]):
             assert other.submit(visit).result() == home
     assert here() == home
 
@@ -47,7 +36,6 @@ def page(text):
     return f"sh -c 'echo {text} > index.html; exec httpd -f -p 80'"
 
 
-@pytest.mark.slow
 def test_two_customers_can_use_the_same_addresses_and_names(grid):
     here = grid()
     (node,) = here.nodes
@@ -69,11 +57,9 @@ def test_two_customers_can_use_the_same_addresses_and_names(grid):
     assert here.traces() == []
 
 
-@pytest.mark.slow
 def test_a_network_connects_nodes_and_orders_and_what_uses_it_says_when_it_is_gone(grid):
     here = grid()
-    north, south = here.nodes[0], here.add_node(network=FAR)
-    here.nodes.append(south)
+    north, south = here.nodes[0], here.add_node(network=FAR).start_agent()
     network = here.wait(here.order(networks=[here.network(north, south)]))
     shops = [
         here.container(node, f"10.10.{number}.2", entrypoint=page(number))
@@ -90,7 +76,6 @@ def test_a_network_connects_nodes_and_orders_and_what_uses_it_says_when_it_is_go
     assert here.traces() == []
 
 
-@pytest.mark.slow
 def test_a_later_order_changes_a_network_and_keeps_it(grid):
     """The first order is for one node, the second one adds another node."""
     here = grid(2)
@@ -109,24 +94,23 @@ def test_a_later_order_changes_a_network_and_keeps_it(grid):
     assert here.traces() == []
 
 
-@pytest.mark.slow
 def test_a_network_is_mended_after_its_tunnel_ended_and_its_interfaces_were_removed(grid):
     here = grid()
     (node,) = here.nodes
     shop = here.container(node, entrypoint=page("shop"))
     order = here.wait(here.order(networks=[here.network(node)], containers=[shop]))
-    (space,) = here.spaces
+    (space,) = node.namespaces()
 
     def interfaces():
-        lines = run("ip", "-n", space, "-o", "link").splitlines()
+        lines = node.run("ip", "-n", space, "-o", "link").splitlines()
         return {line.split(": ")[1].partition("@")[0] for line in lines} - {"lo"}
 
     before = interfaces()
-    for pid in run("ip", "netns", "pids", node.name).split():
-        if Path("/proc", pid, "comm").read_text().startswith("wireguard"):  # a kernel with WireGuard needs no program
-            os.kill(int(pid), signal.SIGKILL)
+    for process in node.path("/proc").glob("[0-9]*"):
+        if (process / "comm").read_text().startswith("wireguard"):  # a kernel with WireGuard needs no program
+            node.run("kill", "-KILL", process.name)
     for name in interfaces():
-        run("ip", "-n", space, "link", "delete", name, check=False)
+        node.run("ip", "-n", space, "link", "delete", name, check=False)
     until(lambda: interfaces() == before, "the repair")
     here.connect_laptop()
     until(lambda: here.laptop.fetch("http://10.10.1.2") == "shop", "the answer")
@@ -134,11 +118,10 @@ def test_a_network_is_mended_after_its_tunnel_ended_and_its_interfaces_were_remo
     assert here.traces() == []
 
 
-@pytest.mark.slow
 def test_the_machine_forwards_for_others_only_if_it_did_before(grid):
     here = grid(2)
     before = {here.nodes[0]: "0", here.nodes[1]: "1"}
-    here.add_host(80).serve(here.folder, "the internet")
+    here.add_host(80).serve("the internet")
     neighbour = here.add_host(90, NEAR)
     for interface in ("all", "eth0"):
         neighbour.set(f"ipv4/conf/{interface}/accept_redirects", 0)
@@ -153,12 +136,11 @@ def test_the_machine_forwards_for_others_only_if_it_did_before(grid):
     assert here.traces() == []
 
 
-@pytest.mark.slow
 def test_a_network_with_addresses_of_version_6_reaches_the_internet_too(grid):
     here = grid(2, "--nameserver", f"{FAR}.53")
     north, south = here.nodes
     here.add_host(53).answer_names(f"{FAR}.80")
-    here.add_host(80).serve(here.folder, "the internet")
+    here.add_host(80).serve("the internet")
     shops = [
         here.container(node, f"fd00:10:0:{number}::2", entrypoint=page(number))
         for number, node in enumerate((north, south), 1)

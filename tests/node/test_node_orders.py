@@ -3,7 +3,7 @@
 import sys
 
 import pytest
-from real_node import make_image, run
+from support.images import busybox
 
 pytestmark = pytest.mark.slow
 
@@ -25,10 +25,10 @@ def test_an_order_over_two_nodes_answers_to_its_customer(grid):
     assert here.laptop.fetch("http://10.10.1.2") == "fresh bread"
     assert here.laptop.fetch(f"http://10.10.1.1/{reservation.id}-3/log") == "the shop opens"
     for node in here.nodes:
-        node.kill()
+        node.kill_agent()
     assert here.laptop.fetch("http://10.10.1.2") == "fresh bread"  # the containers go on without their agents
     for node in here.nodes:
-        node.start()
+        node.start_agent()
     here.delete(reservation)
     assert here.traces() == []
 
@@ -36,9 +36,9 @@ def test_an_order_over_two_nodes_answers_to_its_customer(grid):
 def test_the_demo_runs_real_containers(grid):
     """Root sees a container on one node read the page of another one. Nothing is left."""
     here = grid(0)
-    make_image(here.folder, "docker.io/library/busybox:stable")
+    here.registry.push("library/busybox:stable", busybox())
     told = here.laptop.run(sys.executable, "-m", "workloadmanager.cli", "demo")
     assert "1-3 on node south reads the page of the shop on node north: fresh bread" in told
     assert "Done: 19 steps" in told
     assert here.laptop.run("nft", "list", "ruleset") == ""
-    assert run("podman", "ps", "--all", "--quiet") == ""
+    assert "conmon" not in here.laptop.run("ps", "-e")

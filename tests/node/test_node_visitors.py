@@ -3,7 +3,7 @@
 import sys
 
 import pytest
-from real_node import NEAR, run
+from support.hosts import NEAR
 
 from workloadmanager.errors import InputError
 
@@ -15,10 +15,10 @@ ROUTED, ON_LINK = "2001:db8:1::/64", "2001:db8:a::/64"
 
 def test_visitors_reach_a_container_at_its_own_address(grid):
     here = grid(1, "--public-ip6", ROUTED)
-    here.nodes.append(here.add_node("--public-ip6", ON_LINK))
-    visitor = here.add_host(80).serve(here.folder, "the internet")
-    neighbour = here.add_host(90, NEAR).serve(here.folder, "a neighbour")
-    run("ip", "-n", here.internet, "route", "add", ROUTED, "via", here.nodes[0].address6)
+    here.add_node("--public-ip6", ON_LINK).start_agent()
+    visitor = here.add_host(80).serve("the internet")
+    neighbour = here.add_host(90, NEAR).serve("a neighbour")
+    here.internet.run("ip", "route", "add", ROUTED, "via", here.nodes[0].address6)
 
     def settings(node):
         names = ("all/forwarding", "eth0/forwarding", "eth0/accept_ra", "eth0/proxy_ndp")

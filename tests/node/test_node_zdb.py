@@ -1,9 +1,11 @@
 """0-db on real nodes, each with a namespace of its customer."""
 
 import shutil
+from pathlib import Path
 
 import pytest
-from real_node import make_zdb_image, run, until
+from real_node import until
+from support.images import Image, entry, layer
 
 from workloadmanager.signing import seal
 
@@ -14,7 +16,10 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(LACKING), reason=f"not o
 @pytest.fixture
 def valley(grid):
     """A grid with a node that offers 0-db."""
-    return grid(1, "--zdb-image", make_zdb_image())
+    here = grid(1, "--zdb-image", "docker.io/local/zdb:1")
+    program = layer({"/zdb": entry(Path(shutil.which("zdb")).read_bytes())})  # it needs no libraries
+    here.registry.push("local/zdb:1", Image((program,), {"Entrypoint": ["/zdb"]}))
+    return here
 
 
 def database(node, **changes):
@@ -43,7 +48,7 @@ def test_a_0_db_keeps_what_its_customer_ordered(valley):
     assert ask(valley, order, 3, "", "GET bread", "SET bread new") == ["OK", "old", "Namespace is in read-only mode"]
     assert ask(valley, order, 4, "", "SET '' first", "NSNEW mine") == ["OK", "\0" * 8, "Permission denied"]
 
-    run("podman", "kill", valley.name_of(order, 2))
+    valley.podman(order, 2, "kill")
     until(lambda: valley.status(order)["2"] == "error", "the error")
     until(lambda: valley.status(order)["2"] == "ok", "the restart")
     assert ask(valley, order, 2, "secret", "GET bread") == ["OK", "fresh"]

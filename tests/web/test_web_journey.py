@@ -7,18 +7,18 @@ from tempfile import TemporaryDirectory
 
 import pytest
 from node_grids import podman
-from real_node import Grid, make_image, until
+from real_node import Grid, until
 from receivers import serving_mail
+from support.images import busybox
 
 import workloadmanager
-from workloadmanager.node._process import enter_netns  # Python 3.11 has no function for this
 from workloadmanager.server import Gedis, Http
 
 from .browsers import PHONE, chromium, download, expect, findings, join, open_page, read_code
 
 __all__ = ["open_page", "podman"]
 pytestmark = pytest.mark.slow
-PROGRAM = 'CMD ["sh","-c","echo ready to sing; exec httpd -f -v -p 80"]'
+PROGRAM = ["sh", "-c", "echo ready to sing; exec httpd -f -v -p 80"]
 CERTIFICATES = Path(__file__).parents[1] / "server/certificates"
 DEVICE = {**PHONE, "ignore_https_errors": True, "permissions": ["local-network-access"]}
 
@@ -31,7 +31,7 @@ class NewGrid(Grid):
         self.url = f"https://{host.address}"
         files = {"tls_certificate": CERTIFICATES / "certificate.pem", "tls_key": CERTIFICATES / "key.pem"}
         gedis = Gedis(listen=self.address, closed=True, **files)
-        with enter_netns(f"/run/netns/{host.name}"):  # the threads that begin here stay there
+        with host.network():  # the threads that begin here stay there
             self.mail = self._stack.enter_context(serving_mail())
             http = Http(listen=f"{self.url}:443", url=self.url, title="Valley grid", notify={"mail": self.mail.url})
             self.manager = self._stack.enter_context(
@@ -43,7 +43,7 @@ class NewGrid(Grid):
         prices = {"currency": "EUR", "cru": 3, "mru": 2, "sru": 0.1, "hru": 0.1}
         farm = {"name": self.farm, "resource_prices": [prices], "wallet_addresses": ["BE68 5390"]}
         self.manager.farms_register(farm={**farm, "threebot_id": self.manager.phonebook.find(farmer).id})
-        self.nodes.append(self.add_node())
+        self.add_node().start_agent()
         (node,) = until(lambda: [each for each in self.manager.nodes_find().nodes if each.kinds], "the node's offer")
         self.manager.nodes_approve(node_id=node.node_id)
 
@@ -53,8 +53,9 @@ def grid(podman):  # noqa: ARG001 - it has to be there
     """The grid. Its ``laptop`` is the network of the customer's phone."""
     with TemporaryDirectory(prefix="grid-") as folder:
         Path(folder).chmod(0o711)  # users of containers have to pass through
-        make_image(Path(folder), "local/choir:1", [PROGRAM], **{"index.html": "Welcome to the choir"})
         with NewGrid(Path(folder), nodes=0) as made:
+            choir = busybox({"/srv/index.html": "Welcome to the choir"}, Cmd=PROGRAM, ExposedPorts={"80/tcp": {}})
+            made.registry.push("example/choir:1", choir)
             yield made
 
 
@@ -64,7 +65,7 @@ def browser(grid):
     settled = "ip -6 address show dev eth0 scope link -tentative"
     until(lambda: "inet6" in grid.laptop.run(*settled.split()), "the address of the link")
     with ExitStack() as stack:
-        with enter_netns(f"/run/netns/{grid.laptop.name}"):
+        with grid.laptop.network():
             started = stack.enter_context(chromium())
         yield started
 
@@ -94,7 +95,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     tap(customer, "Continue")
     tap(customer, "Order…")
     customer.get_by_label("What it is for").fill("Choir website")
-    customer.get_by_label("Image").fill("localhost/local/choir:1")
+    customer.get_by_label("Image").fill("example/choir:1")
     customer.get_by_label("Disk at /data").fill("1")
     tap(customer, "Review the order")
     tap(customer, "Sign the order")
@@ -109,7 +110,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
 
     expect(customer.get_by_text("Everything runs")).to_be_visible()
     expect(customer.get_by_role("img", name="A code with the file")).to_be_visible()
-    file = grid.folder / f"{grid.internet}.conf"  # the tunnel gets its name, which has to be unique on this machine
+    file = grid.folder / "choir.conf"
     file.write_text(download(customer))
     assert read_code(customer) == file.read_text()
     assert findings(customer) == []

@@ -5,7 +5,6 @@ import time
 import pytest
 from crash.victims import chance
 from node_grids import grid, podman
-from real_node import run
 
 __all__ = ["grid", "podman"]
 
@@ -26,8 +25,8 @@ def test_a_node_whose_agent_is_killed_does_everything_once(grid, amount, seed):
         latest, moment = 1.0, time.monotonic() + random.random()
         while not condition():
             if time.monotonic() > moment:
-                node.kill()
-                node.start()
+                node.kill_agent()
+                node.start_agent()
                 kills, latest = kills + 1, latest * LATER
                 moment = time.monotonic() + START + random.uniform(0, latest)
             time.sleep(0.01)
@@ -37,7 +36,7 @@ def test_a_node_whose_agent_is_killed_does_everything_once(grid, amount, seed):
         disk = {"node_id": node.node_id, "size": 1}
         reservation = here.order(networks=[here.network(node)], volumes=[disk], containers=[shop])
         survive(lambda order=reservation: set(here.status(order).values()) == {"ok"})
-        assert len(run("podman", "ps", "--quiet", "--filter", "name=wm-[0-9]").split()) == 1
+        assert len(node.podman("ps", "--quiet", "--filter", "name=wm-[0-9]").split()) == 1
         here.world.sign(reservation, "delete", here.world.alice)
         survive(lambda order=reservation: here.world.state(order) == "deleted")
         assert here.traces() == []

@@ -1,0 +1,62 @@
+"""Nodes on machines that are set up in unusual ways, are small, or run the farmer's own containers."""
+
+import pytest
+from real_node import IMAGE, until
+from support.hosts import FAR
+from support.images import busybox
+
+from workloadmanager.errors import WorkloadManagerError
+
+pytestmark = pytest.mark.slow
+
+
+def test_containers_run_and_find_names_with_a_strict_umask_without_ipv6_and_with_a_resolver_on_loopback(grid):
+    here = grid(0)
+    node = here.add_node()
+    (node.home / "resolv.conf").write_text("nameserver 127.0.0.53\n")
+    for interface in ("all", "default"):
+        node.set(f"ipv6/conf/{interface}/disable_ipv6", 1)
+    node.answer_names(f"{FAR}.80", "127.0.0.53").start_agent(umask=0o077)
+    here.add_host(80).serve("the internet")
+    image = here.registry.push("example/baker:1", busybox(User="baker"))
+    shop = here.container(node, flist=image, volumes=[{"volume_id": "-2", "mountpoint": "/data"}])
+    volume = {"node_id": node.node_id, "size": 1}
+    reservation = here.wait(here.order(networks=[here.network(node)], volumes=[volume], containers=[shop]))
+    script = "wget -q -O /data/page http://shop.example; cat /data/page; grep -c localhost /etc/hosts"
+    assert here.inside(reservation, 3, script).splitlines() == ["the internet", "2"]
+
+
+def test_what_the_server_accepts_fits_on_the_disk_beside_images_and_roots(grid):
+    here = grid(0)
+    node = here.add_node("--root-size", "1GiB", "--image-space", "1GiB")
+    node.mount_disk(node.folder, "6G")
+    node.start_agent()
+    here.wait(here.order(networks=[here.network(node)], containers=[here.container(node)]))
+    total = here.world.manager.directory.get_node(node.node_id).total_resources
+    volume = {"node_id": node.node_id, "type": "SSD" if total.sru else "HDD", "size": int(total.sru + total.hru)}
+    with pytest.raises(WorkloadManagerError, match="GiB"):
+        here.order(volumes=[volume])
+    here.wait(here.order(volumes=[{**volume, "size": volume["size"] - 1}]))
+
+
+def test_containers_come_back_after_a_reboot_whether_those_of_the_farmer_start_before_or_after(grid):
+    here = grid()
+    (node,) = here.nodes
+    reservation = here.wait(here.order(networks=[here.network(node)], containers=[here.container(node)]))
+    here.inside(reservation, 2, "echo kept > index.html")
+    node.run("podman", "create", "--name", "own", "--network", "none", IMAGE.removeprefix("docker://"))
+
+    def start_node():
+        node.start_agent()
+        here.connect_laptop()
+        assert until(lambda: here.laptop.fetch("http://10.10.1.2"), "the page") == "kept"
+
+    def start_own():
+        node.run("podman", "start", "own")
+
+    for steps in ((start_own, start_node), (start_node, start_own)):
+        node.reboot()
+        for step in steps:
+            step()
+        assert node.run("podman", "ps", "--format", "{{.Names}}") == "own"
+    node.run("podman", "rm", "--force", "own")

@@ -1,0 +1,123 @@
+"""No customer disturbs another one or the farmer, and the farmer's programs open nothing. The tests share one node."""
+
+import resource
+import socket
+from contextlib import ExitStack
+
+import pytest
+from node_faults import Programs
+from real_node import until
+from support.hosts import FAR, NEAR
+from support.nodes import new_keys
+
+from workloadmanager.errors import InputError
+
+pytestmark = pytest.mark.slow
+
+
+def network_with(here, **peer):
+    """Another network on the node, with one more peer."""
+    network = here.network(*here.nodes, name="other", first=20, ports=20)
+    peer = {"public_key": new_keys()[1], "allowed_iprange": ["10.20.2.0/24"], **peer}
+    network["network_resources"][0]["peers"].append(peer)
+    return network
+
+
+def endpoints(node):
+    """Where the tunnels of a node send their packets."""
+    return node.run("ip", "-all", "netns", "exec", "wg", "show", "all", "endpoints")
+
+
+def test_a_peer_whose_name_does_not_resolve_holds_up_nobody_and_is_reached_once_it_does(here, order, launch):
+    (node,) = here.nodes
+    resolver = here.add_host(53)
+    with resolver.network(), socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("", 53))
+        his = order(here.world.bob, networks=[network_with(here, endpoint="node.example.org:9100")])
+        here.wait(launch())
+    resolver.answer_names(f"{FAR}.99")
+    here.wait(his)
+    until(lambda: f"{FAR}.99:9100" in endpoints(node), "the endpoint")
+
+
+def test_the_node_sends_nothing_to_an_endpoint_in_the_network_of_the_farmer(here, order):
+    """Unless a node of the same network is there, as in the tests with two nodes."""
+    here.wait(order(networks=[network_with(here, endpoint=f"{NEAR}.90:9100")]))
+    assert f"{NEAR}.90" not in endpoints(here.nodes[0])
+
+
+def test_thousands_of_ranges_take_no_more_programs_than_a_few(here, order):
+    (node,) = here.nodes
+    programs = Programs(node)
+    node.restart_agent()
+    ranges = [f"10.{40 + number // 256}.{number % 256}.0/24" for number in range(5000)]
+    here.wait(order(networks=[network_with(here, allowed_iprange=ranges)]))
+    assert 0 < len(programs.calls) < 200
+    assert ranges[-1] in node.run("ip", "-all", "netns", "exec", "ip", "route")
+
+
+def test_a_network_cannot_take_a_system_port(here, order):
+    network = network_with(here)
+    network["network_resources"][0]["wireguard_listen_port"] = 53
+    with pytest.raises(InputError, match="wireguard_listen_port"):
+        order(networks=[network])
+
+
+def test_silent_readers_of_logs_do_not_use_up_the_files_of_the_agent(here, order, launch):
+    """Its limit is low here. Another customer's order is deployed meanwhile."""
+    (node,) = here.nodes
+    reservation = here.wait(launch("echo open; exec sleep 600"))
+    resource.prlimit(node.process.program, resource.RLIMIT_NOFILE, (256, 4096))
+    with ExitStack() as held:
+        with here.laptop.network():
+            for _ in range(400):
+                reader = held.enter_context(socket.socket())
+                reader.settimeout(0)
+                reader.connect_ex(("10.10.1.1", 80))
+        network = here.network(node, name="other", first=20, ports=20)
+        shop = here.container(node, network_connection=[{"network_id": "other", "ipaddress": "10.20.1.2"}])
+        here.wait(order(here.world.bob, networks=[network], containers=[shop]))
+    assert "Too many open files" not in node.log.read_text()
+    until(lambda: here.output(reservation) == "open", "the logs")
+    node.restart_agent()
+
+
+def test_containers_do_not_reach_the_machine_while_another_program_has_flushed_its_rules(here, launch):
+    """Debian's nftables.conf begins so. Afterwards, the rules come back."""
+    (node,) = here.nodes
+    server, neighbour = here.add_host(80).serve("the internet"), here.add_host(90, NEAR).serve("a neighbour")
+    node.serve("the machine")
+    reservation = here.wait(launch())
+
+    def reached(*hosts):
+        parts = (f"timeout 2 wget -q -O- http://{each.address} &" for each in hosts)
+        return here.inside(reservation, 1, f"{' '.join(parts)} wait")
+
+    with node.agent_paused():
+        node.run("nft", "flush", "ruleset")
+        assert reached(node, neighbour) == ""
+    until(lambda: node.run("nft", "list", "ruleset"), "the repair")
+    assert until(lambda: reached(node, neighbour, server), "an answer") == "the internet"
+    assert node.get("ipv4/ip_forward") == "0"
+
+
+def test_the_farmer_can_forward_between_her_own_networks_after_the_node_has_started(here):
+    """As Docker does."""
+    (node,) = here.nodes
+    for number in (1, 2):
+        own = f"own{number}"
+        node.ip(f"netns add {own}", f"link add {own} up type veth peer eth0 netns {own}")
+        node.ip(f"address add 172.30.{number}.1/24 dev {own}")
+        lines = f"address add 172.30.{number}.2/24 dev eth0\nlink set eth0 up\nroute add default via 172.30.{number}.1"
+        node.run("ip", "-n", own, "-batch", "-", input=lines)
+    node.set("ipv4/ip_forward", 1)
+    node.run("ip", "netns", "exec", "own1", "busybox", "ping", "-c", "1", "-W", "10", "172.30.2.2")
+    node.ip("link delete own1", "link delete own2", "netns delete own1", "netns delete own2")
+
+
+def test_the_room_of_a_volume_stays_taken_after_fstrim(here, order):
+    (node,) = here.nodes
+    volume = here.wait(order(volumes=[{"node_id": node.node_id, "size": 1}]))
+    (file,) = node.folder.glob(f"workloads/{volume.id}-1.*/disk.img")
+    node.run("fstrim", file.with_suffix(""), check=False)
+    assert file.stat().st_blocks * 512 >= 2**30

@@ -1,0 +1,117 @@
+"""The last release of the node, from the history of this repository: at today's server, and upgraded while it runs."""
+
+import subprocess
+import sys
+
+import pytest
+from node_grids import application
+from real_node import sealed, until
+from support.images import busybox
+from support.nodes import COMMAND
+
+from workloadmanager.errors import InputError
+from workloadmanager.signing import seal
+
+pytestmark = pytest.mark.slow
+
+RELEASE = "711fa725"
+CHANGE = "echo kept > /note; cd /etc; echo more >> debian_version; rm issue; mv fstab moved; chmod 600 issue.net"
+LOOK = "cat /note /etc/debian_version /etc/issue /etc/moved; stat -c '%a %u %s' /note /etc/issue.net /app/guestbook"
+
+
+@pytest.fixture
+def released(repository, tmp_path):
+    """The command ``workloadmanager`` of the release, with the libraries of today."""
+    archive = subprocess.run(
+        ["git", "archive", "--prefix=workloadmanager/", RELEASE], cwd=repository, capture_output=True
+    )
+    if archive.returncode:
+        pytest.skip(f"this needs the commit {RELEASE}, which a shallow clone or a copy without history lacks")
+    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
+    return ("env", f"PYTHONPATH={tmp_path}", sys.executable, "-m", "workloadmanager.cli")
+
+
+@pytest.fixture
+def here(grid, released):
+    """A grid whose node is of the release."""
+    found = grid(0)
+    node = found.add_node(sizes=("--root-size", "1GiB"))
+    node.program = released
+    node.start_agent()
+    return found
+
+
+def test_the_released_node_runs_orders_of_the_new_server_and_gets_none_that_it_cannot_do(here):
+    (node,) = here.nodes
+    shop = here.container(node, flist=here.registry.push("example/shop:1", busybox({"/srv/index.html": "open"})))
+    with pytest.raises(InputError, match="options"):
+        here.order(networks=[here.network(node)], containers=[{**shop, "options": sealed(node, command=["true"])}])
+    reservation = here.wait(here.order(networks=[here.network(node)], containers=[shop]))
+    here.connect_laptop()
+    assert until(lambda: here.laptop.fetch("http://10.10.1.2"), "the page") == "open"
+    here.delete(reservation)
+    assert node.run("podman", "ps", "--all", "--quiet") == ""
+
+
+def guestbook_with_database(here):
+    """Order both, each with a volume, as workloads 4 and 5."""
+    (node,) = here.nodes
+    password, capacity = seal(node.node_id, "word"), {"cpu": 1, "memory": 512}
+    database = here.container(
+        node,
+        "10.10.1.3",
+        flist=here.registry.push("library/postgres:15", application("postgres")),
+        capacity=capacity,
+        secret_environment={"POSTGRES_PASSWORD": password},
+        volumes=[{"volume_id": "-2", "mountpoint": "/var/lib/postgresql/data"}],
+    )
+    app = here.container(
+        node,
+        flist=here.registry.push("example/guestbook:latest", application("guestbook", 1)),
+        capacity=capacity,
+        entrypoint="sh -c 'until ./guestbook migrate; do sleep 1; done; exec ./guestbook serve'",
+        environment={"PGHOST": "10.10.1.3", "PGUSER": "postgres"},
+        secret_environment={"PGPASSWORD": password},
+        volumes=[{"volume_id": "-3", "mountpoint": "/data"}],
+    )
+    volumes = [{"node_id": node.node_id, "size": 1}] * 2
+    return here.wait(
+        here.order(networks=[here.network(node)], volumes=volumes, containers=[database, app]), timeout=300
+    )
+
+
+def test_an_upgrade_leaves_containers_running_and_they_keep_their_data_and_image_over_a_reboot(here):
+    """The tag of the image has moved. In the end, the podman of the farmer has nothing of them either."""
+    (node,) = here.nodes
+    reservation = guestbook_with_database(here)
+    here.connect_laptop()
+
+    def visit():
+        until(lambda: here.laptop.fetch("http://10.10.1.2:8000"), "an answer", 300)
+        return here.laptop.fetch("http://10.10.1.2:8000/visit", "--max-time", "60")
+
+    def processes():
+        return node.run("podman", "ps", "--filter", "name=^wm-[0-9]", "--format", "{{.Names}} {{.Pid}}").splitlines()
+
+    assert visit() == "guestbook 1 migrations=1 postgres=1 file=1"
+    before = processes()
+    (name,) = (line.split()[0] for line in before if line.startswith(f"wm-{reservation.id}-5-"))
+    files = node.run("podman", "exec", "--user", "0", name, "sh", "-c", f"{CHANGE}; {LOOK}")
+    here.registry.push("example/guestbook:latest", application("guestbook", 2))
+
+    node.program = COMMAND
+    node.restart_agent("--image-space", "2GiB")
+    here.delete(here.wait(here.order(volumes=[{"node_id": node.node_id, "size": 1}])))  # so the new agent has polled
+    until(lambda: "GET /visit" in here.output(reservation, 5), "the logs")
+    assert (visit(), processes()) == ("guestbook 1 migrations=1 postgres=2 file=2", before)
+    assert set(here.status(reservation).values()) == {"ok"}
+
+    node.reboot().start_agent("--image-space", "2GiB")
+    here.connect_laptop()
+    assert visit() == "guestbook 1 migrations=2 postgres=3 file=3"
+    assert here.podman(reservation, 5, "exec --user 0", "sh", "-c", LOOK) == files
+    here.delete(reservation)
+    assert here.traces() == []
+    assert [node.run("podman", *words) for words in (("ps", "-aq"), ("images", "-aq"), ("secret", "ls", "-q"))] == [
+        ""
+    ] * 3

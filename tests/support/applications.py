@@ -1,0 +1,178 @@
+"""Images of real applications, made of Debian 12's packages to behave like the official ones.
+
+The first use downloads the packages from Debian's mirror, which takes some minutes. The layers are kept in `CACHE`,
+by a digest of their recipe. What the official images add to a program is in ``files/``.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import shutil
+import subprocess
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from platformdirs import user_cache_path
+
+from .hosts import Missing
+from .images import Image, Layer, entry
+
+CACHE = user_cache_path("workloadmanager-tests") / "layers"
+FILES = Path(__file__).with_name("files")
+PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+_BASE = """
+mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io bookworm base.tar
+mkdir layer
+tar -C layer -xf base.tar --exclude './dev/*'
+"""
+# The layer is what an overlay on the base collects. Its character devices mark deleted files, and are left out.
+_INSTALL = r"""
+mkdir base layer work root
+tar -C base -xzf "$1"
+mount -t overlay -o lowerdir=base,upperdir=layer,workdir=work,metacopy=off,redirect_dir=off overlay root
+mount --rbind /dev root/dev
+mount -t proc proc root/proc
+for folder in var/lib/apt/lists var/cache/apt; do mount -t tmpfs tmpfs root/$folder; done
+for file in etc/hosts etc/resolv.conf; do touch root/$file; mount --bind /$file root/$file; done
+printf '#!/bin/sh\nexit 101\n' | install /dev/stdin root/usr/sbin/policy-rc.d
+DEBIAN_FRONTEND=noninteractive TMPDIR=/tmp chroot root sh -ec "$2"
+find layer -type c -delete
+"""
+_PACK = "tar -C layer --numeric-owner --xattrs --xattrs-include security.capability -cf layer.tar ."
+
+
+def nginx():
+    """Its logs are links to the standard streams, templates get the environment, and its workers are not root."""
+    layer = _installed(
+        "nginx gettext-base curl",
+        after="""ln -sf /dev/stdout /var/log/nginx/access.log; ln -sf /dev/stderr /var/log/nginx/error.log
+        rm /etc/nginx/sites-enabled/default; cp /var/www/html/*.html /usr/share/nginx/html/index.html""",
+    )
+    site = entry("server { listen 80; listen [::]:80; root /usr/share/nginx/html; }\n", mode=0o644)
+    image = _application("nginx", layer, ["nginx", "-g", "daemon off;"], port=80)
+    return image.but({"/etc/nginx/conf.d/default.conf": site}, StopSignal="SIGQUIT")
+
+
+def redis():
+    """Options alone are options of the server. Root gives ``/data`` to the user redis, and becomes it."""
+    layer = _installed(
+        "redis-server gosu", before="useradd -r -U -u 999 redis", after="install -d -o redis -g redis /data"
+    )
+    return _application("redis", layer, ["redis-server"], port=6379).but(WorkingDir="/data", Volumes={"/data": {}})
+
+
+def postgres():
+    """An empty ``$PGDATA`` gets a new database, which needs ``POSTGRES_PASSWORD``. SIGINT is the fast shutdown."""
+    data = "/var/lib/postgresql/data"
+    layer = _installed(
+        "postgresql-15 gosu",
+        before="""useradd -r -U -u 999 -d /var/lib/postgresql postgres; mkdir /etc/postgresql-common
+        echo create_main_cluster = false > /etc/postgresql-common/createcluster.conf""",
+        after=f"install -d -o postgres -g postgres -m 1777 {data}; install -d -o postgres -m 3777 /run/postgresql",
+    )
+    variables = [f"{PATH}:/usr/lib/postgresql/15/bin", "LANG=C.UTF-8", f"PGDATA={data}"]
+    image = _application("postgres", layer, ["postgres"], port=5432)
+    return image.but(Env=variables, StopSignal="SIGINT", Volumes={data: {}})
+
+
+def mariadb():
+    """An empty folder gets a database, by ``MARIADB_ROOT_PASSWORD``, ``_DATABASE``, ``_USER`` and ``_PASSWORD``."""
+    layer = _installed(
+        "mariadb-server gosu",
+        before="useradd -r -U -u 999 mysql",
+        after="""rm -r /var/lib/mysql; install -d -o mysql -g mysql /var/lib/mysql /run/mysqld
+        sed -i /^bind-address/d /etc/mysql/mariadb.conf.d/*""",
+    )
+    return _application("mariadb", layer, ["mariadbd"], port=3306).but(Volumes={"/var/lib/mysql": {}})
+
+
+def wordpress():
+    """It copies itself to its volume at the first start, and reads ``WORDPRESS_DB_HOST`` and the like."""
+    layer = _installed(
+        "wordpress wordpress-theme-twentytwentythree apache2 libapache2-mod-php",
+        after="""cp -rL /usr/share/wordpress /usr/src/ || true  # some links lead nowhere
+        cd /usr/src/wordpress; rm -f wp-config.php .htaccess /var/www/html/index.html
+        cp -rL /var/lib/wordpress/wp-content . || true; chown www-data: /var/www/html
+        ln -sf /dev/stdout /var/log/apache2/access.log; ln -sf /dev/stderr /var/log/apache2/error.log""",
+    )
+    files = {
+        "/usr/src/wordpress/wp-config.php": (FILES / "wp-config.php").read_text(),
+        "/usr/local/bin/apache2-foreground": (FILES / "apache2-foreground.sh").read_text(),
+    }
+    image = _application("wordpress", layer, ["apache2-foreground"], port=80)
+    return image.but(files, WorkingDir="/var/www/html", Volumes={"/var/www/html": {}}, StopSignal="SIGWINCH")
+
+
+def guestbook(version=1):
+    """A web application of user 1000 with a health check. ``files/guestbook`` says what it does."""
+    layer = _installed(
+        "python3 python3-psycopg2 python3-redis",
+        after="useradd -m -u 1000 app; install -d -o app -g app /data; echo 0 > /data/visits; chown app /data/visits",
+    )
+    return Image((_base(), layer), {}).but(
+        {"/app/guestbook": (FILES / "guestbook").read_text()},
+        Env=[PATH, f"VERSION={version}"],
+        User="1000",
+        WorkingDir="/app",
+        Entrypoint=["/app/guestbook"],
+        Cmd=["serve"],
+        ExposedPorts={"8000/tcp": {}},
+        Healthcheck={"Test": ["CMD", "bash", "-c", ": < /dev/tcp/127.0.0.1/8000"], "Interval": 10 * 10**9},
+    )
+
+
+def debian():
+    """Debian alone, with ``id-as-root``: a copy of ``id`` that is setuid root, and has the second name ``id-too``."""
+    layer = _installed(after="cd /usr/local/bin; install -m 4755 /usr/bin/id id-as-root; ln id-as-root id-too")
+    return Image((_base(), layer), {"Env": [PATH], "Cmd": ["bash"], "StopSignal": "SIGKILL"})
+
+
+def _application(name, layer, command, port):
+    """An image whose entry point is the script of this name."""
+    image = Image((_base(), layer), {"Env": [PATH], "Cmd": command, "ExposedPorts": {f"{port}/tcp": {}}})
+    script = {"/usr/local/bin/docker-entrypoint.sh": (FILES / f"{name}.sh").read_text()}
+    return image.but(script, Entrypoint=["docker-entrypoint.sh"])
+
+
+@cache
+def _base():
+    return _read(_built(_BASE))
+
+
+def _installed(packages="", before="", after=""):
+    """The layer that some packages, and commands before and after them, add to the base."""
+    install = f"apt-get update -q; apt-get install -q -y --no-install-recommends {packages}" if packages else ""
+    return _read(_built(_INSTALL, _built(_BASE), f"{before}\n{install}\n{after}"))
+
+
+def _read(path):
+    return Layer(path.read_bytes(), path.with_suffix(".id").read_text())
+
+
+def _built(script, *arguments):
+    """Return the file with what a script puts into the folder ``layer``. Of several processes, one runs it."""
+    recipe = ["unshare", "--mount", "sh", "-ec", script + _PACK, "build", *map(str, arguments)]
+    path = CACHE / f"{hashlib.sha256(repr(recipe).encode()).hexdigest()[:16]}.tgz"
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with path.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not path.exists():
+            _build(recipe, path)
+    return path
+
+
+def _build(recipe, path):
+    if not shutil.which("mmdebstrap"):
+        raise Missing("real images need mmdebstrap")
+    with TemporaryDirectory(prefix="layer-") as work:
+        Path(work).chmod(0o755)  # apt downloads as another user
+        done = subprocess.run(recipe, cwd=work, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if done.returncode:
+            raise Missing(f"real images cannot be built of Debian's packages here: {done.stdout[-500:]}")
+        layer = Layer.of(Path(work, "layer.tar").read_bytes())
+    path.with_suffix(".id").write_text(layer.diff_id)
+    path.with_suffix(".new").write_bytes(layer.content)
+    path.with_suffix(".new").rename(path)

@@ -1,0 +1,5 @@
+#!/bin/bash
+. /etc/apache2/envvars
+mkdir -p "$APACHE_RUN_DIR"
+rm -f "$APACHE_PID_FILE"
+exec apache2 -DFOREGROUND

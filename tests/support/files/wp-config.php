@@ -1,0 +1,5 @@
+<?php
+foreach (['HOST', 'USER', 'PASSWORD', 'NAME'] as $each) define("DB_$each", getenv("WORDPRESS_DB_$each"));
+$table_prefix = 'wp_';
+defined('ABSPATH') || define('ABSPATH', __DIR__ . '/');
+require_once ABSPATH . 'wp-settings.php';
