@@ -49,6 +49,7 @@ PRIVATE = (
     "Warning: {} is a private address, so only customers in this LAN reach their containers. For others, forward UDP "
     "2000 to 8999 to this machine, and give the router's public address with --address."
 )
+ROOT = "The root file system of each container; by default 2GiB."
 IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
 REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
 ZDB = "Offer 0-db, with this image."
@@ -107,7 +108,7 @@ def run(
     hdd: Annotated[str, Option(metavar="SIZE", help=f"Hard disk. {LIMIT}")] = "",
     address: Annotated[str, Option(metavar="ADDRESS", help=ADDRESS)] = "",
     public_ip6: Annotated[str, Option("--public-ip6", metavar="RANGE", help=PUBLIC)] = "",
-    root_size: Annotated[str, Option(metavar="SIZE", help="The root file system of each container.")] = "2GiB",
+    root_size: Annotated[str, Option(metavar="SIZE", help=ROOT)] = "",
     image_space: Annotated[str, Option(metavar="SIZE", help=IMAGES)] = "",
     allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None,
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = "",
@@ -121,14 +122,15 @@ def run(
     It needs root, podman and WireGuard; `node doctor` says what is missing. Containers go on running when it stops.
     When it starts again, also after a restart of the machine, it makes what is missing.
     """
-    from ..node import Node, Options, problems
+    from ..node import Node, Options, default_root_size, problems
 
     _refuse(problems(as_root=as_root()), farm)
     following = session.command_line("reservation new order.yaml")  # without the options that sudo needs
     use_files_of_caller(session)
     root, images = _gibibytes(root_size, "--root-size"), _gibibytes(image_space, "--image-space")
-    registries = tuple(map(_registry, allow_registry or ()))
-    options = Options(_folder(folder), root, zdb_image, _resolver(nameserver), _range(public_ip6), images, registries)
+    registries, folder = tuple(map(_registry, allow_registry or ())), _folder(folder)
+    root = root or default_root_size(folder)
+    options = Options(folder, root, zdb_image, _resolver(nameserver), _range(public_ip6), images, registries)
     offered = _offered(options, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
     key = _key_in(options.folder)
     session.with_resource(server.logging_to())

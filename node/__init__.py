@@ -3,9 +3,10 @@
 Begin with `_machine`, which gives each workload a task in a thread. `_supervisor` has the life of a container.
 """
 
-from ._checks import capacity_of, check_containers_once, examine, problems
+from ._checks import capacity_of, check_containers_once, default_root_size, examine, problems
 from ._machine import Machine, Options
 from ._node import Node
 from ._storage import run_podman
 
-__all__ = ["Machine", "Node", "Options", "capacity_of", "check_containers_once", "examine", "problems", "run_podman"]
+__all__ = ["Machine", "Node", "Options", "capacity_of", "check_containers_once", "default_root_size", "examine"]
+__all__ += ["problems", "run_podman"]

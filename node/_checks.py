@@ -38,6 +38,7 @@ HELPERS = "usr/libexec/podman"
 """Where podman looks for programs that are not on the PATH."""
 OLDEST_PODMAN = "4.3"
 OWN_MEMORY = 1  # GiB that the machine keeps for itself
+SMALL_DISK = 3 * GIB  # below this, no root of 2 GiB fits beside the images and the reserve
 CHECK_TIMEOUT = 20.0  # seconds that a program may take
 UNSYNCHRONISED = 5  # what adjtimex returns then
 
@@ -235,6 +236,12 @@ def capacity_of(folder: Path, image_space: str = "") -> dict[str, int]:
         raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
     disk, kind = (usable - images) // GIB, "hru" if _is_hard_disk(folder) else "sru"
     return {"cru": os.cpu_count() or 1, "mru": max(memory, 0), "hru": 0, "sru": 0, kind: max(disk, 0)}
+
+
+def default_root_size(folder: Path) -> str:
+    """Return the size of roots if the farmer sets none. A disk that is too small for the usual one gets smaller ones."""
+    total = disk_usage(folder).total
+    return "2G" if total >= SMALL_DISK else f"{total // 16 >> 20}M"
 
 
 def _is_hard_disk(folder: Path) -> bool:

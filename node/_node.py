@@ -98,7 +98,8 @@ class Node(NodeAgent):
         offer = partial(
             self._manager.nodes_offer, node_id=self.node_id, kinds=kinds, images=["docker"], public_ip6=public
         )
-        more = {"features": list(FEATURES), "root_size": math.ceil(bytes_in(options.root_size) / GIB)}
+        root = bytes_in(options.root_size) / GIB  # the server counts whole GiB
+        more = {"features": list(FEATURES), "root_size": math.ceil(root) if root >= 1 else 0}
         more |= {"architecture": ARCHITECTURE, "registries": list(options.registries)}
         try:
             offer(**more)
