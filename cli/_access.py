@@ -108,6 +108,9 @@ def say_how_to_reach(session: Session, reply: Record) -> None:
         return
     data, where = reply.reservation.data_reservation, "at"
     inside, outside = rules.answers_at(data, reply.status.workloads)
+    named = [each for each in reply.status.workloads if each.name]
+    names = {place: each.name for each in named for place in chain(*rules.answers_at(data, [each]))}
+    inside, outside = ([f"{at} ({names[at]})" if at in names else at for at in part] for part in (inside, outside))
     if outside:
         session.show(printable(f"It answers everybody at {', '.join(outside)}"))
     if inside and not is_connected(data):

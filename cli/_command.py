@@ -28,7 +28,7 @@ NOUNS = {
     "farm": "Farms and their farmers.",
     "node": "Nodes: add, find, edit, simulate.",
     "reservation": "Reservations: write, register, sign, watch, delete.",
-    "workload": "Workloads: what nodes have to run, and what they report.",
+    "workload": "Workloads: what nodes have to run, what they report, and logs.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",

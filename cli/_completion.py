@@ -157,6 +157,17 @@ def _nodes(manager: host.WorkloadManager) -> Items:
     return [*names, *((node.node_id, node.name) for node in found)]
 
 
+def _workloads(manager: host.WorkloadManager) -> Items:
+    """Yield the workloads of the newest reservations that nodes have, by name and by global id."""
+    for status in manager.reservation_list(
+        state=["deploy", "delete"], status=True, order="newest", limit=MOST
+    ).statuses:
+        for each in status.workloads:
+            if each.name:
+                yield f"{each.workload_id.partition('-')[0]}/{each.name}", each.status
+            yield each.workload_id, each.name
+
+
 LIVE: Mapping[str, Callable[[host.WorkloadManager], Items]] = {
     "RESERVATION": lambda manager: (
         (str(each.id), str(each.next_action))
@@ -165,6 +176,7 @@ LIVE: Mapping[str, Callable[[host.WorkloadManager], Items]] = {
     "TID|NAME": lambda manager: ((user.name, f"user {user.id}") for user in manager.phonebook.list()),
     "ID|NAME": lambda manager: ((farm.name, f"farm {farm.id}") for farm in manager.directory.list_farms()),
     "NODE": _nodes,
+    "GWID": _workloads,
 }
 """The values that a store or a server has, by metavar."""
 FILES = frozenset({"FILE", "PATH", "DIR", "FOLDER", "FROM", "TO", "BACKUP"})

@@ -12,17 +12,21 @@ from itertools import count, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import msgspec
+
 from ..drafts import complete, make_network
 from ..errors import Conflict
 from ..launcher import start
-from ..rules import WorkloadKind
+from ..rules import ContainerReport
 from ..server import Http
 from ..signing import Key, sign_result
 from ._entries import sign_reservation
+from ._simulation import simulated_offer
 
 _MINUTE, _HOUR = 60, 3600
 _PAUSE = 8.0  # seconds between two events
 _ALL = 99  # more steps or workloads than any reservation has
+_NGINX = msgspec.json.encode(ContainerReport(ports=("80/tcp",), http_ports=(80,))).decode()  # of every container
 
 
 class Order(NamedTuple):
@@ -92,9 +96,7 @@ class Grid:
                 key = _key(f"{farm['name']} {place}")
                 node = {"node_id": key.node_id, "farm_id": farm_id, "location": farm["location"]}
                 self.manager.nodes_add(node={**node, "total_resources": farm["each"]})
-                self.manager.nodes_offer(
-                    node_id=key.node_id, kinds=[each.name for each in WorkloadKind], images=["docker"]
-                )
+                simulated_offer(self.manager, key.node_id, images=["docker"])
                 yield key, farm["farmer"]
 
     def _nodes_report(self) -> None:
@@ -129,9 +131,11 @@ class Grid:
         for purpose, name in (*signatures, *(("farmer", name) for name in farmers)):
             sign_reservation(self.manager, made, purpose, *self._people[name])
             yield
+        containers = {f"{made.id}-{each.workload_id}" for each in made.data_reservation.containers}
         for place in places:
             fails = order.fails if place is places[0] else ""
-            said: dict[str, Any] = {"state": 0 if fails else 1, "message": fails, "data_json": ""}
+            data = _NGINX if place.workload_id in containers and not fails else ""
+            said: dict[str, Any] = {"state": 0 if fails else 1, "message": fails, "data_json": data}
             result = {**said, "signature": sign_result(self._nodes[place.node_id][0], **said)}
             self.manager.set_workload_result(global_workload_id=place.workload_id, result=result)
         yield

@@ -22,7 +22,8 @@ OF_THE_CUSTOMER = ("customer_tid", "customer_signature", "json")
 NEEDED = frozenset(
     {
         *("customer_tid", "expiration_reservation", "size", "flist", "mountpoint"),
-        *("name", "network_resources", "wireguard_listen_port", "public_key", "port"),
+        *("networks.name", "network_resources", "wireguard_listen_port", "public_key", "port"),
+        "networks.network_resources.node_id",
     }
 )
 """The required fields of all parts. Others have a default, or are filled in."""
@@ -37,6 +38,45 @@ TYPES = {
     "iprange": "IP range",
 }
 """The values of a field, by the letters of its type."""
+
+OPTIONS = {
+    "name": ("text", "its name, as in 7/db; other containers and mounts refer to it by this"),
+    "aliases": ("list of texts", "more names for it in its networks"),
+    "command": ("text or list", "arguments for the image's entry point; ${NAME} reads your variable, and seals it"),
+    "user": ("text", "who runs the program: USER or USER:GROUP, by name or number"),
+    "working_dir": ("text", "the folder in which the program starts"),
+    "init": ("yes or no", "whether an init process runs the program, which is process 1 otherwise"),
+    "shm_size": ("size", "the size of /dev/shm, as 256m"),
+    "tmpfs": ("list of texts", "folders in memory, as /run or /run:size=16m"),
+    "files": ("paths with files", "small files from the folder of this one, as /etc/app.conf: ./app.conf; sealed"),
+    "healthcheck": (
+        "command or table",
+        "tells whether it works: a command, or test, interval, timeout, retries, start_period, start_interval, disable",
+    ),
+    "depends_on": (
+        "list or table",
+        "containers that it waits for: service_started, service_healthy or service_completed_successfully",
+    ),
+    "restart": ("always, no or on-failure", "no and on-failure make it a job, which is done after exit code 0"),
+    "registry_login": (
+        "yes, no or table",
+        "sends your login for a private image, which the farmer can read; or username, and password from a variable",
+    ),
+}
+"""The values and the meaning of each option (``docs/options.md``)."""
+IN_FILES = {
+    "containers.node_id": {"help": "the node it runs on; by default, one with room for everything"},
+    "containers.entrypoint": {"type": "text or list", "help": "replaces the entry point and the command of the image"},
+    "containers.secret_environment": {
+        "help": "variables that only the node can read; ${NAME} reads yours, and seals it"
+    },
+    "containers.volumes": {"help": "the volumes that are mounted into it, as data:/var/lib/data"},
+    "containers.network_connection": {"help": "the networks it is connected to; by default the only one, or a new one"},
+    "containers.interactive": {"help": "asks for a terminal in the browser, which only nodes for flists have"},
+    "containers.capacity.cpu": {"type": "number", "help": "virtual cores; 0.25 reserves and pays a quarter of one"},
+    "containers.volumes.volume_id": {"help": "the volume by its name, as data or 7/data, or by its id, as -2 or 7-2"},
+}
+"""Where files take more than the models, by the place of the field."""
 
 EXAMPLE = Path(__file__).with_name("explain.yaml")
 """An example of a whole reservation. Its blocks, with an empty line between them, are shown by what they explain."""
@@ -60,9 +100,18 @@ def explain(session: Session, name: Name = "") -> None:
         fields = [field for field in fields if field.name in OF_THE_CUSTOMER]
         fields += parts["data_reservation"].properties
     rows = [
-        {"name": field.name, "type": _type(model, field), "needed": field.name in NEEDED, "help": field.help}
+        {
+            "name": field.name,
+            "type": _type(model, field),
+            "needed": field.name in NEEDED or f"{name}.{field.name}" in NEEDED,
+            "help": field.help,
+        }
         for field in fields
     ]
+    options = [option for option in drafts.OPTIONS.get(name, ()) if option not in {field.name for field in fields}]
+    rows += [{"name": each, "type": OPTIONS[each][0], "needed": False, "help": OPTIONS[each][1]} for each in options]
+    for row in rows:
+        row |= IN_FILES.get(f"{name}.{row['name']}", {})
     document = {"name": name, "url": model.url, "help": model.help, "fields": rows}
     session.result(document, lambda: _page(name, model.help, rows, fields))
 
@@ -89,6 +138,7 @@ def _find(parts: Mapping[str, schema.Schema], text: str) -> str:
         *((name, place) for place, model in parts.items() for name in (place, model.url)),
         *((name.split(".")[-1], place) for place, model in parts.items() for name in (place, model.url[:-2])),
         *((field.name, place) for place, model in parts.items() for field in model.properties),
+        *((option, place) for place, options in drafts.OPTIONS.items() for option in options),
     ]
     for wanted in (_bare(text), _bare(text).split(".")[-1]):
         for name, place in names:

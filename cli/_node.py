@@ -22,7 +22,7 @@ from ._lazy import client, drafts, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
 from ._session import Session
 from ._simulation import simulated_offer, simulated_report
-from ._text import Column, Record, describe
+from ._text import NOT_SET, Column, Record, describe
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 """The kinds of workloads, as in `workloadmanager.rules`, which is slow to load."""
@@ -248,9 +248,19 @@ def _show(session: Session, node: Record) -> None:
     shown = replace(node, approved=found.approved)  # the entry only tells who was approved explicitly
     text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading
     offer = {"kinds": found.kinds, "images": found.images, "public_ip6": found.public_ip6, "waits": not found.approved}
+    root_size = 0 if found.root_size == NOT_SET else found.root_size
+    offer |= {name: getattr(found, name) for name in ("features", "architecture", "registries")} | {
+        "root_size": root_size
+    }
     session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
     if found.kinds:
-        session.note(f"It runs {_offer(found)}.")
+        session.note(f"It runs {_offer(found)}{found.architecture and f', on {found.architecture}'}.")
+    if found.features:
+        session.note(f"Its features are {', '.join(found.features)}.")
+    if root_size:
+        session.note(f"The root of each container takes {root_size} GiB of its disk.")
+    if found.registries:
+        session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
     if not found.approved:
         session.note("It gets no orders until its farmer or the operator approves it.")
         session.next_step(f"node approve {quote(found.name or node.node_id)}")
@@ -270,7 +280,10 @@ def _offer(node: Record) -> str:
 
 def _room(node: Record, name: str, unit: str = "") -> str:
     """Return how much of a resource is free on a node, and how much of it there is."""
-    free, total, reserved = (getattr(part, name) for part in (node.free, node.total, node.reserved))
+    free, total, reserved = (
+        rules.cores_of(part.millicores) if name == "cpu" and part.millicores != NOT_SET else getattr(part, name)
+        for part in (node.free, node.total, node.reserved)
+    )
     if not node.known:
         return f"? ({size(reserved, unit)} reserved)" if reserved else "?"
     overbooked = f" ({size(reserved, unit)} reserved)" if reserved > total else ""
@@ -291,7 +304,7 @@ COLUMNS = (
 
 
 def _columns_of(nodes: Sequence[Record]) -> Sequence[Column]:
-    """Return the columns of a list of nodes. One more says which orders they take, unless all take everything."""
+    """Return the columns of a list of nodes. Two more can say which orders they take, and their features."""
 
     def taken(node: Record) -> str:
         if not node.approved:
@@ -300,4 +313,6 @@ def _columns_of(nodes: Sequence[Record]) -> Sequence[Column]:
 
     orders = {node.node_id: taken(node) for node in nodes}
     takes = Column("takes", lambda node: orders[node.node_id], folds=True)
-    return COLUMNS if set(orders.values()) <= {"everything"} else (*COLUMNS, takes)
+    columns = COLUMNS if set(orders.values()) <= {"everything"} else (*COLUMNS, takes)
+    features = Column("features", lambda node: ", ".join(node.features))
+    return (*columns, features) if any(node.features for node in nodes) else columns

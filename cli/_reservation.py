@@ -34,9 +34,9 @@ WORKLOADS = (
     Column("workload", lambda each: each.workload_id),
     Column("name", lambda each: each.name),
     Column("node", lambda each: each.node_id),
-    Column("status", lambda each: each.status),
+    Column("status", lambda each: "done" if each.done else each.status),
     Column("address", lambda each: each.address),
-    Column("message", lambda each: each.message, folds=True),
+    Column("message", lambda each: " | ".join(each.message.splitlines()), folds=True),
 )
 History = Annotated[bool, Option("--history", help="Also show what happened to it.")]
 Signs = Annotated[Purpose, Argument(metavar="PURPOSE", show_choices=False, help=PURPOSES)]
@@ -82,6 +82,10 @@ def register(
     if dry_run and is_new:
         session.result(_with_remarks(registered, remarks), lambda: _preview(session, registered, order.prices))
         say_options(session, registered, remarks)
+        with suppress(InputError):  # earlier servers do not tell them yet
+            say_warnings(
+                session, manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
+            )
         session.note("Nothing is stored.")
     else:
         if is_new and order.access:

@@ -1,15 +1,14 @@
 """``workloadmanager reservation watch``, ``extend``, ``decline`` and ``returned``: what happens after an order."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
-from time import monotonic, sleep
+from time import monotonic, sleep, time
 from typing import Annotated, cast
 
 from typer import Option
 
 from ..amounts import duration_in, moment_in
 from ..errors import Conflict, InputError, Unavailable, printable
-from ..words import as_sentence
 from ._access import say_how_to_reach
 from ._command import Key, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, sign_reservation, signer_of
@@ -63,9 +62,15 @@ def say_how_to_pay(session: Session, reply: Record) -> None:
 
 
 def say_warnings(session: Session, reply: Record) -> None:
-    """Say who uses a reservation, and what ends before it."""
+    """Say what can cost a reservation data or end it early, and what it asks for in vain."""
     for warning in told(reply, "warnings"):
-        session.note(as_sentence(warning))
+        session.note(f"Warning: {warning}.")
+
+
+def label_of(workload: Record) -> str:
+    """Return how commands name a workload of a status: ``7/db``, or ``7-2`` if it has no name."""
+    name = getattr(workload, "name", "")  # a result has none
+    return f"{workload.workload_id.partition('-')[0]}/{name}" if name else str(workload.workload_id)
 
 
 Reason = Annotated[str, Option(metavar="TEXT", help="Why, for the customer.")]
@@ -151,12 +156,16 @@ def watch(
     timeout: Timeout = 0,
     every: Annotated[float, Option(metavar="SECONDS", min=0.05, help="How often to look.")] = 1,
 ) -> None:
-    """Print a line for each change of a reservation, until it reaches a final state."""
+    """Print a line for each change of a reservation and for what its nodes do, until it reaches a final state."""
     wanted, seen, reply = frozenset(map(str, until or (State.invalid, State.deleted))), 0, cast("Record", None)
+    before = list[str]()
     for reply in _follow(session, reservation, wanted, timeout=timeout, every=every):
         for entry in () if session.as_json else reply.history[seen:]:
             session.show(_happened(entry))
-        seen = len(reply.history)
+        progress = [] if session.as_json else _progress_of(reply)
+        for line in (each for each in progress if each not in before):
+            session.show(f"{paint(Look.DIM, time_text(int(time())))}  {printable(line)}")
+        seen, before = len(reply.history), progress
     if session.as_json:
         session.result(reply.reservation)
     elif str(reply.reservation.next_action) not in wanted:
@@ -171,13 +180,19 @@ def wait_until_running(session: Session, reservation_id: int, timeout: float) ->
     reply: Record = None
     with Console(stderr=True, quiet=session.as_json).status("") as line:
         for reply in _follow(session, reservation_id, frozenset({RUNNING}), timeout=timeout):
-            messages = (each.message for each in reply.status.workloads if each.status == "pending" and each.message)
-            line.update(Text(printable("; ".join(dict.fromkeys((reply.status.summary, *messages))))))
+            line.update(Text(printable("; ".join((reply.status.summary, *_progress_of(reply))))))
     _say_that_it_runs(session, reply)
+
+
+def _progress_of(reply: Record) -> list[str]:
+    """Return what nodes do for each pending workload, as ``7/db: pulls its image``."""
+    pending = (each for each in getattr(getattr(reply, "status", None), "workloads", ()) if each.status == "pending")
+    return list(dict.fromkeys(f"{label_of(each)}: {each.message}" for each in pending if each.message))
 
 
 def _say_that_it_runs(session: Session, reply: Record) -> None:
     session.note(f"Reservation {reply.reservation.id} runs.")
+    say_warnings(session, reply)
     say_how_to_reach(session, reply)
 
 
@@ -187,18 +202,23 @@ def _follow(
     """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
     deadline = monotonic() + timeout if timeout else float("inf")
     look = f"reservation get {reservation_id}"
-    status = {"status": True} if RUNNING in wanted else {}  # which version 0.1.0 does not know
+    status = {"status": True}
     while True:
-        reply = session.manager.reservation_get(reservation_id=reservation_id, history=True, **status)
+        try:
+            reply = session.manager.reservation_get(reservation_id=reservation_id, history=True, **status)
+        except InputError:
+            if RUNNING in wanted or not status:
+                raise
+            status = {}  # which version 0.1.0 does not know
+            continue
         yield reply
         reservation, state = reply.reservation, str(reply.reservation.next_action)
         reports = reply.status.workloads if status else reservation.results  # a result stays while it is tried again
         failed = [each for each in reports if str(each.status if status else each.state) == "error"]
         if failed and state == State.deploy and wanted & {RUNNING, State.deploy}:
-            reasons = "; ".join(f"{each.workload_id} failed: {each.message or 'no reason given'}" for each in failed)
-            raise Conflict(f"reservation {reservation_id} does not run: {reasons}", next_step=look)
+            raise _failure(reservation_id, failed, in_one_line=session.as_json)
         runs = status and state == State.deploy and all(each.status == "ok" for each in reply.status.workloads)
-        if runs or state in wanted:
+        if (runs and RUNNING in wanted) or state in wanted:
             return
         if reservation.next_action not in (rules.LIVE if wanted == {RUNNING} else rules.OPEN):
             ways = " or ".join(sorted(wanted))
@@ -208,6 +228,18 @@ def _follow(
             message = f"reservation {reservation_id} {is_in(state)} after {timeout:g} s{waits}"
             raise Unavailable(f"{message}; try again with a longer --timeout", next_step=look)
         sleep(every)
+
+
+def _failure(reservation_id: int, failed: Sequence[Record], *, in_one_line: bool) -> Conflict:
+    """Return the error for failed workloads, with the messages of their nodes."""
+    reasons = [f"{label_of(each)} failed: {each.message or 'no reason given'}" for each in failed]
+    started = next((label_of(each) for each in failed if getattr(each, "image_digest", "")), "")
+    next_step = f"workload logs {started} -n 100" if started else f"reservation get {reservation_id}"
+    summary = "; ".join(reason if in_one_line else reason.partition("\n")[0] for reason in reasons)
+    error = Conflict(f"reservation {reservation_id} does not run: {summary}", next_step=next_step)
+    for line in (line for reason in reasons for line in reason.splitlines()[1:]):  # which quote logs
+        error.add_note(f"  {printable(line)}")
+    return error
 
 
 def _happened(entry: Record) -> str:

@@ -1,55 +1,51 @@
-"""``workloadmanager workload``: what nodes have to run, what they report, and the output of containers."""
+"""``workloadmanager workload``: what nodes have to run, what they report, and the logs of containers."""
 
 import json
 import re
 import sys
 from codecs import getincrementaldecoder
 from collections import defaultdict
-from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import suppress
 from enum import StrEnum
-from http import HTTPStatus
 from typing import Annotated, Any
 
 from typer import Argument, Option
 
-from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, in_words, printable
+from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ._access import is_connected, way_into
 from ._command import NO_JSON, Cursor, Epoch, Limit, command
 from ._entries import when
 from ._files import read_text
-from ._lazy import drafts, rules, signing
+from ._lazy import client, drafts, rules, signing
 from ._session import Session
 from ._text import COLUMNS, Column, Record, is_in
 
-Gwid = Annotated[str, Argument(metavar="GWID", help="The global workload id, as 12-3.")]
+Gwid = Annotated[str, Argument(metavar="GWID", help="The workload, by its global id or its name: 12-3 or 12/db.")]
 REPORTS = "The node that reports, if neither its key nor the workload says which."
 Node = Annotated[str, Option(metavar="NODE", help=REPORTS)]
 Outcome = StrEnum("Outcome", ["error", "ok", "deleted"])
 """The results that a node can report; a call takes the position in this list."""
-PATIENCE = 10.0  # seconds until a node answers
-PIECE = 65536  # the most bytes that are read at once
-Follow = Annotated[bool, Option("--follow", help="Go on with new output, until Ctrl-C.")]
-Lines = Annotated[int, Option(metavar="N", min=0, max=999_999, help="Only the last lines; 0 for all.")]
-DeleteData = Annotated[bool, Option("--delete-data", help="Confirm that a disk or zdb loses its data.")]
+Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
+Lines = Annotated[int, Option("--lines", "-n", metavar="N", min=0, max=999_999, help="Only the last lines; 0 for all.")]
+DeleteData = Annotated[bool, Option("--delete-data", help="Confirm that a volume or zdb loses its data.")]
 
 
-@command("workload logs", "7-2", "7-2 --follow --lines 20", shared=NO_JSON)
+@command("workload logs", "7-2", "7/db -f -n 100", shared=NO_JSON)
 def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines = 0) -> None:
-    """Print the output of a container.
+    """Print the logs of a container, also of one that failed.
 
-    Its node sends it inside the customer's network, so this computer has to be connected to that network.
+    Its node sends them inside the customer's network, so this computer has to be connected to that network.
     """
-    with session.manager:  # closed before the output, which can take days
+    with session.manager:  # closed before the logs, which can take days
+        gwid = drafts.gwid_of(session.manager, gwid)
         address, data = _place_of(session, gwid)
     if not is_connected(data):
         if way := way_into(session, data):
             raise Unavailable(f"this computer is not connected to the network of {gwid}: {way}")
-        message = f"this computer is no peer in the network of {gwid}, so it cannot read the output"
+        message = f"this computer is no peer in the network of {gwid}, so it cannot read the logs"
         raise Unavailable(f"{message}; simulated nodes have none")
-    query = "&".join(filter(None, (f"lines={lines}" if lines else "", "follow" if follow else "")))
     decode = getincrementaldecoder("utf-8")(errors="replace").decode
-    for piece in _read(gwid, address, query, patience=None if follow else PATIENCE):
+    for piece in client.read_logs(address, gwid, lines=lines, follow=follow):
         if sys.stdout.isatty():  # which would obey control characters
             piece = _harmless(decode(piece)).encode(sys.stdout.encoding, "backslashreplace")
         sys.stdout.buffer.write(piece)
@@ -72,32 +68,12 @@ def _place_of(session: Session, gwid: str) -> tuple[str, Record]:
     ]
     own = inside[0] if inside else re.sub(r":[0-9]+$", "", found.address).strip("[]")  # that of a 0-db has a port
     if not own:
-        raise NotFound(f"{gwid} has no output: only containers and 0-db have one, while they run")
+        raise NotFound(f"{gwid} has no logs: only containers in a network and running 0-dbs have them")
     others = manager.reservation_list(customer_tid=reply.reservation.customer_tid, state="deploy").reservations
     for each in (data, *(other.data_reservation for other in others)):  # another reservation can have its network
         if address := rules.node_address_beside(each, found.node_id, own):
             return address, each
     raise NotFound(f"the network of {gwid} is not there any more")
-
-
-def _read(gwid: str, address: str, query: str, *, patience: float | None) -> Iterator[bytes]:
-    """Yield the output as it comes. `patience` is the longest pause in it, in seconds."""
-    from http.client import HTTPConnection, HTTPException  # slow to load
-
-    connection = HTTPConnection(address, timeout=PATIENCE)  # not urllib, which uses the proxies of the environment
-    with closing(connection):
-        try:
-            connection.connect()
-            stream = connection.sock
-            connection.request("GET", f"/{gwid}/log?{query}")
-            response = connection.getresponse()
-            if response.status != HTTPStatus.OK:
-                raise NotFound(f"the node has no output of {gwid}; it may not have started yet")
-            stream.settimeout(patience)
-            while piece := response.read1(PIECE):
-                yield piece
-        except (OSError, HTTPException) as error:
-            raise Unavailable(f"the node of {gwid} does not answer at http://{address}: {in_words(error)}") from error
 
 
 def _harmless(text: str) -> str:
@@ -126,9 +102,10 @@ def list_workloads(
     session.rows(reply, reply.workloads, empty=empty, next_step="reservation list", columns=columns)
 
 
-@command("workload get", "12-3")
+@command("workload get", "12-3", "12/db")
 def get_workload(session: Session, gwid: Gwid) -> None:
     """Show a workload, whatever the state of its reservation."""
+    gwid = drafts.gwid_of(session.manager, gwid)
     session.result(session.manager.workload_get(gwid=gwid))
     if not session.as_json:
         with suppress(WorkloadManagerError):  # version 0.1.0 has no status
@@ -161,12 +138,13 @@ def _reports(session: Session, filters: dict[str, Any]) -> dict[str, str]:
 
 
 def _in_words(status: Record) -> str:
-    return ": ".join(filter(None, (status.status, status.message)))
+    return ": ".join(filter(None, ("done" if status.done else status.status, status.message)))
 
 
 @command("workload retry", "7-2", "7-3 --delete-data")
 def retry(session: Session, gwid: Gwid, *, delete_data: DeleteData = False) -> None:
     """Try a failed workload again: its node deletes what is left of it, then runs it anew."""
+    gwid = drafts.gwid_of(session.manager, gwid)
     reply = session.manager.workload_retry(gwid=gwid, delete_data=delete_data)
     session.said(reply, f"The node of {gwid} tries it again.")
     session.next_step(f"reservation watch {gwid.partition('-')[0]} --until running")
@@ -200,6 +178,7 @@ def result(
     if key:
         report["signature"] = signing.sign_result(session.key(key), **report)
     node_id = drafts.node_of(session.manager, node) if node else ""
+    gwid = drafts.gwid_of(session.manager, gwid)
     reply = session.manager.set_workload_result(global_workload_id=gwid, result=report, node_id=node_id)
     session.said(reply, f"Stored the result of {gwid}; the reservation {is_in(reply.next_action)}.")
 
@@ -207,6 +186,7 @@ def result(
 @command("workload deleted", "12-3")
 def deleted(session: Session, gwid: Gwid, *, node: Node = "") -> None:
     """Report for its node that a workload is deleted."""
+    gwid = drafts.gwid_of(session.manager, gwid)
     reply = session.manager.workload_deleted(
         workload_id=gwid, node_id=drafts.node_of(session.manager, node) if node else ""
     )

@@ -26,7 +26,13 @@ kubernetes:
 
 containers:
   - node_id: node-1
+    name: web
     flist: nginx:1.27
+    command: [nginx, -g, daemon off;]
+    tmpfs: [/run]
+    healthcheck:
+      test: test -e /run/nginx.pid
+      interval: 10s
     environment:
       GREETING: Hello
     capacity:

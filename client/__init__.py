@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING
 
 from ._connect import connect
 from ._node_agent import InProgress, NodeAgent, Round, Workload
+from ._node_api import read_logs as read_logs  # for the command line alone
 
 if TYPE_CHECKING:
     from ._client import Client

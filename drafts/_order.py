@@ -91,7 +91,7 @@ class Order:
     @property
     def gets_network(self) -> bool:
         """Whether a network is made for it."""
-        return not self._file.is_signed and lacks_network(self._file.fields[DATA], self._secrets.options)
+        return not self._file.is_signed and lacks_network(self._file.fields[DATA])
 
     def unsign(self) -> None:
         """Leave out the signature of the file, as a new one replaces it."""

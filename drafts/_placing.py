@@ -3,10 +3,9 @@
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
-from dataclasses import replace
 from typing import Any
 
-from ..errors import NotFound, Unavailable
+from ..errors import NotFound
 from ..rules import Room, container_room, image_form
 from ..schema import NOT_SET
 from ._draft import Draft, Manager, choose_nodes, disk_type, network_for, remarks_on
@@ -26,9 +25,10 @@ def lacks_nodes(written: Fields) -> bool:
     return any(not each.get("node_id") for kind in _KINDS for each in written.get(kind) or ())
 
 
-def lacks_network(written: Fields, options: OptionsAt) -> bool:
-    """Tell whether an order gets a network. One that names all nodes and has no options is taken as it is."""
-    return written.get("networks") is None and bool(_outside(written)) and (lacks_nodes(written) or bool(options))
+def lacks_network(written: Fields) -> bool:
+    """Tell whether an order gets a network. A 0-db that names its node can do without one."""
+    needing = _outside({**written, "zdbs": [each for each in written.get("zdbs") or () if not each.get("node_id")]})
+    return bool(needing) and not written.get("networks")
 
 
 def place(manager: Manager, tid: int, written: Fields, whole: Fields, options: OptionsAt, wish: Wish) -> Draft:
@@ -39,7 +39,7 @@ def place(manager: Manager, tid: int, written: Fields, whole: Fields, options: O
     data = deepcopy(dict(written))
     if lacks_nodes(data):
         _put_on_node(manager, data, _part(data, whole, options), wish)
-    if not lacks_network(written, options):
+    if not lacks_network(written):
         return Draft(data, "", [])
     nodes = []
     for node_id in dict.fromkeys(filter(None, (each.get("node_id") for each in _outside(data)))):
@@ -69,12 +69,7 @@ def _put_on_node(manager: Manager, data: dict[str, Any], part: Part, wish: Wish)
     lists += [network.get("network_resources") or () for network in data.get("networks") or ()]
     named = {each["node_id"] for parts in lists for each in parts if each.get("node_id")}
     if wish.nodes or not named:
-        try:
-            named = {choose_nodes(manager, replace(wish, nodes=wish.nodes[:1]), [part])[0].node_id}
-        except Unavailable as error:
-            if "has room" in error.message:
-                error.message += "; ask for less, or spread the workloads over nodes with node_id"
-            raise
+        named = {choose_nodes(manager, wish, [part])[0].node_id}
     if len(named) > 1:
         return
     (node_id,), kind_of_disk = named, "HDD"

@@ -1,4 +1,4 @@
-"""How a customer reaches what runs: the tunnel, the addresses and the output."""
+"""How a customer reaches what runs: the tunnel, the addresses and the logs."""
 
 import pytest
 
@@ -50,12 +50,12 @@ def test_a_file_that_was_put_elsewhere_is_named_without_its_place(cli, shop):
     assert "with the file that you got when you ordered" in cli("reservation", "get", "1").out
 
 
-def test_output_is_only_read_inside_the_network(cli, grid, shop):
+def test_logs_are_only_read_inside_the_network(cli, grid, shop):
     """Nothing is sent anywhere else, as another computer could have the same address there."""
     shop()
     refused = cli("workload", "logs", "1-1")
     assert (refused.status, f"sudo wg-quick up {grid / 'keys' / 'shop.conf'}" in refused.err) == (1, True)
-    assert "only containers and 0-db have one" in cli("workload", "logs", "1-2").err
+    assert "1-2 has no logs" in cli("workload", "logs", "1-2").err
     assert "has no workload 1-3" in cli("workload", "logs", "1-3").err
 
 

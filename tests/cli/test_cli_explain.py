@@ -5,7 +5,7 @@ import time
 import pytest
 import yaml
 
-from workloadmanager.drafts import Order
+from workloadmanager.drafts import OPTIONS, Order
 from workloadmanager.errors import InputError
 
 from .conftest import NODE
@@ -23,6 +23,8 @@ PARTS = (
 def named(grid, served):
     """The grid, on which the node has the name of the examples."""
     served.directory.add_node(node_id=NODE.node_id, farm_id=1, name="node-1")
+    kinds = ["container", "volume", "zdb", "network", "kubernetes"]
+    served.nodes_offer(node_id=NODE.node_id, kinds=kinds, images=["docker"], features=["options"])
     return grid
 
 
@@ -70,10 +72,17 @@ def test_a_part_is_found_by_what_people_call_it(cli, folder, name):
     assert (document["name"], document["fields"][2]["name"]) == ("containers", "flist")
 
 
+@pytest.mark.parametrize("option", OPTIONS["containers"])
+def test_every_option_is_explained_with_the_container(cli, option):
+    fields = {each["name"]: each for each in cli("explain", "container", "--json").document["fields"]}
+    assert (bool(fields[option]["help"]), fields[option]["needed"]) == (True, False)
+    assert option == "name" or cli("explain", option, "--json").document["name"] == "containers"
+
+
 def test_a_part_of_a_part_has_a_page(cli):
     document = cli("explain", "container.capacity", "--json").document
     assert [(each["name"], each["type"]) for each in document["fields"]] == [
-        ("cpu", "whole number"),
+        ("cpu", "number"),
         ("memory", "size"),
     ]
     assert "did you mean 'containers'?" in cli("explain", "contaner").err

@@ -1,0 +1,158 @@
+"""What drafts learn from a registry before anybody pays. The registry is a mock on the loopback."""
+
+import base64
+import json
+import socket
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+
+from workloadmanager.drafts import Logins
+from workloadmanager.rules import RegistryLogin
+
+from .conftest import NODE, container_with
+
+LOGIN = RegistryLogin("alice", "hunter2")
+BASIC = f"Basic {base64.b64encode(b'alice:hunter2').decode()}"
+
+
+def index(*architectures):
+    return {"manifests": [{"platform": {"os": "linux", "architecture": each}} for each in architectures]}
+
+
+DOCUMENTS = {
+    "/v2/public/manifests/1": index("arm64", "amd64"),
+    "/v2/public/manifests/arm": index("arm64"),
+    "/v2/public/manifests/single": {"config": {"digest": "sha256:1"}},
+    "/v2/public/manifests/odd": {"manifests": 7},
+    "/v2/private/manifests/1": index("amd64"),
+    "/storage": {"os": "linux", "architecture": "riscv64"},
+}
+
+
+class Registry(BaseHTTPRequestHandler):
+    """Gives tokens as Docker Hub does, or asks for the password itself. Strangers see only the repository public."""
+
+    def do_GET(self):
+        given, server = self.headers.get("Authorization", ""), self.server
+        server.asked.append((self.path, given))
+        is_known = given in ("Bearer alice", BASIC)
+        if self.path.startswith("/token"):
+            self.answer(401 if given and not is_known else 200, {"token": "alice" if is_known else "guest"})
+        elif self.path.startswith("/v2/") and not (is_known or (given == "Bearer guest" and "/public/" in self.path)):
+            self.answer(401, {}, **{"WWW-Authenticate": server.challenge})
+        elif "/blobs/" in self.path:
+            self.answer(307, {}, Location="/storage")
+        elif self.path.endswith("/busy"):
+            self.answer(429, {})
+        else:
+            self.answer(200 if self.path in DOCUMENTS else 404, DOCUMENTS.get(self.path))
+
+    def answer(self, status, document, **headers):
+        self.send_response(status)
+        for name, value in headers.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(json.dumps(document).encode())
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def registry(grid):
+    with ThreadingHTTPServer(("127.0.0.1", 0), Registry) as server:
+        server.host, server.asked = f"127.0.0.1:{server.server_port}", []
+        server.challenge = f'Bearer realm="http://{server.host}/token",service="mock"'
+        grid.add_node(NODE, "north", architecture="amd64", registries=["127.0.0.1"])
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.fixture
+def tried(grid, registry):
+    def order(image, fields="", stored=None, **sources):
+        usual = {"asks_registries": True, "logins": Logins(stored=lambda _: stored)}
+        return grid.register(container_with(fields, f"{registry.host}/{image}"), dry_run=True, **usual | sources)
+
+    return order
+
+
+@pytest.mark.parametrize("image", ["public:1", "public:odd", "public:busy"])
+def test_nothing_is_said_of_an_image_that_is_there_or_an_answer_that_is_not_clear(tried, registry, image):
+    made = tried(image, stored=LOGIN)
+    assert (made.remarks, made.options, registry.asked[-1][1]) == ([], [], "Bearer guest")
+
+
+@pytest.mark.parametrize(
+    ("image", "stored", "said"),
+    [
+        ("public:2", None, "there is no image"),
+        ("private:1", None, "does not exist, or needs a login"),
+        ("private:1", RegistryLogin("alice", "wrong"), "does not exist, or needs a login"),
+        ("privat:1", LOGIN, "there is no image"),
+    ],
+)
+def test_an_image_that_cannot_be_pulled_gets_a_warning_and_no_login(tried, image, stored, said):
+    made = tried(image, stored=stored)
+    assert (said in made.remarks[0], made.options) == (True, [])
+
+
+@pytest.mark.parametrize("challenge", ["", 'Basic realm="mock"'])
+def test_a_stored_login_is_sent_if_the_image_needs_it(tried, registry, challenge):
+    registry.challenge = challenge or registry.challenge
+    made = tried("private:1", stored=LOGIN)
+    assert (made.options[0].registry_login, "hunter2" in made.json) == (LOGIN, False)
+    assert ["whose farmer can read it" in each for each in made.remarks] == [True]
+
+
+def test_the_file_decides_about_a_stored_login_if_it_wants_to(tried):
+    assert tried("private:1", "registry_login: no", stored=LOGIN).options == []
+    assert tried("public:1", "registry_login: yes", stored=LOGIN).options[0].registry_login == LOGIN
+
+
+def test_a_given_login_goes_only_with_the_images_of_its_registry(tried, registry):
+    made = tried("public:1", logins=Logins({"registry.example": LOGIN}))
+    assert (made.options, "is not sent" in made.remarks[0]) == ([], True)
+    wrong = tried("private:1", logins=Logins({registry.host: RegistryLogin("alice", "wrong")}))
+    assert "refuses your login" in wrong.remarks[0]
+
+
+@pytest.mark.parametrize(("tag", "made_for"), [("arm", "arm64"), ("single", "riscv64")])
+def test_an_image_for_another_processor_is_refused(grid, registry, tag, made_for):
+    (problem,) = grid.mistakes(container_with("", f"{registry.host}/public:{tag}"), asks_registries=True)
+    assert (problem.line, f"only for {made_for}, but node north has amd64" in problem.message) == (4, True)
+    assert dict(registry.asked).get("/storage", "") == "", "a token does not follow a redirect"
+
+
+def test_a_registry_cannot_send_the_login_elsewhere_on_this_computer(tried, registry):
+    registry.challenge = f'Bearer realm="http://localhost:{registry.server_port}/token"'
+    assert tried("private:1", "registry_login: yes", stored=LOGIN).options[0].registry_login == LOGIN
+    assert registry.asked == [("/v2/private/manifests/1", "")]
+
+
+def test_no_registry_is_asked_unless_that_is_wanted_and_the_node_is_real(grid, tried, registry):
+    tried("public:2", asks_registries=False)
+    grid.add_node(NODE, "north", registries=["127.0.0.1"])
+    tried("public:2")
+    assert registry.asked == []
+
+
+@pytest.mark.usefixtures("registry")
+def test_a_registry_that_is_down_or_silent_holds_up_no_order(grid, nobody, monkeypatch):
+    monkeypatch.setattr("workloadmanager.drafts._registry.ANSWER_TIMEOUT", 0.05)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        for host in (nobody, f"127.0.0.1:{silent.getsockname()[1]}"):
+            assert grid.register(container_with("", f"{host}/a"), dry_run=True, asks_registries=True).remarks == []
+
+
+def test_a_resolver_that_does_not_answer_holds_up_no_order(tried, registry, monkeypatch):
+    answers = threading.Event()
+    monkeypatch.setattr("workloadmanager.drafts._registry.NAME_TIMEOUT", 0.05)
+    monkeypatch.setattr("workloadmanager.drafts._registry.getproxies", dict)
+    monkeypatch.setattr("socket.getaddrinfo", lambda *_: answers.wait())
+    remarks = tried("public:2").remarks
+    answers.set()
+    assert (remarks, registry.asked) == ([], [])
