@@ -66,8 +66,8 @@ def list_nodes(session: Session, *, farm: OfFarm = "") -> None:
     nodes = session.manager.directory.list_nodes(farm_id=farm_id or None)
     found = nodes if session.as_json else sorted(session.manager.nodes_find(farm_id=farm_id).nodes, key=_name)
     empty = "There are no nodes in this farm yet." if farm else "There are no nodes yet."
-    wanted = "node add NODE_ID --farm NAME"
-    session.rows({"nodes": nodes}, found, empty=empty, next_step=wanted, columns=_columns_of(found))
+    wanted, columns = "node add NODE_ID --farm NAME", () if session.as_json else _columns_of(found)
+    session.rows({"nodes": nodes}, found, empty=empty, next_step=wanted, columns=columns)
     if len(found) < len(nodes):  # a server limits the length of a reply
         session.note(f"There are {len(nodes) - len(found)} more: name a farm with --farm, or list all with --json")
 
@@ -313,6 +313,6 @@ def _columns_of(nodes: Sequence[Record]) -> Sequence[Column]:
 
     orders = {node.node_id: taken(node) for node in nodes}
     takes = Column("takes", lambda node: orders[node.node_id], folds=True)
-    columns = COLUMNS if set(orders.values()) <= {"everything"} else (*COLUMNS, takes)
-    features = Column("features", lambda node: ", ".join(node.features))
-    return (*columns, features) if any(node.features for node in nodes) else columns
+    *room, seen = COLUMNS
+    features = [Column("features", lambda node: ", ".join(node.features))] * any(node.features for node in nodes)
+    return (*room, *features, seen, *[takes] * bool(set(orders.values()) - {"everything"}))

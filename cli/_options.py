@@ -16,7 +16,7 @@ def say_options(session: Session, reservation: Record, remarks: Iterable[str] = 
             for line in _lines(reservation):
                 session.show(line)
     for remark in remarks:
-        session.note(remark)
+        session.note(remark, Look.WARNING)
 
 
 def _lines(reservation: Record) -> Iterator[str]:

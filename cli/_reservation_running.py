@@ -9,6 +9,7 @@ from typer import Option
 
 from ..amounts import duration_in, moment_in
 from ..errors import Conflict, InputError, Unavailable, printable
+from ..words import as_sentence
 from ._access import say_how_to_reach
 from ._command import Key, ReservationId, Signer, Timeout, command
 from ._entries import counted_signatures, sign_reservation, signer_of
@@ -64,7 +65,7 @@ def say_how_to_pay(session: Session, reply: Record) -> None:
 def say_warnings(session: Session, reply: Record) -> None:
     """Say what can cost a reservation data or end it early, and what it asks for in vain."""
     for warning in told(reply, "warnings"):
-        session.note(f"Warning: {warning}.")
+        session.note(as_sentence(warning), Look.WARNING)
 
 
 def label_of(workload: Record) -> str:

@@ -216,12 +216,12 @@ class Session(typer.Context):
         """Print a text for people at once, with styles if it goes to a terminal."""
         self._write(on_screen(text))
 
-    def note(self, sentence: str) -> None:
+    def note(self, sentence: str, look: str = Look.DIM) -> None:
         """Print a remark for people after the result; beside CSV, it goes to stderr."""
         if "as_csv" in self.obj:
             sys.stderr.write(f"{printable(sentence)}\n")
         elif not self.as_json:
-            self.show(paint(Look.DIM, printable(sentence)))
+            self.show(paint(look, printable(sentence)))
 
     def next_step(self, words: str) -> None:
         """Suggest the next command, if there is one."""

@@ -39,7 +39,7 @@ LONGEST_LABEL = 24  # longer names do not widen the column
 class Look:
     """The styles of text on a terminal, by their codes."""
 
-    HEADING, NAME, DIM, FINE, SECRET, ERROR = "1", "36", "2", "32", "33", "31"
+    HEADING, NAME, DIM, FINE, SECRET, WARNING, ERROR = "1", "36", "2", "32", "33", "33", "31"
 
 
 def paint(look: str, text: str) -> str:

@@ -87,7 +87,7 @@ def test_everybody_who_signs_sees_the_options(cli):
 def test_a_second_writer_of_a_volume_is_warned_before_anybody_signs(cli, shop):
     shop.write_text(SHOP.replace("[data:", "[1/data:").replace("volumes: [{name: data, size: 1}]", ""))
     for command in ((*REGISTER, "--dry-run"), REGISTER, ("reservation", "sign", "farmer", "2", "--key", "farmer")):
-        assert any(line.startswith("Warning: ") and "reservation 1" in line for line in cli(*command).out.splitlines())
+        assert "and 1-1 (db) both write to" in cli(*command).out
 
 
 @pytest.mark.usefixtures("paid")
@@ -158,7 +158,7 @@ def test_a_new_file_takes_a_fraction_of_a_core(cli, grid):
 
 
 def test_a_node_is_shown_with_its_features(cli):
-    assert cli("node", "list").out.splitlines()[1].endswith("  options")
+    assert "  options  " in cli("node", "list").out
     assert "Its features are options.\nThe root of each container takes 2 GiB" in cli("node", "show", NODE.node_id).out
 
 

@@ -13,7 +13,7 @@ _BLOCK = re.compile(
     r"^(?:<!-- (?P<mark>not run|needs): (?P<value>[^\n]+) -->\n)?```(?P<kind>\w+)\n(?P<text>.*?)^```$",
     re.MULTILINE | re.DOTALL,
 )
-_FILE = re.compile(r"(?://|#) (?P<name>[\w-]+\.(?:js|go|sh|yaml|toml))\b")
+_FILE = re.compile(r"(?://|#) (?P<name>[\w-]+\.(?:js|go|sh|yaml|toml|conf))\b")
 
 
 @dataclass(frozen=True, slots=True)

@@ -195,5 +195,10 @@ def test_files_can_have_128_kib_together(shared):
 
 def test_json_can_have_the_list_of_options_as_the_call_takes_it(shared):
     options = [{"workload_id": 1, "name": "web"}]
-    order = {"customer_tid": 1, "expiration_reservation": "+30d", "containers": [{"flist": "nginx"}], "options": options}
+    order = {
+        "customer_tid": 1,
+        "expiration_reservation": "+30d",
+        "containers": [{"flist": "nginx"}],
+        "options": options,
+    }
     assert shared.register(json.dumps(order), "order.json", dry_run=True).public == options

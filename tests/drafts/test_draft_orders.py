@@ -47,7 +47,11 @@ def test_the_manual_shows_the_example_as_it_ships(repository, name):
 
 
 def test_only_a_zdb_that_names_its_node_does_without_a_network(grid):
-    texts = container_with("node_id: north"), f"{HEAD}zdbs: [{{size: 1}}]", f"{HEAD}zdbs: [{{size: 1, node_id: north}}]"
+    texts = (
+        container_with("node_id: north"),
+        f"{HEAD}zdbs: [{{size: 1}}]",
+        f"{HEAD}zdbs: [{{size: 1, node_id: north, disk_type: ssd}}]",
+    )
     assert [len(grid.register(text, dry_run=True).data.networks) for text in texts] == [1, 1, 0]
 
 
@@ -55,7 +59,7 @@ def test_workloads_without_a_node_join_the_only_one_that_is_named(grid):
     grid.add_node(OTHER, "south", cores=64)
     text = container_with("node_id: north") + "volumes: [{size: 1}]\n"
     assert grid.register(text, dry_run=True).data.volumes[0].node_id == NODE.node_id
-    (problem,) = grid.mistakes(f"{text}zdbs: [{{node_id: south, size: 1}}]\n")
+    (problem,) = grid.mistakes(f"{text}zdbs: [{{node_id: south, size: 1, disk_type: ssd}}]\n")
     assert problem.path == "volumes[0].node_id"
 
 
