@@ -32,5 +32,6 @@ def text_of(data: bytes, source: str) -> str:
 def unseen_near(text: str, line: int) -> str:
     """Return a hint on a character that is easy to overlook, if one is near an error; or else an empty text."""
     lines = text.split("\n")
-    near = "".join(lines[number - 1] for number in (line, line - 1) if number > 0)  # some errors are in the line before
+    before = next((each for each in reversed(lines[: max(line - 1, 0)]) if each.strip()), "")  # where some errors are
+    near = "".join(lines[line - 1 : line]) + before
     return next((f"; there is {_UNSEEN[sign]}" for sign in near if sign in _UNSEEN), "")

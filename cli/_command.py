@@ -4,7 +4,8 @@ import re
 import shutil
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from textwrap import fill, indent
 from typing import Annotated, Any, TypeVar, get_type_hints
@@ -137,6 +138,16 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
         return function
 
     return declare
+
+
+@contextmanager
+def naming_option(path: str, option: str) -> Iterator[None]:
+    """Let errors of a ``with`` block at a path name the option that gave its value."""
+    try:
+        yield
+    except WorkloadManagerError as error:
+        error.path = option if error.path == path else error.path
+        raise
 
 
 FLAG = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")

@@ -280,10 +280,11 @@ def _offer(node: Record) -> str:
 
 def _room(node: Record, name: str, unit: str = "") -> str:
     """Return how much of a resource is free on a node, and how much of it there is."""
-    free, total, reserved = (
+    amounts: Record = (
         rules.cores_of(part.millicores) if name == "cpu" and part.millicores != NOT_SET else getattr(part, name)
         for part in (node.free, node.total, node.reserved)
     )
+    free, total, reserved = amounts
     if not node.known:
         return f"? ({size(reserved, unit)} reserved)" if reserved else "?"
     overbooked = f" ({size(reserved, unit)} reserved)" if reserved > total else ""

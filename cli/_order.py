@@ -37,6 +37,12 @@ def read_order(
         wish=wish,
     )
     order = drafts.Order(session.manager, text, "stdin" if is_stdin else file, int(time()), sources)
+    if node and not order.gets_node:
+        raise InputError("is for workloads without a node_id, and the file has none", path="--node")
+    if access and not order.gets_network:
+        raise InputError("is for a network that is made now, and the file needs none or has its own", path="--access")
+    if logins and order.is_signed:
+        raise InputError("cannot be added to a file with json, the text that is signed", path="--registry-login")
     if order.gets_network and access == "" and (problem := place_problem(session)):
         message = f"the key of your computer in the network cannot be kept: {problem}"
         raise InputError(f"{message}; name a file with --access, or give --no-access")

@@ -14,7 +14,7 @@ from typer import Argument, Option
 from ..errors import InputError, WorkloadManagerError, printable
 from . import _reservation_new  # noqa: F401 - it declares a command
 from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
-from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
+from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command, naming_option
 from ._entries import counted_signatures, sign_reservation, signer_of, silences, when
 from ._lazy import drafts, rules, schema, signing
 from ._options import say_options
@@ -76,7 +76,8 @@ def register(
     check_access_file(access, no_access=no_access)
     key, manager = session.key(sign_with) if sign_with else None, session.manager
     order = read_order(session, file, key, node, registry_login or (), access=None if no_access else access)
-    registered, earlier = order.register(once=once, dry_run=dry_run)
+    with naming_option("nodes", "--node"):
+        registered, earlier = order.register(once=once, dry_run=dry_run)
     is_new, reply = earlier != registered.id, None
     remarks = [*order.remarks] if is_new else []
     if dry_run and is_new:

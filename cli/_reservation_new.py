@@ -17,7 +17,7 @@ from typer import Argument, Option
 from ..amounts import duration_in, millicores_in, size_in
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ._access import Access, NoAccess, check_access_file, place_problem, write_access_file
-from ._command import command
+from ._command import command, naming_option
 from ._entries import silences
 from ._files import STANDARD, open_output, read_text, refuse_existing
 from ._lazy import drafts, rules
@@ -116,11 +116,8 @@ def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) 
     """
     problem = place_problem(session) if wish.has_network and wish.with_access and not access else ""
     wish.with_access = wish.with_access and not problem
-    try:
+    with naming_option("nodes", "--node"):
         draft = drafts.draft_of(session.manager, customer_tid, wish)
-    except WorkloadManagerError as error:
-        error.path = "--node" if error.path == "nodes" else error.path
-        raise
     if problem:
         draft.remarks.append(f"Your own computer is not in the network, as its key cannot be kept: {problem}")
     containers = draft.data.get("containers", [])

@@ -89,9 +89,19 @@ class Order:
         return reservation
 
     @property
+    def is_signed(self) -> bool:
+        """Whether it has the text that is signed, which is registered as it is."""
+        return self._file.is_signed
+
+    @property
+    def gets_node(self) -> bool:
+        """Whether a workload of it names no node."""
+        return not self.is_signed and lacks_nodes(self._file.fields[DATA])
+
+    @property
     def gets_network(self) -> bool:
         """Whether a network is made for it."""
-        return not self._file.is_signed and lacks_network(self._file.fields[DATA])
+        return not self.is_signed and lacks_network(self._file.fields[DATA])
 
     def unsign(self) -> None:
         """Leave out the signature of the file, as a new one replaces it."""
@@ -140,11 +150,11 @@ class Order:
         A server refuses a key with other data, but sealing is random, and so are the keys of a network. So it is asked
         about the customer's earlier texts. No node is chosen before that: the earlier one may have taken the last room.
         """
-        if not key or self._file.is_signed or not lacks_nodes(self._file.fields[DATA]):
+        if not (key and self.gets_node):
             try:
                 return self._register(dry_run=True, idempotency_key=key)
             except Conflict as error:
-                if error.path != "idempotency_key" or self._file.is_signed:
+                if error.path != "idempotency_key" or self.is_signed:
                     raise
         for text in self._similar_texts():
             earlier = {"customer_tid": self.customer_tid, "json": text}
@@ -178,14 +188,14 @@ class Order:
             return self._register(dry_run=True), ""
 
     def _read_prices(self, foreseen: Any) -> None:  # noqa: ANN401 - as above
-        self.prices = [] if self._file.is_signed else json.loads(foreseen.json).get("prices", [])
+        self.prices = [] if self.is_signed else json.loads(foreseen.json).get("prices", [])
 
     def _moments(self) -> dict[str, Any]:
         return {name: self._file.fields[DATA].get(name) for name in MOMENTS}
 
     def _asked(self) -> object:
         """Return what the idempotency key covers: the text with its defaults, before anything is chosen or sealed."""
-        if self._file.is_signed:
+        if self.is_signed:
             return self._whole["json"]
         more = {"options": [*self._secrets.outline(), *self._file.listed_options], "nodes": self._sources.wish.nodes}
         return {**self._whole[DATA], **self._moments(), **{name: each for name, each in more.items() if each}}
@@ -216,7 +226,7 @@ class Order:
 
     def _look_further(self) -> None:
         """Collect the mistakes that later steps would find, so that all are reported at once."""
-        if not self._file.is_signed and self._file.has_all_lists:
+        if not self.is_signed and self._file.has_all_lists:
             with suppress(WorkloadManagerError):  # such as no node with room: the file comes first
                 reservation, problems = self._build(asks_registries=False)
                 self._file.add_further(problems)

@@ -76,6 +76,8 @@ def _read_yaml(text: str, source: str) -> OrderText:
         reason = getattr(error, "problem", None) or getattr(error, "reason", None) or "it cannot be read"
         is_colon = isinstance(error, yaml.scanner.ScannerError) and mark and text.startswith(":", mark.index)
         hint = "; put a text with a colon into quotes" if is_colon else ""
+        if mark and text.startswith("${", mark.index - 1):
+            hint = '; inside braces and brackets, put a variable into quotes: "${NAME}"'
         raise _wrong("YAML", f"{reason}{hint}", text, source, line) from error
     except RecursionError as error:
         raise InputError(f"{source} is nested too deeply") from error

@@ -63,6 +63,12 @@ def test_nothing_is_ordered_if_the_file_for_the_tunnel_cannot_be_written(cli):
     assert cli("reservation", "list", "--json").document == {"reservations": []}
 
 
+@pytest.mark.parametrize("option", [("--node", NODE.node_id), ("--access", "laptop.conf")])
+def test_an_option_that_would_change_nothing_in_the_order_is_refused(cli, shop, option):
+    shop.write_text(f"expiration_reservation: 30 days\nvolumes: [{{size: 1, type: ssd, node_id: {NODE.node_id}}}]")
+    assert cli(*REGISTER, "--json", *option).error["path"] == option[0]
+
+
 def test_files_are_found_beside_the_order_and_own_variables_stay_here(cli, grid, shop):
     (grid / "project").mkdir()
     (grid / "project" / "a.conf").write_text("a")

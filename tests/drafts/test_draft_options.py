@@ -2,10 +2,15 @@
 
 import json
 import os
+from contextlib import suppress
 
 import pytest
 import tomlkit
+from hypothesis import given
+from hypothesis import strategies as st
 
+from workloadmanager.drafts import OPTIONS
+from workloadmanager.errors import InputError, Unavailable
 from workloadmanager.rules import File, Healthcheck, RegistryLogin
 from workloadmanager.signing import unseal
 
@@ -121,6 +126,36 @@ def test_a_wrong_option_is_the_only_mistake_and_has_its_line(shared, written, pa
     (problem,) = shared.mistakes(container_with(written))
     assert (problem.path, problem.line) == (f"containers[0].{path}", 5)
     assert said in problem.message
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (container_with("secret_environment: {A: ${A}}"), "put a variable into quotes"),
+        ("description:\xa0shop\n\ncontainers: []", "there is a no-break space"),
+    ],
+)
+def test_yaml_that_looks_right_is_refused_with_its_cause(shared, text, said):
+    assert said in shared.mistakes(text)[0].message
+
+
+ANYTHING = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text("a/:${}'0.5m\0 ", max_size=8),
+    lambda parts: (
+        st.lists(parts, max_size=2)
+        | st.dictionaries(st.sampled_from(["test", "cpu", "content", "mode", "condition", "password", "/a"]), parts)
+    ),
+    max_leaves=4,
+)
+
+
+@given(
+    st.dictionaries(st.sampled_from([*OPTIONS["containers"], "capacity", "volumes", "secret_environment"]), ANYTHING)
+)
+def test_any_value_is_read_or_refused(shared, fields):
+    order = {"customer_tid": 1, "expiration_reservation": "+30d", "containers": [{"flist": "nginx", **fields}]}
+    with suppress(InputError, Unavailable):
+        assert shared.register(json.dumps(order), "order.json", dry_run=True).data.containers
 
 
 def test_the_mistakes_of_the_file_and_of_the_server_come_together(shared):
