@@ -11,8 +11,8 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
-from contextlib import ExitStack, closing, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from itertools import groupby
 from pathlib import Path
@@ -26,14 +26,16 @@ from ..errors import Conflict, PermissionDenied, Unavailable, WorkloadManagerErr
 from ..launcher import start
 from ..node import Machine, Options, problems
 from ._entries import sign_reservation
+from ._simulation import offer_everything, simulated_report
 from ._text import Look, on_screen, paint
 
 PATIENCE = 30.0
 PAUSE = 0.1  # seconds
 IMAGE = "docker.io/library/busybox:stable"
+LOCAL_IMAGE = f"localhost/workloadmanager-demo:{os.getpid()}"
 SHOP = "sh -c 'echo fresh bread > /data/index.html; exec httpd -f -p 80 -h /data'"
-VISITOR = "sh -c 'until wget -q -O - http://{}; do sleep 1; done; exec sleep 3600'"
-"""The commands of the two containers: a web server, and one that reads its page."""
+VISITOR = "sh -c 'until wget -q -O - http://shop; do sleep 1; done; exec sleep 3600'"
+"""The commands of the two containers: a web server, and one that finds it by its name and reads its page."""
 
 LogIn: TypeAlias = Callable[..., Any]
 """Returns the client of somebody, by role and key; or the handle, which is everybody's."""
@@ -123,7 +125,7 @@ class Node:
 
     def _deploy(self, workload: Workload) -> object:
         self._begun[workload.workload_id] = workload
-        facts = self.machine.deploy(workload) if self.machine else None
+        facts = self.machine.deploy(workload) if self.machine else simulated_report(workload)
         self.did.append(f"{workload.type} {workload.workload_id}")
         if len(self.did) > 1:
             self.meanwhile()
@@ -136,22 +138,31 @@ class Node:
         self.did.append(f"{workload.type} {workload.workload_id}")
 
 
-def _folder_of_nodes(folder: Path) -> Path | None:
-    """Return a folder for real nodes, or None if this machine cannot run containers, and say why."""
+@contextmanager
+def _folder_of_nodes(folder: Path) -> Iterator[Path | None]:
+    """Yield a folder for real nodes, or None if this machine cannot run containers, and say why.
+
+    Meanwhile the image has a local name, so that the nodes copy it from this machine, and need no registry.
+    """
     reasons = [check.sentence for check in problems(as_root="")]
-    if not reasons and not any(map(_works, (["image", "exists"], ["pull", "--quiet"]))):
+    if not reasons and not (_podman("image", "exists", IMAGE) or _podman("pull", "--quiet", IMAGE)):
         reasons = [f"there is no image {IMAGE}"]
     if reasons:
         _show(Look.DIM, f"The nodes are simulated: {', '.join(reasons)}.")
-        return None
+        yield None
+        return
     folder.chmod(0o711)  # users of containers have to pass through
-    return folder / "nodes"
+    try:
+        _podman("tag", IMAGE, LOCAL_IMAGE)
+        yield folder / "nodes"
+    finally:
+        _podman("untag", IMAGE, LOCAL_IMAGE)
 
 
-def _works(words: list[str]) -> bool:
-    """Return whether podman can do something with the image of the containers."""
+def _podman(*arguments: str) -> bool:
+    """Run podman, and return whether it succeeded."""
     with suppress(subprocess.TimeoutExpired):
-        return not subprocess.run(["podman", *words, IMAGE], capture_output=True, timeout=PATIENCE).returncode  # noqa: S603, S607
+        return not subprocess.run(["podman", *arguments], capture_output=True, timeout=PATIENCE).returncode  # noqa: S603, S607
     return False
 
 
@@ -190,6 +201,7 @@ class Story:
         for farmer, node in zip(self._farmers, self._nodes, strict=True):
             farm = farmer.calls.directory.add_farm(name=node.name.replace("node", "farm"), farmer_tid=farmer.tid)
             node.calls.nodes_add(node={"node_id": node.key.node_id, "farm_id": farm.id, "address": "127.0.0.1"})
+            offer_everything(node.calls, node.key.node_id, images=["docker"])
             farmer.calls.nodes_approve(node_id=node.key.node_id)
             self._step(farmer.name, f"has farm {farm.id} with {node.name}, {node.key.node_id[:8]}…")
         self._customer_orders()
@@ -221,9 +233,9 @@ class Story:
         calls, tids = self._customer.calls, [person.tid for person in (self._customer, *self._cosigners)]
         network = make_network("shop", [node.calls.directory.get_node(node.key.node_id) for node in self._nodes])
         north, south = (node.key.node_id for node in self._nodes)
-        container = {"flist": f"docker://{IMAGE}", "capacity": {"cpu": 1, "memory": 64}}
+        container = {"flist": f"docker://{LOCAL_IMAGE}", "capacity": {"cpu": 1, "memory": 64}}
         shop = {"node_id": north, "entrypoint": SHOP, "volumes": [{"mountpoint": "/data"}]}
-        visitor = {"node_id": south, "entrypoint": VISITOR.format(next(network.addresses[north]))}
+        visitor = {"node_id": south, "entrypoint": VISITOR}
         order = {
             "volumes": [{"node_id": north, "size": 1}],
             "containers": [{**container, **shop}, {**container, **visitor}],
@@ -233,6 +245,7 @@ class Story:
             "expiration_reservation": "+30d",
         }
         reservation = complete(calls.registry, {"customer_tid": tids[0], "data_reservation": order}, int(time.time()))
+        reservation["data_reservation"]["options"] = [{"workload_id": 2, "name": "shop"}]
         self._reservation = calls.reservation_register(reservation=reservation)
         self._step("customer", f"registers reservation {self._reservation.id}: 4 workloads on 2 nodes")
 
@@ -300,7 +313,7 @@ def run(*, gedis: bool, simulate: bool, patience: float) -> int:
             server = stack.enter_context(closing(Server(folder, patience))) if gedis else None
             manager = server or stack.enter_context(start(folder / "bcdb", timeout=patience))
             log_in = server.log_in if server else lambda *_: manager
-            story = Story(log_in, server, None if simulate else _folder_of_nodes(folder))
+            story = Story(log_in, server, None if simulate else stack.enter_context(_folder_of_nodes(folder)))
             stack.enter_context(closing(story))
             story.run()
     except WorkloadManagerError as error:

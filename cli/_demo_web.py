@@ -21,7 +21,7 @@ from ..rules import ContainerReport
 from ..server import Http
 from ..signing import Key, sign_result
 from ._entries import sign_reservation
-from ._simulation import simulated_offer
+from ._simulation import offer_everything
 
 _MINUTE, _HOUR = 60, 3600
 _PAUSE = 8.0  # seconds between two events
@@ -96,7 +96,7 @@ class Grid:
                 key = _key(f"{farm['name']} {place}")
                 node = {"node_id": key.node_id, "farm_id": farm_id, "location": farm["location"]}
                 self.manager.nodes_add(node={**node, "total_resources": farm["each"]})
-                simulated_offer(self.manager, key.node_id, images=["docker"])
+                offer_everything(self.manager, key.node_id, images=["docker"])
                 yield key, farm["farmer"]
 
     def _nodes_report(self) -> None:

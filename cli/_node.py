@@ -21,7 +21,7 @@ from ._entries import KEPT, refuse_nothing
 from ._lazy import client, drafts, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
 from ._session import Session
-from ._simulation import simulated_offer, simulated_report
+from ._simulation import offer_everything, simulated_report
 from ._text import NOT_SET, Column, Record, describe
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
@@ -217,7 +217,7 @@ def simulate(
     manager = manager_for_node(session, pair, str(farm_id))
     manager.directory.add_node(node_id=pair.node_id, farm_id=farm_id)
     manager.nodes_update_total_capacity(node_id=pair.node_id, resource=amount)
-    simulated_offer(manager, pair.node_id, images=["docker", "flist"], public_ip6=True)
+    offer_everything(manager, pair.node_id, images=["docker", "flist"], public_ip6=True)
     following = session.command_line("reservation new order.yaml")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
     with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, interval=every) as agent:

@@ -10,7 +10,7 @@ from ._lazy import host, rules
 from ._text import Record
 
 
-def simulated_offer(manager: host.WorkloadManager, node_id: str, **offer: object) -> None:
+def offer_everything(manager: host.WorkloadManager, node_id: str, **offer: object) -> None:
     """Offer all kinds of workloads, and all features. Without an architecture, nobody asks registries for the node."""
     offer |= {"node_id": node_id, "kinds": list(rules.WorkloadKind.__members__)}
     with suppress(NotFound):  # a server without offers

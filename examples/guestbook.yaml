@@ -41,7 +41,7 @@ containers:
       POSTGRES_PASSWORD: ${DB_PASSWORD}
     volumes: [db-data:/var/lib/postgresql/data]
     healthcheck:
-      test: pg_isready -h 127.0.0.1
+      test: pg_isready -h 127.0.0.1 -U postgres
       interval: 5s
       start_period: 1m
 
