@@ -126,10 +126,10 @@ class Images:
                 return
             try:
                 self._storage.open()
-                if not self._pulls:
-                    self._name_orphan_layers()
-                records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILE}")))
+                # Listing also makes podman remove the layer that a killed pull was unpacking.
                 stored = re.findall("[0-9a-f]{64}", self._podman("images", "--all", "--quiet", "--no-trunc"))
+                stored += [] if self._pulls else self._images_of_orphan_layers()
+                records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILE}")))
                 if unused := set(stored) - {record.image.id for record in records if record.image}:
                     self._podman.slowly("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
             except RuntimeError as error:
@@ -188,8 +188,8 @@ class Images:
             workload.save_record(record)
             return record.image
 
-    def _name_orphan_layers(self) -> None:
-        """Make an image of the layers that failed pulls have left, because podman removes layers only with images."""
+    def _images_of_orphan_layers(self) -> Iterator[str]:
+        """Make images of the layers that failed pulls have left, because podman removes layers only with images."""
         layers, images, containers = (self._storage.index(kind) for kind in ("layers", "images", "containers"))
         by_id = {layer["id"]: layer for layer in layers}
         used = {each.get(field) for each in (*layers, *images, *containers) for field in ("parent", "layer")}
@@ -200,7 +200,7 @@ class Images:
                 chain.insert(0, parent)
             with TemporaryDirectory(dir=self._storage.downloads) as folder, suppress(RuntimeError):
                 _write_image(Path(folder), [(each["diff-digest"], each["diff-size"]) for each in chain])
-                self._podman("pull", "--quiet", f"dir:{folder}")
+                yield self._podman("pull", "--quiet", f"dir:{folder}").split()[-1]
 
 
 def _write_image(folder: Path, layers: Sequence[tuple[str, int]]) -> None:
