@@ -112,6 +112,7 @@ class RestartState:
 
     ended: bool = False  # whether it ran before; then it has to run for a whole pause to count as running again
     result: dict[str, Any] | None = None  # the report of the last attempt, if it succeeded
+    is_starting: bool = False  # whether an attempt is in progress
     restoring: bool = False  # whether it ran before the machine restarted; then it is no failure that it does not run
     workload: Any = None  # that of its entry, as an object
     told: str = ""  # what its customer was told while it was in progress

@@ -201,10 +201,11 @@ class NodeAgent:
         """Deploy a workload, for the first time or again."""
         gwid, now = workload.workload_id, self._clock()
         entry, restart = self._journal.workloads.get(gwid), self._restarts[gwid]
-        restart.result = None
+        restart.result, restart.is_starting = None, False
         try:
             restart.result = self._result(workload, data=self._deploy_one(workload))
         except InProgress as progress:
+            restart.is_starting = True
             self._tell(gwid, str(progress))
             if restart.restoring and str(progress) and now - self._started > _RESTORE_TIMEOUT:
                 restart.restoring, failure = False, f"it is not back after a restart of its node: {progress}"
@@ -242,8 +243,7 @@ class NodeAgent:
         """Start again what does not run."""
         for gwid, entry in list(self._journal.workloads.items()):
             restart = self._restarts[gwid]
-            is_waiting = entry.state == "failed" and restart.is_waiting(self._clock())
-            if self._check is None or entry.state == "deleted" or gwid in self._leaving or is_waiting:
+            if self._check is None or entry.state == "deleted" or gwid in self._leaving:
                 continue
             workload = restart.workload = restart.workload or _workload_of(entry)
             try:
@@ -263,9 +263,7 @@ class NodeAgent:
             restart.ended = True
         if not problem:
             restart.restoring = False
-        if not problem and entry.state == "runs":
-            self._report_news(workload, entry)
-        if restart.is_waiting(now):
+        if (not problem and self._report_news(workload, entry, restart)) or restart.is_waiting(now):
             return
         if problem or (entry.state == "failed" and restart.result is None):
             self._deploy(workload)
@@ -274,11 +272,19 @@ class NodeAgent:
         else:
             restart.forgive(now)
 
-    def _report_news(self, workload: Workload, entry: Entry) -> None:
-        """Report again on a workload that runs, if the facts about it have changed."""
+    def _report_news(self, workload: Workload, entry: Entry, restart: RestartState) -> bool:
+        """Report that a workload has new facts, or has recovered without a restart. Return whether it has."""
         data = self._describe(workload)
-        if data is not None and embedded_text(data) != entry.data_json:
+        if data is None or (entry.state == "failed" and (restart.is_starting or restart.result)):
+            return False
+        if entry.state == "failed":
+            restart.result = self._result(workload, data=data)
+            self._runs(workload, restart)
+        elif embedded_text(data) != entry.data_json:
             self._record(workload, "runs", self._result(workload, data=data))
+        else:
+            return False
+        return True
 
     def _result(self, workload: Workload, *, data: object = None, failure: str = "") -> dict[str, Any]:
         """Return the report of a deployment, signed in the form of 2020 (``docs/signatures.md``, "Results")."""

@@ -307,6 +307,22 @@ def test_new_facts_about_a_workload_are_reported_once_and_go_with_its_failure(wo
     assert (result_of(world, reservation)[0], data()) == ("error", facts)
 
 
+def test_what_recovers_without_a_restart_runs_again_at_once(world, host, keeper):
+    """As a container does whose health check failed for an hour."""
+    reservation = world.deployed(expiration_reservation="+30d")
+    with keeper(describe=lambda _: {"ports": []}) as agent:
+        agent.run_once()
+        host.runs.clear()
+        host.broken = "its health check fails"
+        for _ in range(60):
+            world.clock.now += 60
+            agent.run_once()
+        assert result_of(world, reservation) == ("error", "its health check fails")
+        host.runs.add(f"{reservation.id}-1")
+        agent.run_once()
+    assert result_of(world, reservation) == ("ok", "")
+
+
 def test_what_takes_its_time_holds_up_nothing_else(world, host, keeper):
     """It is asked again in each round, and nothing is reported before it is done."""
     reservation = world.deployed(expiration_reservation="+30d")
