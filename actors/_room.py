@@ -99,7 +99,7 @@ def add_new(context: Context, leave: int = 0) -> None:
 
 def counts_free_room(context: Context, known: KnownEntries) -> bool:
     """Return whether `check_free` needs the sums for a new reservation."""
-    return context.settings.overbooking == "refuse" or any(each.root_size for each in known.availability.values())
+    return bool(known.hardware and (context.settings.overbooking == "refuse" or known.roots()))
 
 
 def check_free(context: Context, reader: Reader, known: KnownEntries) -> list[Problem]:
@@ -119,6 +119,14 @@ def check_free(context: Context, reader: Reader, known: KnownEntries) -> list[Pr
         elif node_id in roots:
             free[node_id] = left._replace(cpu=_UNLIMITED, memory=_UNLIMITED)
     return list(check_room(known.needs.workloads, free, _find_another, roots))
+
+
+def add_registered(transaction: Transaction, case: Case) -> None:
+    """Add a new reservation to the sums, which `check_free` has brought up to date. That saves reading it again."""
+    rooms = defaultdict[str, Reserved](Reserved)
+    _count(rooms, case)
+    _add(transaction, rooms)
+    transaction.put_document(ROOMS, _ADDED, _encode((case.reservation.id, _RULES)))
 
 
 def add_all(context: Context, reader: Reader) -> None:

@@ -252,12 +252,15 @@ def is_deletion(result: Result | None) -> bool:
 
 def workloads_of(data: Data, options: Options = ()) -> list[Found]:
     """Return every workload of a reservation's data with its options, in the order of the model."""
-    by_id = {each.workload_id: each for each in options} if options else {}
-    return [
-        Found(kind, f"data_reservation.{family}[{position}]", workload, (), by_id.get(workload.workload_id))
+    found = [
+        Found(kind, f"data_reservation.{family}[{position}]", workload)
         for family, kind in _FAMILIES.items()
         for position, workload in enumerate(getattr(data, family))
     ]
+    if not options:
+        return found
+    by_id = {each.workload_id: each for each in options}
+    return [with_fields(each, options=by_id.get(each.workload.workload_id)) for each in found]
 
 
 def placements_of(data: Data, workloads: Sequence[Found] = ()) -> tuple[Placement, ...]:

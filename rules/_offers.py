@@ -52,7 +52,7 @@ def image_form(address: str) -> str:
 
 def check_availability(found: Found, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
-    for place, node_id in enumerate(found.node_ids) if nodes else ():
+    for place, node_id in enumerate(found.node_ids):
         node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(place), found.kind.name
         if node.waits:
             advice = f"workloadmanager node approve {quote(node_id)}"

@@ -54,12 +54,7 @@ def check_registration(
         *_workload_ids(found, settings.maximum_workloads),
         *(problem for each in found for problem in _workload(each, by_id, surroundings, settings)),
         *(_options(surroundings, found, by_id) if surroundings.needs.options else ()),
-        *check_room(
-            found,
-            {node_id: total_of(each) for node_id, each in surroundings.hardware.items()},
-            lambda there, _: f"but its node has {there}",
-            surroundings.roots(),
-        ),
+        *(_room(surroundings, found) if surroundings.hardware else ()),
         *check_networks(data),
         *_expirations(data, now, settings),
         *_private_keys(reservation),
@@ -82,6 +77,11 @@ def check_document_size(
 def _options(known: KnownEntries, workloads: Sequence[Found], by_id: Mapping[int, Found]) -> Iterator[Problem]:
     yield from check_options(known.needs.options, by_id)
     yield from check_option_support(workloads, known.availability)
+
+
+def _room(known: KnownEntries, workloads: Sequence[Found]) -> Iterator[Problem]:
+    totals = {node_id: total_of(each) for node_id, each in known.hardware.items()}
+    return check_room(workloads, totals, lambda there, _: f"but its node has {there}", known.roots())
 
 
 def _user(tid: int, known: Collection[int], path: str) -> Iterator[Problem]:
@@ -135,7 +135,8 @@ def _workload(
     """Check one workload. ``by_id`` has all workloads of the reservation."""
     workload, path = found.workload, found.path
     yield from _nodes(found, surroundings, settings)
-    yield from check_availability(found, surroundings.availability)
+    if surroundings.availability:
+        yield from check_availability(found, surroundings.availability)
     for position, aggregator in enumerate(workload.stats_aggregator):
         if not formats.is_port(aggregator.port):
             yield formats.wrong_port(aggregator.port, f"{path}.stats_aggregator[{position}].port")

@@ -6,7 +6,7 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from ..actors import ASSUMED
-from ..rules import Case, Purpose, Result, ResultState, WorkloadKind, parse_gwid, quorum
+from ..rules import Case, Purpose, Result, ResultState, WorkloadKind, label_of, parse_gwid, quorum
 from ..words import count
 from ._site import Visit
 from ._words import noun_of
@@ -105,10 +105,10 @@ def _declined(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
 
 
 def _workload(case: Case, result: Result) -> str:
-    """Return the kind and id of the workload of a result."""
+    """Return the kind, id and name of the workload of a result."""
     number = parse_gwid(result.workload_id).workload_id
     kinds = {placement.workload_id: WorkloadKind(placement.kind).name for placement in case.placements}
-    return f"{noun_of(kinds[number])} {result.workload_id}"
+    return f"{noun_of(kinds[number])} {label_of(case, number)}"
 
 
 def _who(visit: Visit, entry: Any) -> str:  # noqa: ANN401 - an object of a model
