@@ -83,10 +83,15 @@ def order(here):
 
 @pytest.fixture
 def container(here):
-    """Describes containers for the shared node, at 10.10.1.2 and on: ``container("exit 3")`` runs a script."""
+    """Describes containers for the shared node, at 10.10.1.2 and on: ``container("exit 3")`` runs a script.
+
+    Unless it has a ``capacity``, each reserves a tenth of a core, so that many fit on a small machine.
+    """
     addresses = (f"10.10.1.{number}" for number in itertools.count(2))
 
     def describe(script="", **changes):
+        if "capacity" not in changes:
+            changes["options"] = {"millicores": 100, **changes.get("options", {})}
         return here.container(here.nodes[0], next(addresses), **{"entrypoint": script and shell(script), **changes})
 
     return describe

@@ -185,7 +185,7 @@ class Grid:
 
     def report(self, reservation, number=1):
         """The facts in the last result of one of its workloads."""
-        results = self.world.get(reservation).results
+        results = self.world.get(reservation).reservation.results
         return json.loads(next(each for each in results if each.workload_id.endswith(f"-{number}")).data_json)
 
     def output(self, reservation, number=1):

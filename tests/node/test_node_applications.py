@@ -53,7 +53,7 @@ def deploy(here, file):
     said = typed(here, f"reservation watch 1 --until running --timeout {START}", timeout=START + 10)
     connect(here)
     address = f"http://{reservation.data_reservation.containers[0].network_connection[0].ipaddress}"
-    until(lambda: re.search(rf"{address}\s", f"{typed(here, 'reservation get 1')}\n"), f"its address after {said}")
+    until(lambda: re.search(rf"{address}(,|$)", typed(here, "reservation get 1")), f"its address after {said}")
     return reservation, address
 
 

@@ -37,7 +37,7 @@ def test_a_container_without_capacity_gets_one_core_and_one_gibibyte(here, launc
 
 
 def test_a_quarter_of_a_core_may_use_a_whole_one_and_has_a_quarter_of_its_weight(here, order, container):
-    reservation = here.wait(order(containers=[container(options={"millicores": 250}), container()]))
+    reservation = here.wait(order(containers=[container(options={"millicores": 250}), container(capacity={})]))
     assert limits(here, reservation)["cpu"] == 100_000
     quarter, whole = (here.podman(reservation, each, "inspect --format {{.HostConfig.CpuShares}}") for each in (1, 2))
     assert int(quarter) * 4 == int(whole) > 0
