@@ -1,6 +1,5 @@
 """Real applications on a node with two cores, ordered with hand-written files and commands alone."""
 
-import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -50,10 +49,10 @@ def connect(here):
 def deploy(here, file):
     """Let the order in a file run. Return the reservation, and the address of its first container."""
     reservation = pay(here, file)
-    said = typed(here, f"reservation watch 1 --until running --timeout {START}", timeout=START + 10)
+    typed(here, f"reservation watch 1 --until running --timeout {START}", timeout=START + 10)
     connect(here)
     address = f"http://{reservation.data_reservation.containers[0].network_connection[0].ipaddress}"
-    until(lambda: re.search(rf"{address}(,|$)", typed(here, "reservation get 1")), f"its address after {said}")
+    until(lambda: f"{address} (web)" in typed(here, "reservation get 1"), "its address in the status")
     return reservation, address
 
 

@@ -22,7 +22,8 @@ def follow(host, url, *options):
 def test_a_customer_reads_and_follows_the_output_of_containers(grid):
     here = grid()
     (node,) = here.nodes
-    script = f"echo the shop opens; echo and closes; printf bread; nc -l -p 90 < /dev/null; {TALK}; exec sleep 600"
+    gate = "until [ -e go ]; do sleep 0.1; done"
+    script = f"echo the shop opens; echo and closes; printf bread; {gate}; {TALK}; exec sleep 600"
     talker = here.container(node, entrypoint=f"sh -c '{script}'")
     order = here.wait(here.order(networks=[here.network(node)], containers=[talker, here.container(node, "10.10.1.3")]))
     here.connect_laptop()
@@ -41,7 +42,7 @@ def test_a_customer_reads_and_follows_the_output_of_containers(grid):
     slow = [follow(here.laptop, f"{log}?follow", "--limit-rate", "1000") for _ in range(20)]
     reader = follow(here.laptop, f"{log}?lines=1&follow")
     assert reader.stdout.read(5) == "bread"
-    here.laptop.fetch("http://10.10.1.2:90", "--max-time", "0.5")
+    here.inside(order, 2, "touch go")
     numbers = []
     for line in reader.stdout:
         numbers += map(int, re.findall("line ([0-9]+) ", line))
