@@ -72,7 +72,7 @@ def until_survived(node, condition):
 
 def test_an_agent_that_is_killed_again_and_again_does_everything_once(here, node, programs, shop):
     """It is killed at steps of a deployment, and of the deletion. No step is forgotten, and none is done twice."""
-    programs.kill_agent_at_each(9)
+    programs.kill_agent_at_each(4)
     reservation = shop()
     kills = until_survived(node, lambda: set(here.status(reservation).values()) == {"ok"})
     assert starts(node) == 1
