@@ -95,7 +95,7 @@ class NodeAgent:
         self._check = check
         self._replace = replace
         self._describe = describe
-        self._leaving: set[str] = set()  # the workloads that the server wants to be deleted
+        self._leaving: set[str] = set()  # the workloads that the server wants to be deleted or replaced
         self._journal = Journal(journal, self._node_id)
         self._restarts = defaultdict(RestartState, {gwid: RestartState(restoring=True) for gwid in self.running})
         self._round = Round()
@@ -156,7 +156,7 @@ class NodeAgent:
         self._round, self._error = Round(), None
         try:
             workloads = self._client.workloads_list(node_id=self._node_id, cursor=self.cursor).workloads
-            self._leaving = {workload.workload_id for workload in workloads if workload.to_delete}
+            self._leaving = {each.workload_id for each in workloads if each.to_delete or self._takes_over(each)}
         finally:  # also while the server is away
             self._look_after_all()
         listed = {workload.workload_id for workload in workloads}
@@ -175,14 +175,18 @@ class NodeAgent:
         """Release the journal for another agent."""
         self._journal.close()
 
+    def _takes_over(self, workload: Workload) -> bool:
+        """Return whether a workload has the id of an earlier one, as it can after a backup was restored."""
+        entry, order = self._journal.workloads.get(workload.workload_id), (workload.user, workload.created)
+        return entry is not None and (entry.workload["user"], entry.workload["created"]) != order
+
     def _handle(self, workload: Workload) -> None:
         gwid = workload.workload_id
         entry = self._journal.workloads.get(gwid)
-        order = workload.user, workload.created  # after a backup was restored, ids can be given a second time
-        if entry is not None and (entry.workload["user"], entry.workload["created"]) != order:
-            logger.warning("workload %s belongs to another order now; the earlier one is replaced", gwid)
+        if entry is not None and self._takes_over(workload):
             if not self._try("replaced", self._replace, _workload_of(entry)):
                 return
+            logger.warning("workload %s belongs to another order now; the earlier one is replaced", gwid)
             del self._journal.workloads[gwid]
             self._restarts.pop(gwid, None)
             entry = None

@@ -355,6 +355,21 @@ def test_an_id_that_is_given_again_is_another_workload(world, node, path):
     assert (replaced, node.did) == ([1700000000], ["deploy 1", "delete 1"])
 
 
+def test_a_workload_is_not_started_again_while_it_is_being_replaced(world, node, path):
+    reservation = world.deployed(expiration_reservation="+30d")
+    with node.agent() as agent:
+        agent.run_once()
+    path.write_text(path.read_text().replace(f'"created": {reservation.epoch}', '"created": 1700000000'))
+    path.write_text(path.read_text().replace(f'"cursor": {reservation.id + 1}', '"cursor": 0'))
+
+    def replace(_):
+        raise InProgress
+
+    with node.agent(replace=replace, check=lambda _: "it is being stopped") as agent:
+        assert agent.run_once().in_progress == [f"{reservation.id}-1"]
+    assert node.did == ["deploy 1"]
+
+
 def test_a_report_that_is_refused_for_good_is_dropped(world, node, caplog):
     """A node without its key cannot sign; the refusal is logged, and not provoked again."""
     reservation = world.deployed()
