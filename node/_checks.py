@@ -194,7 +194,9 @@ def _container(folder: Path) -> Check:
 
 def check_containers_once(folder: Path) -> list[Check]:
     """Return why the node in a folder cannot start containers. It tries once for each podman, kernel and setting."""
-    stamp, setup = folder / "tested", f"{_podman().sentence}\n{os.uname().release}\n{machine_settings()}\n"
+    stamp, setup = folder / "tested", f"{_podman().sentence}\n{os.uname().release}\n"
+    with suppress(RuntimeError):  # the test says what is wrong with them
+        setup += f"{machine_settings()}\n"
     if stamp.exists() and stamp.read_text(encoding="utf-8") == setup:
         return []
     found = list(_folder(folder)) or [_container(folder.resolve() / "test")]
@@ -239,7 +241,7 @@ def capacity_of(folder: Path, image_space: str = "") -> dict[str, int]:
 
 
 def default_root_size(folder: Path) -> str:
-    """Return the size of roots if the farmer sets none. A disk that is too small for the usual one gets smaller ones."""
+    """Return the size of roots if the farmer sets none. A very small disk gets smaller ones."""
     total = disk_usage(folder).total
     return "2G" if total >= SMALL_DISK else f"{total // 16 >> 20}M"
 

@@ -129,7 +129,7 @@ class Firewall:
                 self._write(path, rules)
             original = _original_sysctls()
             wanted = self._sysctls(lan, resolver)
-            _save_original({name: _read(name) for name in wanted} | original)
+            _save_original(original | {name: now for name, value in wanted.items() if (now := _read(name)) != value})
             if "table inet workloadmanager\n" not in run("nft", "list", "tables"):
                 self._written.pop(CURRENT_NETNS, None)
             self._write(CURRENT_NETNS, _host_rules(lan, resolver))
@@ -217,7 +217,7 @@ def _set(sysctl: str, value: str) -> None:
 
 
 def _original_file() -> Path:
-    """Return the file with the sysctls as they were before the first customer network. A restart resets both."""
+    """Return the file with the sysctls as they were before the node changed them. A restart resets both."""
     return Path("/run/workloadmanager", f"sysctls-{Path(CURRENT_NETNS).stat().st_ino}.json")
 
 

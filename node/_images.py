@@ -98,6 +98,7 @@ class Images:
                 for _ in range(_PULL_ATTEMPTS):
                     with self._pulling():
                         image_id = self._fetch(task, record.image, name, login)
+                        self._storage.sync()
                         if image := self._pin(task.workload, record, image_id):
                             return image
                 raise RuntimeError("it was removed from the node meanwhile")

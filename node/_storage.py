@@ -25,12 +25,13 @@ from ..errors import InputError, Unavailable
 from ..private_files import replace_private_file
 from ._disks import GIB, grow_file, make_passable, mount_file, remove_folder
 from ._podman import Podman
-from ._process import short_hash
+from ._process import run, short_hash
 
 logger = logging.getLogger(__name__)
 
 MACHINE_SHARE = 0.1  # of the disk, which the machine keeps for itself
 _IMAGE_SHARE, _MIN_IMAGE_SPACE, _MAX_IMAGE_SPACE = 0.2, 2**26, 20 * GIB  # the default of the rest for images
+_SYNC_TIMEOUT = 600.0  # seconds
 _BYTES_PER_INODE = 8192  # images have many small files
 _INHERITED_VARIABLES = ("PATH", "CONTAINERS_REGISTRIES_CONF", "SSL_CERT_FILE", "SSL_CERT_DIR")
 _INHERITED_SETTINGS = {
@@ -88,6 +89,10 @@ class Storage:
         """Return which share of its bytes or of its inodes is free, whichever is less."""
         status = os.statvfs(self._mountpoint)
         return min(status.f_bavail / status.f_blocks, status.f_favail / status.f_files)
+
+    def sync(self) -> None:
+        """Wait until all is on the disk. podman does not, so a power cut could leave an image with empty files."""
+        run("sync", "--file-system", self._mountpoint, timeout=_SYNC_TIMEOUT)
 
     def index(self, kind: str) -> list[dict[str, Any]]:
         """Return podman's own list of ``layers``, ``images`` or ``containers``. No command lists layers."""

@@ -5,12 +5,14 @@ another container can have the volume mounted. So no path is followed; folders a
 """
 
 import ctypes
+import fcntl
 import os
 import stat
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path, PurePosixPath
 
+from ..private_files import sync
 from ._process import LIBC, run
 
 _OPENAT2 = 437  # the number of this system call, on all processors
@@ -55,14 +57,22 @@ def fill_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: in
 
     If the folder is missing, or is empty and belongs to the user ``keeps_open_for``, all users can write to the volume.
     """
-    with suppress(FileNotFoundError, NotADirectoryError), open_folder(root, mountpoint) as source:
-        status = os.stat(source)  # noqa: PTH116 - a descriptor
-        if os.listdir(source):  # noqa: PTH208 - a descriptor
-            _copy(source, volume)
-        elif status.st_uid == keeps_open_for:
+    with ExitStack() as stack:
+        lock = stack.enter_context(volume.with_name("disk.img").open("rb"))
+        fcntl.flock(lock, fcntl.LOCK_EX)  # a container that shares the volume waits for the copy
+        try:
+            source = stack.enter_context(open_folder(root, mountpoint))
+        except (FileNotFoundError, NotADirectoryError):
             return
-        os.chown(volume, status.st_uid, status.st_gid)
-        volume.chmod(stat.S_IMODE(status.st_mode))
+        if not is_empty(volume):
+            return
+        status = os.stat(source)  # noqa: PTH116 - a descriptor
+        has_files = bool(os.listdir(source))  # noqa: PTH208 - a descriptor
+        if has_files or status.st_uid != keeps_open_for:
+            os.chown(volume, status.st_uid, status.st_gid)
+            volume.chmod(stat.S_IMODE(status.st_mode))
+        if has_files:
+            _copy(source, volume)
 
 
 def _copy(source: int, volume: Path) -> None:
@@ -78,10 +88,12 @@ def _copy(source: int, volume: Path) -> None:
             run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", files, timeout=_COPY_TIMEOUT)
             run("sync", "--file-system", volume, timeout=_COPY_TIMEOUT)
             _is_copied(volume).touch()
-        for entry in list(files.glob("*")):
+            sync(volume.parent)
+        for entry in list(files.iterdir()) if files.exists() else ():
             entry.rename(volume / entry.name)
         run("rm", "-rf", files)
         (volume / _STAGE).rmdir()
+        run("sync", "--file-system", volume, timeout=_COPY_TIMEOUT)
         _is_copied(volume).unlink()
     finally:
         os.close(stage)
