@@ -30,7 +30,7 @@ def node(here, programs):
     yield one
     programs.repair()
     if one.process is None or one.process.poll() is not None:
-        one.start()
+        one.start_agent()
 
 
 def volume(node):
