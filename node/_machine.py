@@ -156,7 +156,10 @@ class Machine:
             return self.networks.check(workload)
         if workload.kind == "volume":
             return "" if (workload.folder / "disk").is_mount() else "it is not mounted"
-        return self.networks.check_attached(workload) if workload.kind == "container" and not task.is_finished else ""
+        is_watched = workload.kind == "container" and not task.is_finished
+        problem = self.networks.check_attached(workload) if is_watched else ""
+        # A program that ends takes its interfaces along, before its task has learnt why it ended.
+        return "" if problem and task.pid and not Path(f"/proc/{task.pid}/ns/net").exists() else problem
 
     def _remove(self, workload: Workload, work: Callable[[Task], None]) -> None:
         local = self._local(workload)

@@ -38,6 +38,7 @@ class Task:
         self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
         self.facts: Mapping[str, object] | None = None  # the data of its result
         self.has_started = False  # whether the program of its container was started
+        self.pid = 0  # of that program
         self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
         self.is_finished = False  # whether its thread has ended
         self.is_reported = False  # whether the agent knows that it is no longer pending

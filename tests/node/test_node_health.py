@@ -1,6 +1,7 @@
 """When a container counts as running: health checks, what it waits for, and jobs. The tests share one node."""
 
 import pytest
+from node_faults import Programs
 from real_node import until
 from support.images import busybox
 
@@ -31,6 +32,19 @@ def test_a_program_that_ends_soon_after_its_start_is_never_said_to_run(here, lau
     reservation = launch("echo a setting is missing; sleep 1; exit 1")
     assert states_until(here, reservation, "error") == {"pending", "error"}
     assert "a setting is missing" in here.messages(reservation)["1"]
+
+
+def test_a_program_that_ends_later_is_reported_with_its_code_however_slow_podman_is(here, launch):
+    """Its interfaces go at once, and the agent polls several times before podman says why."""
+    (node,) = here.nodes
+    programs = Programs(node)
+    node.restart_agent()
+    reservation = here.wait(launch(f"{GATE}; echo the disk is full; exit 4"))
+    programs.plant('[ "$2" = inspect ] && sleep 2')
+    here.podman(reservation, 1, "exec --detach", "touch", "go")
+    message = until(lambda: here.status(reservation)["1"] == "error" and here.messages(reservation)["1"], "the error")
+    programs.repair()
+    assert message == "it ended with code 4; its last output: the disk is full"
 
 
 def test_a_container_is_pending_until_it_is_healthy_and_fails_while_it_is_not(here, launch):
