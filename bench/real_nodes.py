@@ -135,7 +135,7 @@ def _start(what: str, grid: Grid, image: str, rounds: int) -> Row:
     started = ("inspect", "--format", "{{json .State.StartedAt}}")
 
     def ordered() -> float:
-        reservation = grid.order(containers=[grid.container(image, network, 3)])
+        reservation = grid.order(containers=[grid.container(image, network, 3) | {"workload_id": 1}])
         begun = time.time()
         grid.wait(reservation)
         found = grid.node.podman("ps", "--quiet", "--filter", f"name=^wm-{reservation.id}-")
