@@ -57,6 +57,8 @@ class Inherited:
             record = read_record(disk.with_name(RECORD_FILE))
             if record.is_inherited if record else disk.with_name("root").exists():
                 return
+        if marks:
+            (self._folder / "workloads/resolv.conf").unlink(missing_ok=True)  # all of its containers had this one
         for mark in marks:
             with suppress(RuntimeError, FileNotFoundError):  # the farmer's own containers can use the image
                 name = mark.read_text(encoding="utf-8")
