@@ -63,4 +63,4 @@ def test_a_container_whose_disk_is_deleted_stops_with_an_error(here, order):
     assert "No space left on device" in lines_of(here, reservation)
     here.delete(disk)
     here.wait(reservation, "error")
-    until(lambda: here.messages(reservation) == {"1": f"its disk {disk.id}-1 is not on this node"}, "the reason")
+    until(lambda: here.messages(reservation) == {"1": f"its volume {disk.id}-1 is not on this node"}, "the reason")
