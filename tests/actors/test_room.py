@@ -112,12 +112,12 @@ def test_a_workload_that_failed_keeps_its_room_as_it_can_be_tried_again(world: W
     refused(world, disks(world, 1))
 
 
-def test_an_archive_has_no_outdated_sums_for_earlier_versions_to_read(world: World) -> None:
+def test_an_archive_has_no_outdated_sums_for_earlier_versions_to_read(own: World) -> None:
     """They keep theirs in another collection, and make them again if it is empty."""
-    world.manager.store.write(lambda store: store.put_document("reserved_room", 0, msgpack.packb((7, 0, 2))))
-    world.bring("deploy", disks(world, 60))
-    world.call("nodes_find")
-    with world.manager.store.read() as reader:
+    one = own.bring("deploy", disks(own, 60))
+    own.manager.store.write(lambda store: store.put_document("reserved_room", 0, msgpack.packb((one.id, 0, 2))))
+    own.call("nodes_find")
+    with own.manager.store.read() as reader:
         assert not list(reader.documents("reserved_room"))
 
 
