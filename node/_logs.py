@@ -28,13 +28,14 @@ class Logs:
                 return path
 
     def last_lines(self, gwid: str, offset: int = 0) -> str:
-        """Return the last lines of a container, but none from before an offset in its file."""
+        """Return the last lines of a container as one, but none from before an offset in its file."""
         for path in self._folder.glob(f"*/{gwid}"):
             with path.open("rb") as file:
                 seek_last_lines(file, _QUOTED_LINES)
                 if file.tell() < offset <= path.stat().st_size:  # else podman has begun a new file
                     file.seek(offset)
-                return _text_of(file).decode(errors="replace").strip()[-_QUOTED_CHARACTERS:]
+                lines = map(str.strip, _text_of(file).decode(errors="replace").splitlines())
+                return " | ".join(filter(None, lines))[-_QUOTED_CHARACTERS:]
         return ""
 
     def remove(self, gwid: str) -> None:
