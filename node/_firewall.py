@@ -225,7 +225,7 @@ def _original_sysctls() -> dict[str, str]:
     with suppress(FileNotFoundError):
         return dict(json.loads(_original_file().read_bytes()))
     original: dict[str, str] = {}
-    with suppress(RuntimeError):  # version 0.1 kept them as comments in its table, and turned ip_forward on
+    with suppress(RuntimeError):  # version 0.2 kept them as comments in its table, and turned ip_forward on
         original = dict(re.findall(r'comment "(\S+) (\S+)"', run("nft", "list", "table", "inet", "workloadmanager")))
     if original.pop(_FORWARDING, "") == "0":
         _set(_FORWARDING, "0")

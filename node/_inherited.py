@@ -1,4 +1,4 @@
-"""The containers that version 0.1 started, in the farmer's podman.
+"""The containers that version 0.2 started, in the farmer's podman.
 
 They stay there as long as they run. When one has to be created again, it moves to the node's own storage with its
 image, its volumes and what it wrote into its root: both versions keep that in ``changes`` on its disk.
@@ -16,18 +16,18 @@ from ._volumes import open_folder
 from ._workload import RECORD_FILE, LocalWorkload, Record, read_record
 
 _OF_HOLDER = ("/run/.containerenv", "/run/podman-init", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
-"""The roots of version 0.1 have entries for these files, whose content was in the container that held the image."""
+"""The roots of version 0.2 have entries for these files, whose content was in the container that held the image."""
 _METACOPY = "trusted.overlay.metacopy"  # marks a file of which only the owner or the mode is in the upper layer
 
 
 class Inherited:
-    """Finds the containers of version 0.1, and removes what it kept in the farmer's podman."""
+    """Finds the containers of version 0.2, and removes what it kept in the farmer's podman."""
 
     def __init__(self, node_id: str, node_folder: Path, farmers: Podman) -> None:
         self._node_id, self._folder, self._farmers = node_id, node_folder, farmers
 
     def adopt(self, workload: LocalWorkload) -> Record | None:
-        """Write and return the first record of a container of version 0.1; None for any other."""
+        """Write and return the first record of a container of version 0.2; None for any other."""
         if not (workload.folder / "disk.img").exists():
             return None
         record = Record(is_inherited=True, is_prepared=True)

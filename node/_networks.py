@@ -180,7 +180,7 @@ class NetworkManager:
         """Route a public IPv6 address to a container, through the namespace and its firewall, and return it."""
         address, veth = self._public_address(container_name), f"p{short_hash(container_name)}"
         if veth not in netns.interfaces() and "public" in _interfaces_of(pid):
-            return address  # version 0.1 connected it to the host directly
+            return address  # version 0.2 connected it to the host directly
         _ensure_veth(netns, veth, pid, "public", _mac(container_name))
         # NDP proxy, for a prefix that is on-link rather than routed to the host.
         proxies = [f"neighbour replace proxy {address} dev {uplink}" for uplink in Lan.read().uplinks6]

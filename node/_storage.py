@@ -116,7 +116,7 @@ class Storage:
             "driver": "overlay",
             "graphroot": f"{self._mountpoint}/storage",
             "runroot": f"{self._runtime}/storage",
-            "options": {"overlay": {"mountopt": "nodev,metacopy=on"}},  # the roots of version 0.1 need metacopy
+            "options": {"overlay": {"mountopt": "nodev,metacopy=on"}},  # the roots of version 0.2 need metacopy
         }
         _write_settings(self._home, self._runtime, storage)
 

@@ -64,7 +64,7 @@ class Supervisor:
         else:
             state, addresses = self._start(task, record, state, options)
         task.has_started, task.pid = True, state.pid
-        # Version 0.1 did not run health checks, and an upgrade changes nothing for a container that runs.
+        # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
         with self._process(state) as pidfd:

@@ -33,7 +33,7 @@ class Record(msgspec.Struct, omit_defaults=True):
     """What outlasts a container's processes, podman's own state, and a restart of the machine."""
 
     image: Image | None = None  # the container keeps the image that its name meant at the first pull
-    is_inherited: bool = False  # whether it is still in the farmer's podman, where version 0.1 started it
+    is_inherited: bool = False  # whether it is still in the farmer's podman, where version 0.2 started it
     is_prepared: bool = False  # whether its volumes got the files of the image, and its working folder exists
     log_offset: int = 0  # where the logs of the last start begin
     boot_id: str = ""  # of the machine at the last start
