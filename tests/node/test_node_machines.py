@@ -60,3 +60,18 @@ def test_containers_come_back_after_a_reboot_whether_those_of_the_farmer_start_b
             step()
         assert node.run("podman", "ps", "--format", "{{.Names}}") == "own"
     node.run("podman", "rm", "--force", "own")
+
+
+def test_the_farmer_can_forward_between_her_own_networks_after_the_node_has_started(grid):
+    """As Docker does."""
+    here = grid()
+    (node,) = here.nodes
+    here.wait(here.order(networks=[here.network(node)]))
+    for number in (1, 2):
+        own = f"own{number}"
+        node.ip(f"netns add {own}", f"link add {own} up type veth peer eth0 netns {own}")
+        node.ip(f"address add 172.30.{number}.1/24 dev {own}")
+        lines = f"address add 172.30.{number}.2/24 dev eth0\nlink set eth0 up\nroute add default via 172.30.{number}.1"
+        node.run("ip", "-n", own, "-batch", "-", input=lines)
+    node.set("ipv4/ip_forward", 1)
+    assert "1 packets received" in node.run("ip", "netns", "exec", "own1", "busybox", "ping", "-c", "1", "172.30.2.2")

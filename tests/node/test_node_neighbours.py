@@ -101,20 +101,6 @@ def test_containers_do_not_reach_the_machine_while_another_program_has_flushed_i
     assert node.get("ipv4/ip_forward") == "0"
 
 
-def test_the_farmer_can_forward_between_her_own_networks_after_the_node_has_started(here):
-    """As Docker does."""
-    (node,) = here.nodes
-    for number in (1, 2):
-        own = f"own{number}"
-        node.ip(f"netns add {own}", f"link add {own} up type veth peer eth0 netns {own}")
-        node.ip(f"address add 172.30.{number}.1/24 dev {own}")
-        lines = f"address add 172.30.{number}.2/24 dev eth0\nlink set eth0 up\nroute add default via 172.30.{number}.1"
-        node.run("ip", "-n", own, "-batch", "-", input=lines)
-    node.set("ipv4/ip_forward", 1)
-    node.run("ip", "netns", "exec", "own1", "busybox", "ping", "-c", "1", "-W", "10", "172.30.2.2")
-    node.ip("link delete own1", "link delete own2", "netns delete own1", "netns delete own2")
-
-
 def test_the_room_of_a_volume_stays_taken_after_fstrim(here, order):
     (node,) = here.nodes
     volume = here.wait(order(volumes=[{"node_id": node.node_id, "size": 1}]))
