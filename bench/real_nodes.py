@@ -8,6 +8,7 @@ import statistics
 import sys
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from datetime import datetime
@@ -180,8 +181,10 @@ def _many_containers(grid: Grid, image: str) -> Iterator[Row]:
     yield limited("the same over a restart of the agent", SILENCE, [max(gaps)])
     before = _processor_time(grid.node)
     time.sleep(60 * MINUTES)
-    share = (_processor_time(grid.node) - before) / (60 * MINUTES)
-    yield row_of("processor time of that node while it is idle", f"{share:.2%}", "1%", [share / 0.01], "≤ 1.00")
+    used = _processor_time(grid.node) - before
+    share, tunnels = (seconds / (60 * MINUTES) for seconds in (used.total(), used["wireguard-go"]))
+    shown = f"{share:.2%}, of it wireguard-go {tunnels:.2%}" if tunnels else f"{share:.2%}"
+    yield row_of("processor time of that node while it is idle", shown, "1%", [share / 0.01], "≤ 1.00")
 
 
 @contextmanager
@@ -204,10 +207,11 @@ def _polls(grid: Grid) -> Iterator[list[float]]:
     gaps += (later - earlier for earlier, later in pairwise([*sorted(polls), time.monotonic()]))
 
 
-def _processor_time(computer: RealNode) -> float:
-    """Return the seconds that all processes of a computer have used, with those that have ended."""
-    ticks = 0
+def _processor_time(computer: RealNode) -> Counter[str]:
+    """Return the seconds that each program of a computer has used, with its children that have ended."""
+    used = Counter[str]()
     for file in computer.path("/proc").glob("[0-9]*/stat"):
         with suppress(FileNotFoundError, ProcessLookupError):
-            ticks += sum(map(int, file.read_text().rpartition(")")[2].split()[11:15]))
-    return ticks / os.sysconf("SC_CLK_TCK")
+            name, _, fields = file.read_text().partition("(")[2].rpartition(")")
+            used[name] += sum(map(int, fields.split()[11:15])) / os.sysconf("SC_CLK_TCK")
+    return used
