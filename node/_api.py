@@ -18,6 +18,7 @@ from ._process import enter_netns
 
 _PORT = 80
 _MAX_READERS = 32  # at a time, in each network; twice as many are told so, and further ones are cut off
+_BACKLOG = 16  # asyncio accepts this many connections in each of the turns that it needs to cut one off
 _REQUEST_TIMEOUT = 10.0  # seconds
 _FOLLOW_INTERVAL = 0.3  # seconds between two looks for new lines
 _REQUEST = re.compile(r"GET /([0-9]+-[0-9]+)/log(?:\?(\S*))? HTTP/1")
@@ -49,7 +50,7 @@ class Api:
                 listener = socket.create_server((netns.gateway, _PORT), family=family, reuse_port=True)
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)  # notices computers that went to sleep
             answer = partial(_answer, self._logs.folder_of(netns.name), set())
-            start = asyncio.start_server(answer, sock=listener, limit=8192)
+            start = asyncio.start_server(answer, sock=listener, limit=8192, backlog=_BACKLOG)
             server = asyncio.run_coroutine_threadsafe(start, self._loop).result()
             self._servers[netns.name] = netns, netns.gateway, server
 
