@@ -182,8 +182,9 @@ def _many_containers(grid: Grid, image: str) -> Iterator[Row]:
     before = _processor_time(grid.node)
     time.sleep(60 * MINUTES)
     used = _processor_time(grid.node) - before
-    share, tunnels = (seconds / (60 * MINUTES) for seconds in (used.total(), used["wireguard-go"]))
-    shown = f"{share:.2%}, of it wireguard-go {tunnels:.2%}" if tunnels else f"{share:.2%}"
+    tunnels = used.pop("wireguard-go", 0) / (60 * MINUTES)  # only where the kernel has no WireGuard
+    share = used.total() / (60 * MINUTES)
+    shown = f"{share:.2%}, and {tunnels:.2%} for wireguard-go" if tunnels else f"{share:.2%}"
     yield row_of("processor time of that node while it is idle", shown, "1%", [share / 0.01], "≤ 1.00")
 
 

@@ -275,7 +275,10 @@ def say_that_it_polls(
     session.said({"node_id": node_id}, f"Node {node_id} polls {how}.")
     with suppress(WorkloadManagerError):  # the server is away, or older
         nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes
-        if any(node.node_id == node_id and not node.approved for node in nodes):
+        own = [node for node in nodes if node.node_id == node_id]
+        if any(node.kinds and not node.features for node in own):
+            session.note("Warning: the server is older: customers cannot use options, and roots are not counted.")
+        if any(not node.approved for node in own):
             session.note("It gets no orders until its farmer or the operator approves it.")
             following = f"workloadmanager node approve {node_id}"
     session.note(f"Next: {following}")

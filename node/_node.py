@@ -14,7 +14,7 @@ from typing import Any
 
 from .. import signing
 from ..client import NodeAgent, Round, Workload
-from ..errors import InputError, NotFound, in_words
+from ..errors import NotFound, in_words
 from ._disks import GIB, bytes_in
 from ._firewall import ChangeMonitor
 from ._images import ARCHITECTURE
@@ -92,24 +92,19 @@ class Node(NodeAgent):
         super().close()
 
     def _offer(self) -> None:
+        """Say what this node runs. Older servers ignore the arguments that they do not know."""
         options = self._options
-        kinds = ["container", "volume", "network", *["zdb"] * bool(options.zdb_image)]
-        public = options.public_ip6 is not None
-        offer = partial(
-            self._manager.nodes_offer, node_id=self.node_id, kinds=kinds, images=["docker"], public_ip6=public
-        )
         root = bytes_in(options.root_size) / GIB  # the server counts whole GiB
-        more = {"features": list(FEATURES), "root_size": math.ceil(root) if root >= 1 else 0}
-        more |= {"architecture": ARCHITECTURE, "registries": list(options.registries)}
-        try:
-            offer(**more)
-        except InputError as error:
-            if not any(problem.path in more for problem in error.errors):
-                raise
-            offer()
-            logger.warning(
-                "the server is older than this node: customers cannot use options, and roots are not counted"
-            )
+        self._manager.nodes_offer(
+            node_id=self.node_id,
+            kinds=["container", "volume", "network", *["zdb"] * bool(options.zdb_image)],
+            images=["docker"],
+            public_ip6=options.public_ip6 is not None,
+            features=list(FEATURES),
+            root_size=math.ceil(root) if root >= 1 else 0,
+            architecture=ARCHITECTURE,
+            registries=list(options.registries),
+        )
 
     def _delete(self, workload: Workload) -> None:
         """Delete a workload. The server hears of a free port first, so that the same can be ordered again at once."""

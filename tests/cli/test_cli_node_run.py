@@ -28,3 +28,21 @@ def test_a_farmer_who_logs_in_approves_the_node_that_starts(real_grid, person, w
     (node,) = world.call("nodes_find", farm_id=farm.id).nodes
     world.manager.stop()
     assert (node.approved, "until its farmer or the operator approves it" in told) == (not waits, waits)
+
+
+def run_once(here, *options):
+    """Run the node once on the laptop, and return all that it printed."""
+    command = (sys.executable, "-m", "workloadmanager.cli", "node", "run", "--farm", "valley", "--once", *options)
+    return here.laptop.run("sh", "-c", '"$@" 2>&1', "-", *command, "--folder", here.folder / "node")
+
+
+@pytest.mark.slow
+def test_a_node_behind_a_router_warns_its_farmer_and_offers_the_kind_of_disk_that_she_names(real_grid):
+    here = real_grid(0)
+    here.laptop.ip("address add 192.168.1.7/24 dev eth0", "route replace default via 192.168.1.1")
+    assert "192.168.1.7 is a private address" in run_once(here, "--connect", here.address, "--ssd", "1GiB")
+    (node,) = (each for each in here.world.call("nodes_find").nodes if each.features)
+    assert (node.total.ssd, node.total.hdd) == (1, 0)
+    assert "private" not in run_once(here, "--connect", here.address, "--hdd", "1GiB", "--address", "192.0.2.7")
+    (node,) = (each for each in here.world.call("nodes_find").nodes if each.features)
+    assert (node.total.ssd, node.total.hdd) == (0, 1)

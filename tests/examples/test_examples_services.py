@@ -24,3 +24,9 @@ def test_systemd_waits_for_a_start_that_upgrades_a_large_store():
     """Its own limit of 90 seconds would kill the upgrade, again and again."""
     (unit,) = (each for each in UNITS if each.stem == "workloadmanager")
     assert "TimeoutStartSec=infinity" in unit.read_text(encoding="utf-8").splitlines()
+
+
+def test_the_node_starts_only_after_the_disk_of_its_folder_is_mounted():
+    """Otherwise it would make a new key, and be another node."""
+    (unit,) = (each for each in UNITS if each.stem == "workloadmanager-node")
+    assert "RequiresMountsFor=/var/lib/workloadmanager-node" in unit.read_text(encoding="utf-8").splitlines()

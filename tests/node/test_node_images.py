@@ -197,8 +197,10 @@ def test_an_image_with_more_files_than_a_root_has_inodes_starts(here, start):
 def test_an_image_that_is_larger_than_the_room_for_images_fails_and_others_do_not(grid):
     here = grid(1, "--image-space", "1GiB")
     (node,) = here.nodes
-    large = here.registry.push("example/model:1", busybox({"/model.bin": entry(bytes(2**30))}))
+    image = busybox({"/first.bin": entry(bytes(2**27))}).but({"/model.bin": entry(bytes(2**30))})
+    large = here.registry.push("example/model:1", image)
     reservation = here.order(networks=[here.network(node)], containers=[here.container(node, flist=large)])
     until(lambda: here.status(reservation)["2"] == "error", "the error")
     assert "does not fit" in here.messages(reservation)["2"]
+    assert not node.run("find", node.folder / "podman/images", "-name", "first.bin"), "a layer of it has stayed"
     here.wait(here.order(containers=[here.container(node, "10.10.1.3")]))

@@ -2,6 +2,7 @@
 
 import resource
 import socket
+import sys
 from contextlib import ExitStack
 
 import pytest
@@ -107,3 +108,30 @@ def test_the_room_of_a_volume_stays_taken_after_fstrim(here, order):
     (file,) = node.folder.glob(f"workloads/{volume.id}-1.*/disk.img")
     node.run("fstrim", file.with_suffix(""), check=False)
     assert file.stat().st_blocks * 512 >= 2**30
+
+
+def test_a_route_in_another_table_leads_to_the_network_of_the_farmer_too(here, launch):
+    """As the routes of a VPN do."""
+    (node,) = here.nodes
+    office = here.add_host(82).serve("the office")
+    reservation = here.wait(launch())
+
+    def fetch():
+        return here.inside(reservation, 1, f"timeout 2 wget -q -O- http://{office.address}")
+
+    assert until(fetch, "the page") == "the office"
+    node.run("ip", "route", "add", office.address, "via", f"{NEAR}.254", "table", "52")
+    until(lambda: not fetch(), "the new rule")
+
+
+def test_one_network_cannot_fill_the_connection_table_of_the_machine(here, launch):
+    (node,) = here.nodes
+    server, limit = here.add_host(81), int(node.get("netfilter/nf_conntrack_max")) // 16
+    here.wait(launch())
+    pid = node.podman("inspect", "--format", "{{.State.Pid}}", node.podman("ps", "--quiet", "--latest"))
+    script = (
+        "import socket; sockets = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(100)]\n"
+        f"for n in range({limit + 2000}): sockets[n % 100].sendto(b'', ('{server.address}', 1 + n // 100))"
+    )
+    node.run("nsenter", "--net", "--target", pid, sys.executable, "-c", script)
+    assert limit // 2 < int(node.get("netfilter/nf_conntrack_count")) < limit + 1000
