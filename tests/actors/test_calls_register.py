@@ -1,5 +1,6 @@
 """Registering: one good order, a table of single mistakes in it, and what a repeat comes to."""
 
+import gc
 import json
 import re
 from typing import Any
@@ -496,6 +497,7 @@ def test_json_and_data_are_made_of_each_other(world):
     ids=range(8),
 )
 def test_a_json_text_that_can_be_read_in_no_way_or_in_two_is_refused(world, text):
+    gc.collect()  # or the finalizers of earlier tests can run where the parser has reached the recursion limit
     assert paths(refused(world, {"customer_tid": 1, "json": text})) == ["json"]
     reservation = {"customer_tid": 1, "json": text, DATA: {"extra": 1}}
     assert paths(refused(world, reservation)) == ["json", f"{DATA}.extra"]
