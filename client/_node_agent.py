@@ -326,9 +326,8 @@ class NodeAgent:
         """Save the new state of a workload before it is reported."""
         restart, data_json = self._restarts[workload.workload_id], result["data_json"] if result else ""
         restart.told, restart.workload = "", None
-        self._journal.workloads[workload.workload_id] = Entry(
-            to_dict(workload), state, result=result, data_json=data_json
-        )
+        entry = Entry(to_dict(workload), state, result=result, data_json=data_json)
+        self._journal.workloads[workload.workload_id] = entry
         self._journal.save()
 
     def _report(self, gwid: str) -> None:

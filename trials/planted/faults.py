@@ -41,8 +41,8 @@ FAULTS = {
         ),
         "a node saves a deployment only after its report": Fault(
             "client/_node_agent.py",
-            "state, result=result)\n        self._journal.save()",
-            "state, result=result)",
+            "workload_id] = entry\n        self._journal.save()",
+            "workload_id] = entry",
             "test_a_crash_at_any_step_loses_nothing",
         ),
         "the writes of a refused change are kept": Fault(
@@ -143,7 +143,7 @@ FAULTS = {
     "Secrets": {
         "everybody sees the private fields of a reservation": Fault(
             "actors/_access.py",
-            "    return case.holding(without_secrets(case.reservation))",
+            "    return with_fields(case, reservation=without_secrets(case.reservation), options=())",
             "    return case",
             "test_everybody_sees_what_is_theirs",
         ),
