@@ -27,6 +27,7 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
+from ._accept_rules import AcceptRule
 from ._case import Answer, Case, Found, Placement, Price, Progress, QueueRow, Step, Terms, placements_of, workloads_of
 from ._case import with_fields as with_fields  # for the directory alone
 from ._engine import apply, can_sign, open_case, still_needed, with_signature
@@ -133,7 +134,7 @@ __all__ += ["Verification", "accepted_forms", "can_sign", "embedded_text", "logi
 __all__ += ["reporter_of", "result_bytes", "signature_bytes", "signed_bytes", "signers_of", "still_needed"]
 __all__ += ["user_bytes", "verifies", "verify", "verify_result", "with_signature"]
 # Registration:
-__all__ += ["Answer", "Found", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms"]
+__all__ += ["AcceptRule", "Answer", "Found", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms"]
 __all__ += ["added_prices", "check_document_size", "check_json", "check_other_reservations", "check_prices"]
 __all__ += ["check_private_keys", "check_registration", "continued_networks", "farmers_of", "guests_of", "node_address"]
 __all__ += ["node_address_beside"]

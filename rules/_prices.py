@@ -33,6 +33,7 @@ class Tariff(NamedTuple):
     mru: Decimal  # a GiB of memory
     hru: Decimal  # a GiB of hard disk
     sru: Decimal  # a GiB of solid-state disk
+    digits: int = 2  # after the decimal point, in amounts of its currency
 
 
 def prices_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], seconds: int) -> tuple[Price, ...]:

@@ -26,6 +26,12 @@ class Settings:
     unbound_signatures: Literal["single-use", "refuse", "accept"] = "single-use"
     unsigned_results: bool = False  # whether nodes without a known key can report
     newcomers: bool = True  # whether people can add themselves to the phonebook
+    unpaid_hold: int = 7 * 24 * 3600  # seconds for which an unpaid reservation holds its room, names and ports
+    # These limit one user, but neither the operator nor programs in this process.
+    maximum_unpaid_reservations: int = 1000
+    maximum_unpaid_ports: int = 1000  # the WireGuard ports that they have together
+    maximum_farms: int = 100
+    maximum_nodes: int = 10_000  # in all of these farms
 
     def __post_init__(self) -> None:
         """Raise one `InputError` for all invalid settings, with their names as paths."""

@@ -8,6 +8,7 @@ from ..errors import InputError, Problem
 from ..models.documents import Container, Data, Reservation
 from ..released import warn
 from ..schema import NOT_SET
+from ._accept_rules import AcceptRule
 from ._case import Found, placements_of, workloads_of
 from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
@@ -41,6 +42,8 @@ class KnownEntries(msgspec.Struct, frozen=True):
     ports: Mapping[str, Collection[int]] = {}  # the UDP ports that nodes report as taken
     known_tids: frozenset[int] = frozenset()  # deprecated: the threebot ids that the phonebook has
     volumes: Mapping[str, object] = {}  # deprecated: `check_other_reservations` checks volumes
+    free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
+    accept_rules: Mapping[str, AcceptRule] = {}  # those of the farms of the nodes, by node id; absent for none
 
     def __post_init__(self) -> None:
         """Accept the fields of earlier versions."""
