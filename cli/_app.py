@@ -39,7 +39,7 @@ ALONE = (
 )
 """The commands without a noun."""
 
-MODULES = {"whoami": "login", "logout": "login", "user": "users_and_farms", "farm": "users_and_farms"}
+MODULES = {"whoami": "login", "logout": "login"}
 MODULES |= dict.fromkeys(("attention", "clock", "completion", "demo", "doctor", "metrics", "shell"), "top")
 """The module that declares a command or the verbs of a noun, if it has another name."""
 
