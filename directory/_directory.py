@@ -1,7 +1,6 @@
 """The directory: farms, and the nodes in them."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from decimal import Decimal
 from itertools import chain
 from shlex import quote
 
@@ -11,7 +10,7 @@ from ..actors import Phonebook as AnyPhonebook
 from ..bcdb import Change, Key, Store, Transaction
 from ..errors import Conflict, InputError, NotFound
 from ..models.documents import FarmEntry, NodeEntry, Proof
-from ..rules import Hardware, KnownEntries, Tariff, node_key, with_fields
+from ..rules import AcceptRule, Hardware, KnownEntries, node_key, with_fields
 from ..schema import NOT_SET, Registry, brief
 from ._checks import (
     SHORTEST_BEGINNING,
@@ -26,7 +25,8 @@ from ._checks import (
     refuse,
     value_problems,
 )
-from ._entries import AVAILABILITY, FARMS_LEFT, Entries, change_availability, facts_of, without_unset_values
+from ._entries import AVAILABILITY, FARMS_LEFT, Entries, Facts, change_availability, facts_of, without_unset_values
+from ._terms import NO_TERMS, TERMS, FarmTerms, former_nodes, note_former_node, tariff_of
 
 _AMOUNTS = ("total_resources", "used_resources", "reserved_resources")
 _OWN = ("node_id_v1", "os_version", "address", "location", "uptime", *_AMOUNTS, "ifaces", "wg_ports")
@@ -41,7 +41,7 @@ class Directory:
     The methods that end in ``_change`` check their arguments, and return a change for the store to run.
 
     Arguments:
-        store: has the collections ``farm``, ``node``, and those that begin with ``node_``.
+        store: has the collections ``farm``, ``node``, and those that begin with ``farm_`` or ``node_``.
         registry: has the models ``tfgrid.directory.*``.
         phonebook: has the farmers.
         clock: returns the current time in seconds since 1970.
@@ -277,29 +277,72 @@ class Directory:
 
         This takes one query if the nodes were looked up before and have not moved since.
         """
-        likely = {self._farm_ids[node_id] for node_id in node_ids if node_id in self._farm_ids}
         offers = AVAILABILITY.collection
-        found = self._store.get_documents({"user": tids, "node": node_ids, "farm": likely, offers: node_ids})
-        nodes = {str(node_id): node for node_id, node in facts_of(found["node"]).items()}
-        if others := {node.farm_id for node in nodes.values()} - found["farm"].keys():
-            found["farm"] |= self._store.get_documents({"farm": others})["farm"]
-            self._farm_ids.update((node_id, node.farm_id) for node_id, node in nodes.items())
-        farms, farmers, hardware, tariffs, ports = facts_of(found["farm"]), {}, {}, {}, {}
-        asked = {key: _tariff_of(self.farms.decode(found["farm"][key])) for key in farms if farms[key].resource_prices}
+        nodes, found = self._with_farms(node_ids, ("farm", TERMS.collection), {"user": tids, offers: node_ids})
+        farms, terms = facts_of(found["farm"]), TERMS.among(found[TERMS.collection].items())
+        asked = {
+            key: tariff_of(self.farms.decode(found["farm"][key]), terms.get(key, NO_TERMS))
+            for key, farm in farms.items()
+            if farm.resource_prices or terms.get(key, NO_TERMS).price
+        }
+        farmers, hardware, tariffs, ports, free = {}, {}, {}, {}, []
         for node_id, node in nodes.items():
             ports[node_id] = node.wg_ports
             if any(0 < amount < NOT_SET for amount in astuple(node.total_resources)):
                 hardware[node_id] = node.total_resources
             if node.farm_id in farms:
                 farmers[node_id] = farms[node.farm_id].threebot_id
-            if node.farm_id in asked and not node.free_to_use:
-                tariffs[node_id] = asked[node.farm_id]
-        takes = AVAILABILITY.among(found[offers].items())
-        return KnownEntries(farmers=farmers, hardware=hardware, availability=takes, tariffs=tariffs, ports=ports), found
+            if node.free_to_use:
+                free.append(node_id)
+            elif tariff := asked.get(node.farm_id):
+                tariffs[node_id] = tariff
+        known = KnownEntries(
+            farmers=farmers,
+            hardware=hardware,
+            availability=AVAILABILITY.among(found[offers].items()),
+            tariffs=tariffs,
+            ports=ports,
+            free_nodes=tuple(free),
+            accept_rules=_rules_by_node(nodes, terms),
+        )
+        return known, found
+
+    def accept_rules_of(self, node_ids: Collection[str], /) -> Mapping[str, AcceptRule]:
+        """Return the accept rules of the present farms of some nodes, by node id. Nodes without one are absent."""
+        nodes, found = self._with_farms(node_ids, (TERMS.collection,), {})
+        return _rules_by_node(nodes, TERMS.among(found[TERMS.collection].items()))
+
+    def last_polls(self, node_ids: Collection[str], /) -> Mapping[str, int]:
+        """Return when nodes last polled or updated their entries, as Unix time. Nodes that never polled are absent.
+
+        A poll is stored only once an hour; the meters of a server know the later ones.
+        """
+        found = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
+        nodes, offers = facts_of(found["node"]), AVAILABILITY.among(found[AVAILABILITY.collection].items())
+        return {key: max(nodes[key].updated, each.seen) for key, each in offers.items() if each.seen and key in nodes}
+
+    def former_nodes(self, farm_id: int, /) -> list[str]:
+        """Return the ids of the nodes that were removed, lost or moved from a farm, sorted. Some may be back."""
+        with self._store.read() as reader:
+            return former_nodes(reader, checked(farm_id, int, "farm_id"))
+
+    note_former_node = staticmethod(note_former_node)
+
+    def _with_farms(
+        self, node_ids: Collection[str], of_farms: Collection[str], others: Mapping[str, Iterable[Key]]
+    ) -> tuple[dict[str, Facts], _Documents]:
+        """Return some nodes, and documents: theirs, those of their farms in some collections, and others."""
+        likely = {self._farm_ids[node_id] for node_id in node_ids if node_id in self._farm_ids}
+        found = self._store.get_documents({**others, "node": node_ids, **dict.fromkeys(of_farms, likely)})
+        nodes = {str(node_id): node for node_id, node in facts_of(found["node"]).items()}
+        if missing := {node.farm_id for node in nodes.values()} - likely:
+            for collection, documents in self._store.get_documents(dict.fromkeys(of_farms, missing)).items():
+                found[collection] |= documents
+            self._farm_ids.update((node_id, node.farm_id) for node_id, node in nodes.items())
+        return nodes, found
 
 
-def _tariff_of(farm: FarmEntry) -> Tariff:
-    """Return what a farm asks for: its first prices, to be paid to its first account."""
-    price, account = farm.resource_prices[0], next(iter(farm.wallet_addresses), "")
-    amounts = [Decimal(str(each)) for each in (price.cru, price.mru, price.hru, price.sru)]
-    return Tariff(farm.id, farm.threebot_id, str(price.currency), account, *amounts)
+def _rules_by_node(nodes: Mapping[str, Facts], terms: Mapping[int, FarmTerms]) -> dict[str, AcceptRule]:
+    """Return the rules that accept somebody, by the ids of the nodes of their farms."""
+    rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule.customers or each.rule.everybody}
+    return {node_id: rules[node.farm_id] for node_id, node in nodes.items() if node.farm_id in rules} if rules else {}

@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 class Notes(Generic[T]):
-    """A collection with small documents beside the entries of users or nodes. Those without one have the default."""
+    """A collection with small documents beside the entries of users, farms or nodes. Others have the default."""
 
     def __init__(self, collection: str, default: T) -> None:
         self.collection, self._default = collection, default
@@ -59,6 +59,7 @@ class Facts(msgspec.Struct, gc=False):
     pubkey: str = ""
     threebot_id: int = 0
     farm_id: int = 0
+    updated: int = 0
     wg_ports: list[int] = []
     total_resources: Amount = msgspec.field(default_factory=Amount)
     free_to_use: bool = False

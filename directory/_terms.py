@@ -1,0 +1,71 @@
+"""What is stored beside the entry of a farm: its accept rule, a price in another currency, and its former nodes."""
+
+import hashlib
+from decimal import Decimal
+
+import msgspec
+
+from ..bcdb import Reader, Transaction
+from ..models.documents import FarmEntry
+from ..rules import AcceptRule, Tariff, with_fields
+from ._entries import Notes
+
+NO_RULE = AcceptRule()
+_FORMER_NODES = "farm_former_nodes"
+
+
+class OtherPrice(msgspec.Struct, frozen=True):
+    """A price in a currency that the model of farms cannot name. The entry of such a farm has no prices."""
+
+    currency: str
+    digits: int  # after the decimal point, in amounts of the currency
+    cru: float
+    mru: float
+    hru: float
+    sru: float
+
+
+class FarmTerms(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The terms of a farm that its model has no fields for."""
+
+    rule: AcceptRule = NO_RULE
+    price: OtherPrice | None = None
+
+
+NO_TERMS = FarmTerms()
+TERMS = Notes("farm_terms", NO_TERMS)
+"""The terms of each farm that has some."""
+
+
+def change_terms(transaction: Transaction, farm_id: int, **fields: object) -> FarmTerms:
+    """Change some fields of the terms of a farm, and return them."""
+    before = TERMS.get(transaction, farm_id)
+    after = with_fields(before, **fields)
+    if after == NO_TERMS:
+        transaction.delete_document(TERMS.collection, farm_id)
+    elif after != before:
+        TERMS.put(transaction, farm_id, after)
+    return after
+
+
+def tariff_of(farm: FarmEntry, terms: FarmTerms) -> Tariff | None:
+    """Return what a farm asks for: its first prices, to be paid to its first account. None if it has no prices."""
+    price = farm.resource_prices[0] if farm.resource_prices else terms.price
+    if price is None:
+        return None
+    cru, mru, hru, sru = (Decimal(str(each)) for each in (price.cru, price.mru, price.hru, price.sru))
+    account = next(iter(farm.wallet_addresses), "")
+    tariff = Tariff(farm.id, farm.threebot_id, str(price.currency), account, cru, mru, hru, sru)
+    return tariff._replace(digits=price.digits) if isinstance(price, OtherPrice) else tariff
+
+
+def note_former_node(transaction: Transaction, farm_id: int, node_id: str) -> None:
+    """Store that a node has left a farm. Doing so again changes nothing."""
+    key = f"{farm_id} {hashlib.sha256(node_id.encode()).hexdigest()}"  # a node id can be as long as a whole key
+    transaction.put_document(_FORMER_NODES, key, node_id.encode(), indexed={"farm_id": farm_id})
+
+
+def former_nodes(reader: Reader, farm_id: int) -> list[str]:
+    """Return the ids of the nodes that have left a farm, sorted."""
+    found = reader.get_documents(_FORMER_NODES, list(reader.lookup(_FORMER_NODES, "farm_id", farm_id)))
+    return sorted(node_id.decode() for node_id in found.values())

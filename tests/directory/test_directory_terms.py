@@ -1,0 +1,130 @@
+"""What is stored beside a farm: whose orders it accepts, and which nodes have left it."""
+
+import pytest
+from world import GUEST, NOW, OPERATOR, World, node, user
+
+from workloadmanager.rules import AcceptRule
+
+
+@pytest.fixture
+def own():
+    with World() as world:
+        world.manager.directory.add_node(node_id="second", farm_id=1)
+        yield world
+        assert world.manager.store.check() == []
+
+
+def rules_of(world):
+    """The rules of all nodes, which registration and signing calls see alike."""
+    directory, node_ids = world.manager.directory, [world.north.node_id, world.south.node_id, "second", "unknown"]
+    rules = directory.accept_rules_of(node_ids)
+    assert directory.known_entries(node_ids)[0].accept_rules == rules
+    return rules
+
+
+def test_a_farm_accepts_nobody_by_default(own):
+    terms = own.call("farms_terms", farm_id=1)
+    assert (terms.customers, terms.everybody, terms.millicores, terms.currency, terms.cru) == ([], False, 0, "", 0)
+    assert rules_of(own) == {}
+
+
+def test_the_rule_of_a_farm_applies_to_each_of_its_nodes(own):
+    own.call("farms_accept", caller=user(own.frank), farm_id=1, add=[own.bob.tid, own.alice.tid, own.bob.tid])
+    rule = AcceptRule(customers=(own.alice.tid, own.bob.tid))
+    assert rules_of(own) == {own.north.node_id: rule, "second": rule}
+
+
+def test_what_a_change_of_the_rule_leaves_out_stays(own):
+    own.call("farms_accept", farm_id=1, add=[1, 2], everybody=True, millicores=500, memory=512, disk=5, seconds=60)
+    reply = own.call("farms_accept", farm_id=1, add=[3], remove=[1], disk=0)
+    assert (reply.customers, reply.everybody, reply.memory, reply.disk) == ([2, 3], True, 512, 0)
+    assert rules_of(own)["second"] == AcceptRule((2, 3), everybody=True, millicores=500, memory=512, seconds=60)
+    own.call("farms_accept", farm_id=1, remove=[2, 3, 99], everybody=False)
+    assert rules_of(own) == {}
+
+
+def test_only_the_farmer_and_the_operator_set_the_rule(own):
+    for caller in (user(own.grace), user(own.alice), node(own.north), GUEST):
+        assert own.refused("farms_accept", caller=caller, farm_id=1, everybody=True).kind == "permission"
+    assert own.call("farms_accept", caller=OPERATOR, farm_id=1, everybody=True).everybody
+
+
+@pytest.mark.parametrize(
+    ("given", "kind", "path"),
+    [
+        ({"add": [1, 99]}, "not_found", "add[1]"),
+        ({"add": [1], "remove": [1]}, "input", "add[0]"),
+        ({"add": [1] * 1025}, "input", "add"),
+        ({"memory": -1}, "input", "memory"),
+        ({"farm_id": 99}, "not_found", "farm_id"),
+    ],
+)
+def test_a_wrong_rule_is_refused(world, given, kind, path):
+    error = world.refused("farms_accept", **{"farm_id": 1, **given})
+    assert (error.kind, error.path) == (kind, path)
+
+
+def test_others_see_of_the_trusted_customers_only_themselves(own):
+    own.call("farms_accept", farm_id=1, add=[own.alice.tid, own.bob.tid], everybody=True)
+    callers = (OPERATOR, user(own.frank), user(own.bob), user(own.grace), node(own.north), GUEST)
+    seen = [own.call("farms_terms", caller=caller, farm_id=1) for caller in callers]
+    assert [each.customers for each in seen] == [[1, 2], [1, 2], [2], [], [], []]
+    assert all(each.everybody for each in seen)
+
+
+def test_a_new_farmer_does_not_inherit_the_rule(own):
+    own.call("farms_accept", farm_id=1, add=[own.alice.tid], everybody=True)
+    own.call("farms_edit", farm_id=1, name="renamed", farmer_tid=own.frank.tid)
+    own.call("farms_register", farm={"name": "renamed", "threebot_id": own.frank.tid})
+    assert rules_of(own)
+    own.call("farms_edit", farm_id=1, farmer_tid=own.grace.tid)
+    assert rules_of(own) == {}
+
+
+def test_a_removed_farm_leaves_no_rule(own):
+    farm_id = own.manager.directory.add_farm(name="brief", farmer_tid=own.frank.tid).id
+    own.call("farms_accept", farm_id=farm_id, everybody=True)
+    own.call("farms_remove", farm_id=farm_id)
+    assert own.manager.store.get_documents({"farm_terms": [farm_id]}) == {"farm_terms": {}}
+
+
+def test_a_moved_node_has_the_rule_of_its_new_farm(own):
+    own.call("farms_accept", farm_id=1, everybody=True)
+    assert "second" in rules_of(own)
+    own.call("nodes_edit", node_id="second", farm_id=2)
+    assert "second" not in rules_of(own)
+
+
+def test_a_registration_reads_rules_and_free_nodes_in_its_one_query(own, monkeypatch):
+    own.call("farms_accept", farm_id=1, everybody=True)
+    own.call("nodes_set_free_to_use", node_id="second", free_to_use=True)
+    store, node_ids, queries = own.manager.store, ["second", own.south.node_id], []
+    own.manager.directory.known_entries(node_ids)
+    query = store.get_documents
+    monkeypatch.setattr(store, "get_documents", lambda wanted: queries.append(wanted) or query(wanted))
+    known, _ = own.manager.directory.known_entries(node_ids)
+    assert (list(known.free_nodes), list(known.accept_rules), len(queries)) == (["second"], ["second"], 1)
+
+
+def test_a_farm_remembers_the_nodes_that_were_removed_lost_or_moved(own):
+    directory, longest = own.manager.directory, "n" * 255
+    directory.add_node(node_id=longest, farm_id=1)
+    own.call("nodes_edit", node_id="second", name="stays")
+    assert directory.former_nodes(1) == []
+    own.call("nodes_remove", node_id=longest)
+    own.call("nodes_remove", node_id=own.north.node_id, lost=True)
+    own.call("nodes_edit", node_id="second", farm_id=2)
+    own.manager.store.write(lambda transaction: directory.note_former_node(transaction, 1, "second"))
+    assert directory.former_nodes(1) == sorted([longest, own.north.node_id, "second"])
+    assert directory.former_nodes(2) == []
+
+
+def test_the_last_poll_is_known_only_of_nodes_that_polled(own):
+    directory, node_ids = own.manager.directory, [own.north.node_id, "second", "unknown"]
+    own.clock.now += 100
+    directory.note_poll("second")
+    own.call("nodes_pause", node_id=own.north.node_id)  # which also waits until the poll is stored
+    assert directory.last_polls(node_ids) == {"second": NOW + 100}
+    own.clock.now += 100
+    own.call("nodes_uptime_update", node_id="second", uptime=200)
+    assert directory.last_polls(node_ids) == {"second": NOW + 200}
