@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import logging
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
 from functools import cache
@@ -32,7 +33,7 @@ from ._person import home_page, notify_page, person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import delete_page, extend_page, remind_page, retry_page, returned_page, sign_page
-from ._site import Facts, Redirect, Site, Visit
+from ._site import Facts, Redirect, Site, Visit, path_of
 from ._words import noun_of
 
 _SLASH = "\0"
@@ -63,6 +64,7 @@ _HEADERS = {
     "referrer-policy": "same-origin",
     "x-content-type-options": "nosniff",
 }
+_DETOUR = re.compile(r"^/\s*/|\\|/\.\.?(/|$)")  # in a path: two slashes first, a backslash, or a segment of dots
 _Page = Callable[[Visit], Facts]
 _STATUS = {"input": 400, "permission": 403, "not_found": 404, "conflict": 409}
 
@@ -147,8 +149,7 @@ class _Pages:
 
     async def log_in(self, request: Request) -> Response:
         """Show the login page, or log in with the secret that was sent."""
-        after, problem = request.query_params.get("next", "/"), ""
-        after = after if after.startswith("/") and not after.startswith(("//", "/\\")) else "/"
+        after, problem = _own_path(request.query_params.get("next", "/")), ""
         if request.method == "POST":
             secret = (await _form(request)).get("secret", "")
             try:
@@ -202,9 +203,19 @@ async def _form(request: Request) -> QueryParams:
     return QueryParams((await request.body()).decode(errors="replace"))
 
 
+def _own_path(target: str) -> str:
+    """Return a path of this site with its query, encoded; ``/`` if a browser or a proxy could read it as another site.
+
+    Browsers drop tabs and line breaks, and read a backslash as a slash. Proxies may resolve dots, and decode.
+    """
+    path = unquote(target.partition("?")[0].partition("#")[0])
+    is_plain = target.isprintable() and path.isprintable() and not _DETOUR.search(path)
+    return quote(target, safe="/?#%&=+:@,;") if target.startswith("/") and is_plain else "/"
+
+
 def _to_login(request: Request) -> Response:
     """Redirect to the login page, which leads back to this page."""
-    here = request.url.path + (f"?{request.url.query}" if request.url.query else "")
+    here = path_of(request) + (f"?{request.url.query}" if request.url.query else "")
     return RedirectResponse(f"/login?next={quote(here)}", 303, _HEADERS)
 
 

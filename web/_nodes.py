@@ -132,7 +132,7 @@ def node_page(visit: Visit) -> Facts:
         "farmer": visit.person(place.farmer_tid),
         "silent": look == "silent",
         "availability": node.availability,
-        "command": lambda verb: f"{visit.connect}workloadmanager node {verb} {quote(node_id)}",
+        "command": lambda verb: visit.farmers_command(f"node {verb} {quote(node_id)}", place.farmer_tid),
         "waiting": waiting,
         "seen": 0 if look == "never" else node.seen,
         "others": others,

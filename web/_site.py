@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property
 from typing import Any, NamedTuple, TypeAlias
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from starlette.datastructures import QueryParams
 from starlette.requests import Request as HttpRequest
@@ -59,6 +59,11 @@ class Site:
 def sign_path(reservation_id: int, purpose: str, tid: int | str) -> str:
     """Return the path of the page on which one person signs for one purpose."""
     return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}"
+
+
+def path_of(request: HttpRequest) -> str:
+    """Return the path of a request as it was sent, as the id of a node can have an encoded slash or question mark."""
+    return quote(request.scope.get("raw_path") or request.scope["path"], safe="/%")
 
 
 class Redirect(Exception):
@@ -121,12 +126,26 @@ class Visit:
         """The time that deadlines follow; it differs from ``now`` if the clock jumped."""
         return self.site.context.deadline_time()
 
-    @property
-    def connect(self) -> str:
-        """The shell lines that connect commands to this server; empty if it has no address for them."""
+    def connect(self, *, needs_login: bool = False) -> str:
+        """Return the shell lines that connect the operator's commands to this server; empty if it has no address."""
         address, is_closed = self.site.command_address(self.request)
-        secret = "export WORKLOADMANAGER_SECRET=SECRET\n" if is_closed else ""  # to be replaced, as KEY elsewhere
+        secret = "export WORKLOADMANAGER_SECRET=SECRET\n" * (is_closed or needs_login)  # to be replaced, as KEY is
         return f"export WORKLOADMANAGER_CONNECT={address}\n{secret}" if address else ""
+
+    @property
+    def sets_up(self) -> bool:
+        """Whether the user may add people, farms and nodes for others."""
+        return self.caller.role in (Role.operator, Role.guest)
+
+    def farmers_command(self, words: str, farmer_tid: int) -> str:
+        """Return a command that only a farmer and the operator may run; empty for other users.
+
+        A guest may be the farmer, and gets hers.
+        """
+        if self.caller.role is Role.operator:
+            return f"{self.connect(needs_login=True)}workloadmanager {words}"
+        is_hers = self.caller.role is Role.guest or 0 < self.caller.tid == farmer_tid
+        return str(self.command(words, farmer_tid, needs_login=True)["command"]) if is_hers else ""
 
     @property
     def sees_nodes(self) -> bool:
@@ -218,11 +237,11 @@ class Visit:
         """Return the path of this page with changed parameters. None removes a parameter."""
         query = {**self.request.query_params, **changes}
         text = urlencode({name: value for name, value in query.items() if value not in (None, "")})
-        return f"{self.request.url.path}?{text}" if text else self.request.url.path
+        return f"{path_of(self.request)}?{text}" if text else path_of(self.request)
 
-    def number(self, name: str) -> int:
-        """Return the value of a parameter, or 0 without one; raise `InputError` if it is not a whole number."""
-        text = self.request.query_params.get(name) or "0"
+    def number(self, name: str, fields: QueryParams | None = None) -> int:
+        """Return a parameter, or one of some fields; 0 without it. Raise `InputError` if it is not a whole number."""
+        text = (self.request.query_params if fields is None else fields).get(name) or "0"
         if not _is_number(text):
             raise InputError("must be a whole number", path=name)
         return int(text)

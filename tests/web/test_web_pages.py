@@ -574,10 +574,35 @@ def test_a_wrong_secret_leads_to_the_login_however_often(ask_alone):
         assert (response.status_code, response.headers["location"]) == (303, "/login?next=/")
 
 
-@pytest.mark.parametrize("after", ["https://elsewhere.example", "//elsewhere.example", "/\\elsewhere.example"])
-def test_a_login_leads_to_no_other_host(ask, after):
-    entered = ask("POST", "/login", params={"next": after}, data={"secret": SECRET})
-    assert entered.headers["location"] == "/"
+@pytest.mark.parametrize(
+    "start",
+    [
+        "https://",
+        "//",
+        "/\\",
+        "/\t/",
+        "/\n/",
+        "/\r\\",
+        "\t//",
+        " //",
+        "/%09/",
+        "/%2F",
+        "/.//",
+        "/a/..//",
+        "javascript:",
+    ],
+)
+def test_a_login_leads_to_no_other_host(ask, look, start):
+    """Neither with a secret, nor with a key, after which a script goes on."""
+    after = {"next": f"{start}elsewhere.example"}
+    assert ask("POST", "/login", params=after, data={"secret": SECRET}).headers["location"] == "/"
+    assert "elsewhere" not in look("/login", params=after).response.text
+
+
+def test_a_login_leads_back_to_a_page_whose_path_is_encoded(ask):
+    path, closed = "/nodes/rack%2F1%3F%20%C3%A4?cursor=3", "https://10.0.0.1:8443"
+    login = ask("GET", path, at=closed).headers["location"]
+    assert ask("POST", login, at=closed, data={"secret": SECRET}).headers["location"] == path
 
 
 def test_who_deletes_is_told_what_is_removed_from_which_nodes(world, look):
