@@ -8,6 +8,7 @@ from collections import Counter
 from contextlib import suppress
 from decimal import Decimal
 from functools import partial
+from math import ceil
 from secrets import token_urlsafe
 from types import SimpleNamespace
 from typing import Any, NamedTuple
@@ -31,7 +32,8 @@ from ..rules import (
     signed_bytes,
     with_signature,
 )
-from ._order_form import PARTS, OrderForm, fields_of, not_copied, person_of
+from ._order_again import Earlier
+from ._order_form import PARTS, OrderForm, person_of
 from ._sign import afterwards, keep_in_mind, signing, words_of
 from ._site import Facts, Redirect, Visit, sign_path
 from ._words import title_of
@@ -60,12 +62,11 @@ def order_page(visit: Visit) -> Facts:
         Redirect: the page to sign the order.
     """
     given = visit.request.query_params if visit.form is None else visit.form
-    again = visit.number("again") if visit.form is None else 0
-    left_out = list[str]()
-    if again:
-        earlier = visit.call("reservation_get", reservation_id=again)
-        given, left_out = fields_of(visit.site.context, earlier), list(not_copied(earlier))
-    form, does = OrderForm(given), given.get("do", "") if visit.form else ""
+    again = visit.number("again", given)
+    earlier = Earlier(visit, again) if again else None
+    is_filled = earlier is not None and visit.form is None
+    given = earlier.fields() if earlier and is_filled else given
+    form, does = OrderForm(given, earlier), given.get("do", "") if visit.form else ""
     added = _change_parts(visit, form, given)
     wish, seconds = form.wish(), form.seconds()
     is_right = not any(name.partition("-")[0] in _SIZES for name in form.wrong)
@@ -90,10 +91,10 @@ def order_page(visit: Visit) -> Facts:
         "may_store": not any(each["secrets"] for each in form.parts["container"]),
         "form": form,
         "again": again,
-        "left_out": left_out,
+        "left_out": list(earlier.left_out()) if earlier else [],
         "added": added,
         "is_sent": does == "review",
-        "wrong": form.wrong if does or again else {"farm": form.wrong.get("farm")},  # not while somebody types
+        "wrong": form.wrong if does or is_filled else {"farm": form.wrong.get("farm")},  # not while somebody types
         "is_right": is_right,
         "countries": sorted({each.country for each in places} - {""}),
         "places": [*listed, *([chosen] if chosen and chosen not in listed else [])],
@@ -166,15 +167,18 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
     """Make the draft, check that it can be registered, and return the data of the page that shows it."""
     context, now = visit.site.context, visit.deadline_time
     tid = visit.caller.tid or person_of(context, form.once["customer"])
-    signers = form.signers(context)
+    signers = form.signers(context, tid)
     if form.wrong:
-        raise InputError("correct the names first")
+        raise InputError("correct who has to sign first")
     wish.farm_id = int(place.farm_id)
     draft = draft_of(_calls(visit), tid, wish)
     data = {"description": form.once["description"], "expiration_reservation": now + seconds, **draft.data}
     if place.price:
         data["expiration_provisioning"] = now + min(PAYING, seconds)
+    for container in data.get("containers", ()):  # a fraction of a core is one of its options
+        container["capacity"]["cpu"] = ceil(container["capacity"]["cpu"])
     order = complete(context.registry, {"customer_tid": tid, DATA: data | signers}, now)
+    unlike = form.earlier.copy(order[DATA], form.copies, tid) if form.earlier else []
     checked = visit.call("reservation_register", reservation=order, dry_run=True, status=True)
     made = checked.reservation
     made.id = 0
@@ -194,7 +198,7 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
         "question": "Order this?",
         "words": [
             *words_of(visit, case, Purpose.customer, is_whole=True),
-            *keep_in_mind(checked.status.warnings, draft.remarks),
+            *keep_in_mind(checked.status.warnings, [*draft.remarks, *unlike]),
             ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
         ],
         "button": "Sign the order",

@@ -3,7 +3,8 @@
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
+from dataclasses import dataclass, field
 from decimal import Decimal, InvalidOperation
 from typing import Any
 
@@ -12,22 +13,25 @@ from starlette.datastructures import QueryParams
 from ..actors import Context, id_of
 from ..drafts import Container, Wish, image_address, ssh_keys_of, variables_of
 from ..errors import InputError, NotFound, WorkloadManagerError
-from ..rules import WorkloadKind, container_room, describe_options, options_of, workloads_of
-from ..schema import to_dict
 from ..words import DAY, HOUR, as_sentence
-from ._words import noun_of
+from ._order_again import Copy, Earlier
 
 PARTS: Mapping[str, Mapping[str, str]] = {
-    "container": {"image": "", "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""},
-    "disk": {"size": "10", "path": "", "user": "1"},
-    "database": {"room": "5"},
+    "container": {"image": "", "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""}
+    | {"like": "", "data_like": ""},
+    "disk": {"size": "10", "path": "", "user": "1", "disk_like": ""},
+    "database": {"room": "5", "database_like": ""},
     "cluster": {"machines": "3", "ssh_keys": ""},
-    "person": {"signer": "", "signs": "both"},
+    "person": {"signer": "", "signs": "provision"},
     "computer": {"node": ""},
 }
-"""The parts of an order that can be added, each with its fields and their first values."""
+"""The parts of an order that can be added, each with its fields and their first values.
+
+Those that end with ``like`` name a workload of an earlier order.
+"""
 
 _ONCE = {"description": "", "time": "30", "unit": "days", "farm": "", "country": "", "customer": "", "connect": "yes"}
+_ONCE |= {"again": "", "agree": "", "delete": "1", "customer_deletes": "yes"}
 """The other fields."""
 
 _FIELDS = {
@@ -44,6 +48,19 @@ _FIELDS = {
 """The field of the form for each field of a reservation that can be wrong."""
 
 
+@dataclass(kw_only=True)
+class _Container(Container):
+    """A container that may be like an earlier one."""
+
+    has_options: bool = False
+    likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
+
+    def part(self) -> Any:  # noqa: ANN401 - a private type of drafts
+        """Return what it needs of its node."""
+        part = super().part()
+        return part._replace(needs=part.needs | {"options"}) if self.has_options else part
+
+
 class OrderForm:
     """What was typed, and what is wrong with it.
 
@@ -51,9 +68,13 @@ class OrderForm:
         once: the fields that an order has once.
         parts: the fields of each part, by kind.
         wrong: the mistakes by the id of their field; "all" is the whole order.
+        earlier: the order that it is like, if any.
+        copies: what `wish` found out about each container, volume and zdb, in the order of the draft.
     """
 
-    def __init__(self, given: QueryParams) -> None:
+    def __init__(self, given: QueryParams, earlier: Earlier | None = None) -> None:
+        self.earlier = earlier
+        self.copies: dict[str, list[Copy]] = {}
         self.once = {name: given.get(name, first) for name, first in _ONCE.items()}
         self.parts: dict[str, list[dict[str, str]]] = {}
         self.wrong = defaultdict[str, str](str)
@@ -82,15 +103,23 @@ class OrderForm:
                 name = f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
             self.wrong[name] = f"{self.wrong[name]} {as_sentence(each.message)}".strip()
 
-    def signers(self, context: Context) -> dict[str, object]:
-        """Return who has to agree to the order, and to its deletion. Note unknown names."""
+    def signers(self, context: Context, customer_tid: int) -> dict[str, object]:
+        """Return who has to agree to the order, and who can delete it. Note unknown names, and wrong numbers."""
         found: dict[str, list[int]] = {"provision": [], "delete": []}
         for place, typed in enumerate(self.parts["person"], 1):
             with self.field(f"signer-{place}"):
                 tid = person_of(context, typed["signer"])
                 for purpose in found if typed["signs"] == "both" else {typed["signs"]} & found.keys():
                     found[purpose].append(tid)
-        return {f"signing_request_{purpose}": {"signers": tids} for purpose, tids in found.items()}
+        if found["delete"] and self.once["customer_deletes"]:  # without signers, she deletes it anyway
+            found["delete"].insert(0, customer_tid)
+        requests: dict[str, object] = {}
+        for purpose, name, least in (("provision", "agree", 0), ("delete", "delete", 1)):
+            if tids := list(dict.fromkeys(found[purpose])):
+                with self.field(name):
+                    needed = number_of(self.once[name].strip() or str(len(tids)), least=least, most=len(tids))
+                    requests[f"signing_request_{purpose}"] = {"signers": tids, "quorum_min": needed}
+        return requests
 
     def seconds(self) -> int:
         """Return for how long the order is; 0 after a mistake."""
@@ -102,19 +131,25 @@ class OrderForm:
 
     def wish(self) -> Wish:
         """Return what the customer wants."""
-        wish = Wish(containers=[self._container(*each) for each in enumerate(self.parts["container"], 1)])
-        disks, zdbs = list[int](), list[int]()
+        self.copies = {"containers": [], "zdbs": [Copy(each["database_like"]) for each in self.parts["database"]]}
+        containers = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
+        wish, disks, zdbs, unmounted = Wish(containers=containers), list[int](), list[int](), list[str]()
         for place, typed in enumerate(self.parts["disk"], 1):
             with self.field(f"size-{place}"):
                 size = number_of(typed["size"])
                 user = int(typed["user"]) if typed["user"].isdecimal() else 0
-                if 0 < user <= len(wish.containers):
-                    one, path = wish.containers[user - 1], typed["path"].strip() or f"/disk{place}"
+                if 0 < user <= len(containers):
+                    one, path = containers[user - 1], typed["path"].strip() or f"/disk{place}"
                     one.mounts = [*one.mounts, (size, path)]
+                    one.likes.append(typed["disk_like"])
                 else:
                     disks.append(size)
+                    unmounted.append(typed["disk_like"])
             if typed["path"].strip()[:1] not in ("", "/"):
                 self.wrong[f"path-{place}"] = "It begins with /, as in /data."
+        self.copies["volumes"] = [*(Copy(like) for one in containers for like in one.likes), *map(Copy, unmounted)]
+        for one in containers:
+            one.has_options |= bool(self.earlier and self.earlier.has_options(*one.likes))
         for place, typed in enumerate(self.parts["database"], 1):
             with self.field(f"room-{place}"):
                 zdbs.append(number_of(typed["room"]))
@@ -128,77 +163,33 @@ class OrderForm:
         wish.computer = self.once["connect"].removeprefix("yes")  # a public key, if the browser has made one
         return wish
 
-    def _container(self, place: int, typed: Mapping[str, str]) -> Container:
-        one = Container()
+    def _container(self, place: int, typed: Mapping[str, str]) -> _Container:
+        earlier, like, kept = self.earlier, typed["like"], list[str]()
+        one = _Container(has_options=bool(earlier and earlier.has_options(like)))
         with self.field(f"image-{place}"):
             one.image = image_address(typed["image"])
         if not one.image and "flist" not in typed["image"]:  # the reason would name flists
             self.wrong[f"image-{place}"] = "Type the name of an image in small letters, such as nginx:1.27."
         with self.field(f"cpu-{place}"):
-            one.cpu = number_of(typed["cpu"])
+            cores = number_of(typed["cpu"])
+            one.cpu = earlier.cores(like, cores) if earlier else cores
         with self.field(f"memory-{place}"):
             one.memory = number_of(typed["memory"], unit=1024)
         with self.field(f"disk-{place}"):
             one.mounts = [(size, "/data")] if (size := number_of(typed["disk"], least=0)) else []
+            one.likes = [typed["data_like"]] * len(one.mounts)
         with self.field(f"variables-{place}"):
             one.environment = variables_of(_lines(typed["variables"]))
         with self.field(f"secrets-{place}"):
-            one.secret_environment = variables_of(_lines(typed["secrets"]))
-            if twice := one.environment.keys() & one.secret_environment.keys():
+            secrets = variables_of(_lines(typed["secrets"]))
+            kept = [name for name in (earlier.secrets(like) if earlier else ()) if secrets.get(name) == ""]
+            one.secret_environment = {name: value for name, value in secrets.items() if name not in kept}
+            if twice := one.environment.keys() & secrets.keys():
                 raise InputError(f"{min(twice)} is a variable above, too")
             if empty := [name for name, value in one.secret_environment.items() if not value]:
                 raise InputError(f"{empty[0]} has no value")
+        self.copies["containers"].append(Copy(like, one.cpu, kept))
         return one
-
-
-def fields_of(context: Context, reservation: Any) -> QueryParams:  # noqa: ANN401 - an object of a generated type
-    """Return the fields for an order like an earlier one. Its secrets are missing: only its nodes can read them."""
-    data, fields = reservation.data_reservation, list[tuple[str, str]]()
-
-    def add(**values: object) -> None:
-        fields.extend((name, str(value)) for name, value in values.items())
-
-    node_id = next((each.node_id for each in (*data.containers, *data.volumes, *data.zdbs, *data.kubernetes)), "")
-    seconds = data.expiration_reservation - reservation.epoch
-    unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
-    add(time=max(round(seconds / length), 1), unit=unit)
-    add(description=data.description, customer=context.name_of(reservation.customer_tid))
-    with suppress(NotFound):  # the node may be gone; then any place will do
-        add(farm=context.directory.get_node(node_id).farm_id)
-    sizes = {f"-{each.workload_id}": each.size for each in data.volumes}
-    for place, one in enumerate(data.containers, 1):
-        room = container_room(to_dict(one.capacity))
-        mounts = {each.mountpoint: sizes.pop(each.volume_id) for each in one.volumes if each.volume_id in sizes}
-        add(image=one.flist, cpu=room.cpu, memory=Decimal(room.memory) / 1024, disk=mounts.pop("/data", 0))
-        add(variables="\n".join(f"{name}={value}" for name, value in one.environment.items()))
-        add(secrets="\n".join(f"{name}=" for name in one.secret_environment))
-        for path, size in mounts.items():
-            add(size=size, path=path, user=place)
-    for size in sizes.values():
-        add(size=size, path="", user=0)
-    for each in data.zdbs:
-        add(room=each.size)
-    if data.kubernetes:
-        add(machines=len(data.kubernetes), ssh_keys="\n".join(data.kubernetes[0].ssh_keys))
-    agree, delete = data.signing_request_provision.signers, data.signing_request_delete.signers
-    for tid in dict.fromkeys((*agree, *delete)):
-        signs = "provision" if tid not in delete else "both" if tid in agree else "delete"
-        add(signer=context.name_of(tid), signs=signs)
-    return QueryParams(fields)
-
-
-def not_copied(reservation: Any) -> Iterator[str]:  # noqa: ANN401 - as above
-    """Yield what an earlier order has and the form lacks, a line for each workload."""
-    data = reservation.data_reservation
-    for found in workloads_of(data, options_of(reservation.json)):
-        name = found.options.name if found.options else ""
-        entrypoint = found.workload.entrypoint if found.kind is WorkloadKind.container else ""
-        labels = ["name"] * bool(name) + [label for label, _ in describe_options(found.options, entrypoint)]
-        if labels:
-            yield f"{noun_of(found.kind.name)} {name or found.workload.workload_id}: {', '.join(dict.fromkeys(labels))}"
-    for what, request in (("order", data.signing_request_provision), ("deletion", data.signing_request_delete)):
-        if request.quorum_min < (signers := len(set(request.signers))):
-            yield f"that {request.quorum_min} of {signers} people are enough to agree to the {what}"
 
 
 def person_of(context: Context, name: str) -> int:

@@ -120,6 +120,11 @@ def words_of(
         yield "How long", [f"{visit.left(end)}, until {date(end)}"]
     if farmers and purpose not in (Purpose.delete, Purpose.decline):
         yield "Price", map(_price_in_words, payments_to(visit, case, farmers, prices))
+    if (
+        purpose in (Purpose.customer, Purpose.provision)
+        and case.reservation.data_reservation.signing_request_delete.signers
+    ):
+        yield "Deleted by", [rules.quorum(case, Purpose.delete).who(visit.person) or "those who signed that already"]
 
 
 def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[tuple[str, Iterable[str]]]:

@@ -99,14 +99,6 @@ def test_a_second_writer_is_named_before_anybody_signs(own, look_alone, ask_alon
     assert warning in look_alone(f"/reservations/{own.register(second).id}/sign?purpose=customer&as={own.alice.tid}")
 
 
-def test_ordering_again_says_what_the_form_leaves_out(own, look_alone, data):
-    page = look_alone(f"/order?again={own.register(data).id}")
-    assert "container db: name, entrypoint, command, file, reserves, sealed" in page
-    assert "that 2 of 3 people are enough to agree to the order" in page
-    plain = own.register(order(own) | {"signing_request_provision": None, "signing_request_delete": None})
-    assert "leaves out" not in look_alone(f"/order?again={plain.id}")
-
-
 def test_the_form_offers_only_places_with_room_for_the_roots(own, ask_alone):
     for machine, disk in ((own.north, 11), (own.south, 12)):
         offer(own, machine, root_size=2)

@@ -119,7 +119,22 @@ def test_an_order_has_several_containers_disks_databases_and_signers(priced, sen
     assert unseal(key, second.secret_environment["ADMIN"]) == "hunter2"
     assert "hunter2" not in made.json
     assert data.signing_request_provision.signers == [priced.bob.tid, priced.carol.tid]
-    assert (data.signing_request_provision.quorum_min, data.signing_request_delete.signers) == (2, [priced.bob.tid])
+    assert data.signing_request_provision.quorum_min == 2
+    assert to_dict(data.signing_request_delete) == {"signers": [priced.alice.tid, priced.bob.tid], "quorum_min": 1}
+
+
+@pytest.mark.parametrize("signs", [[], ["both"], ["delete"]])
+def test_a_customer_who_adds_a_co_signer_can_still_delete_her_order(priced, send, ask_alone, signs):
+    made = kept(priced, send, ask_alone, signer="bob.3bot", signs=signs)
+    priced.sign(made, "delete", priced.alice)
+    assert priced.state(made) == "deleted"
+
+
+@pytest.mark.usefixtures("priced")
+def test_who_leaves_the_deletion_to_others_reads_that_before_signing(send):
+    people = {"signer": ["bob.3bot", "carol.3bot"], "signs": ["both", "both"], "customer_deletes": ""}
+    assert "Deleted by 1 of bob.3bot, carol.3bot" in words(send(**people))
+    assert "Type a number from 1 to 2." in words(send(**people, delete="3"))
 
 
 @pytest.mark.parametrize(
@@ -259,8 +274,7 @@ def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, 
     assert [each.public_key for each in network.network_resources[0].peers] == [key]
 
 
-def test_an_earlier_order_fills_in_the_form_without_its_secrets(priced, send, ask_alone, look_alone):
-    """What was sealed for a node cannot be read again, so the customer types it."""
+def test_an_earlier_order_fills_in_the_form_and_its_secrets_can_be_replaced(priced, send, ask_alone, look_alone):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "memory": ["0.5", "1"]}
     more = {"size": ["20", "30"], "path": ["/logs", ""], "user": ["2", "0"], "room": "7", "farm": "2"}
     people = {"signer": ["bob.3bot", "carol.3bot"], "signs": ["both", "provision"]}
@@ -270,7 +284,6 @@ def test_an_earlier_order_fills_in_the_form_without_its_secrets(priced, send, as
     assert f"/order?again={first.id}" in look_alone(f"/reservations/{first.id}").links
     page = look_alone(f"/order?again={first.id}")
     assert "with empty disks" in page
-    assert "ADMIN has no value." in page
     fields = sent_by(page)
     assert fields["secrets"] == ["", "ADMIN="]
     second = kept(priced, send, ask_alone, **{**fields, "secrets": ["", "ADMIN=hunter3"]})
