@@ -35,6 +35,8 @@ _PASSED = {
     "deleted": "passed, and it ended as planned",
 }
 """What a deadline did, by the state afterwards."""
+_TOGETHER = {"ok": ("runs", "run"), "deleted": ("removed", "removed"), "report": ("reported on", "reported on")}
+"""What one node did with several workloads, and what several did."""
 
 
 class Line(NamedTuple):
@@ -45,7 +47,7 @@ class Line(NamedTuple):
     what: str  # what the user or node did
     to: str = ""  # the new state of the reservation; empty if it did not change
     is_bad: bool = False  # whether something failed
-    alike: str = ""  # consecutive entries with the same text here are merged; empty for never
+    alike: str = ""  # consecutive entries with the same key of `_TOGETHER` are merged; empty for never
 
 
 def lines_of(visit: Visit, case: Case, entries: Sequence[Any]) -> list[Line]:
@@ -89,12 +91,12 @@ def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tup
     if entry.call == "deadline":
         return _PASSED[entry.to_state], False, ""
     if entry.call == "workload_deleted" or entry.from_state == "delete":
-        return "removed a part", False, "removed"
+        return "removed a part", False, "deleted"
     if result is None:
-        return "reported", False, "reported on"
+        return "reported", False, "report"
     if int(result.state) == ResultState.error:
         return f"reports that {_workload(case, result)} failed", True, ""
-    return f"runs {_workload(case, result)}", False, "runs"
+    return f"runs {_workload(case, result)}", False, "ok"
 
 
 def _declined(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
@@ -131,6 +133,6 @@ def together(lines: Sequence[Line]) -> list[Line]:
 def _one_line(lines: Sequence[Line]) -> Line:
     nodes = dict.fromkeys(line.who for line in lines)
     who = f"{len(nodes)} nodes" if len(nodes) > 1 else lines[0].who
-    does = "run" if lines[0].alike == "runs" and len(nodes) > 1 else lines[0].alike
+    does = _TOGETHER[lines[0].alike][len(nodes) > 1]
     moved = next((line.to for line in lines if line.to), "")
     return Line(lines[-1].at, who, f"{does} {count(len(lines), 'part')}", moved)

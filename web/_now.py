@@ -74,12 +74,12 @@ def now_page(visit: Visit) -> Facts:
 def _first(visit: Visit, actor: Any) -> tuple[str, int, str, str]:  # noqa: ANN401 - an object of a schema
     """Return who has to act first, on which reservation, and what happens when otherwise."""
     (case,) = visit.cases(actor.reservations[:1])
-    return visit.person(int(actor.who)), case.reservation.id, line_of(case), _otherwise(visit, actor)
+    return visit.person(int(actor.who)), case.reservation.id, line_of(case), _otherwise(visit, actor, "becomes invalid")
 
 
-def _otherwise(visit: Visit, actor: Any) -> str:  # noqa: ANN401 - as above
-    """Return what happens if nobody acts, and when."""
-    does = "becomes invalid" if PURPOSE_OF.get(actor.does) in SIGNING.values() else "ends"
+def _otherwise(visit: Visit, actor: Any, invalid: str) -> str:  # noqa: ANN401 - as above
+    """Return what happens if nobody acts, and when. ``invalid`` has the words for a missing signature."""
+    does = invalid if PURPOSE_OF.get(actor.does) in SIGNING.values() else "ends"
     return f"{does} in {visit.left(actor.until)}"
 
 
@@ -110,7 +110,7 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
     cases, name = visit.cases(actor.reservations[:_MOST_TITLES]), visit.person(int(actor.who))
     one, several = _DOES[actor.does]
     if actor.does == "look":
-        failures = ((each.kind, each.message) for each in items_of(visit, cases[0]) if each.mark == "bad")
+        failures = ((each.kind, each.message) for each in items_of(visit, cases[0]) if each.look == "error")
         kind, message = next(failures, ("container", "it no longer exists"))
         message = in_a_line(message, _MOST_MESSAGE) or "the node gave no reason"
         link = f"/reservations/{cases[0].reservation.id}"
@@ -125,7 +125,7 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
         does=one if actor.number == 1 else several.format(actor.number),
         reservations=[(case.reservation.id, line_of(case)) for case in cases],
         note="",
-        due=_otherwise(visit, actor).removeprefix("becomes ") if actor.until else "",
+        due=_otherwise(visit, actor, "invalid") if actor.until else "",
         is_urgent=actor.urgent,
         link=link,
         button=button,

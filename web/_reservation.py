@@ -9,7 +9,7 @@ from ..actors import payments_of, sees_secrets
 from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Price, Purpose, WorkloadKind, WorkloadStatus
 from ..schema import NOT_SET
 from ..words import as_sentence, count, date, span
-from ._history import Line, lines_of, together
+from ._history import lines_of, together
 from ._output import framed, outputs_of
 from ._reservations import Standing, standing_of
 from ._site import LATER, Facts, Visit, sign_path
@@ -50,10 +50,19 @@ class Item(NamedTuple):
     what: str
     address: str
     node_id: str
-    mark: str
-    word: str
+    look: str  # a key of `_WORDS`
     message: str
     name: str  # empty if its options give it none
+
+    @property
+    def mark(self) -> str:
+        """The symbol of its status."""
+        return _WORDS[self.look][0]
+
+    @property
+    def word(self) -> str:
+        """Its status in words."""
+        return _WORDS[self.look][1]
 
     @property
     def title(self) -> str:
@@ -92,7 +101,7 @@ def reservation_page(visit: Visit) -> Facts:
     lines, items = lines_of(visit, case, reply.history), items_of(visit, case, never_ran=never_ran)
     standing, hosts = standing_of(visit, case), _hosts(items)
     headline, note = _waits(visit, case, standing, items)
-    words, outputs = {each.word for each in items}, outputs_of(visit, case)
+    looks, outputs = {each.look for each in items}, outputs_of(visit, case)
     hidden = [] if data.signing_request_provision.signers else [Purpose.provision, Purpose.extend]  # nobody co-signs
     hidden += [] if rules.quorum(case, Purpose.extend_paid).needed else LATER  # nobody asked for a later end
     return {
@@ -105,7 +114,7 @@ def reservation_page(visit: Visit) -> Facts:
         "is_urgent": reservation_id in visit.urgent or standing.is_stuck,
         "headline": headline,
         "note": note,
-        "failed": next((each for each in items if each.mark == "bad"), None),
+        "failed": next((each for each in items if each.look == "error"), None),
         "late": next((each for each in items if each.mark == "wait"), None),
         **_asked(visit, case),
         "case": case,
@@ -120,9 +129,9 @@ def reservation_page(visit: Visit) -> Facts:
         "hosts": hosts,
         "arcs": _arcs(hosts),
         "items": items,
-        "same": items[0].word if len(words) == 1 else "",
+        "same": items[0].word if len(looks) == 1 else "",
         "standing": standing,
-        "signings": [_signing(visit, case, purpose, lines) for purpose in _TITLES if purpose not in hidden],
+        "signings": [_signing(visit, case, purpose, reply.history) for purpose in _TITLES if purpose not in hidden],
         "lines": together(lines)[::-1],
         "never_ran": never_ran,
     }
@@ -166,20 +175,30 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
         reason = f"it {reason}" if reason else "not everybody signed in time"
         return f"It became invalid: {reason}", "It will not run. You can order it again."
     if case.state is NextAction.deleted:
-        return "It is deleted", "Nothing of it is left on any node."
+        return "It is deleted", _what_is_left(visit, items)
     if case.state is NextAction.delete:
         return f"Waits for {standing.waits_for}", "It stays in this state until every node has reported."
-    if failed := [each for each in items if each.mark == "bad"]:
-        first, running = failed[0], sum(each.word == "running" for each in items)
-        others = f"{running} of {count(len(items), 'part')} run{'s' * (running == 1)}."
+    running = sum(each.look in ("ok", "done") for each in items)
+    runs = f"{running} of {count(len(items), 'part')} run{'s' * (running == 1)}"
+    if first := next((each for each in items if each.look == "error"), None):
         reason = first.message.rstrip().removesuffix(".") or "The node gave no reason"
-        note = f"{reason}\n{others}" if "\n" in reason else f"{reason}. {others}"  # it can end with lines of a log
+        note = f"{reason}\n{runs}." if "\n" in reason else f"{reason}. {runs}."  # it can end with lines of a log
         return f"The {noun_of(first.kind)} {first.label} failed", note
-    progress = next((f"{each.label}: {each.message}. " for each in items if each.word == _WORDS["working"][1]), "")
-    headline = "Everything runs" if standing.part == "all run" else f"Waits for {standing.waits_for}"
+    note = next((f"{each.label}: {each.message}. " for each in items if each.look == "working"), "")
+    note += "".join(f"The part at {visit.person(tid)} ended on {date(at)}. " for tid, at in case.terms.stopped.items())
+    headline = (
+        "Everything runs" if standing.all_run else f"Waits for {standing.waits_for}" if standing.waits_for else runs
+    )
     if case.ends > visit.deadline_time:
-        return headline, f"{progress}Ends in {visit.left(case.ends)}, on {date(case.ends)}."
-    return headline, f"{progress}Its end has passed. Without the payment, it is deleted in {left}."
+        return headline, f"{note}Ends in {visit.left(case.ends)}, on {date(case.ends)}."
+    return headline, f"{note}Its end has passed. Without the payment, it is deleted in {left}."
+
+
+def _what_is_left(visit: Visit, items: Sequence[Item]) -> str:
+    """Return what nodes may still have of a deleted reservation."""
+    if lost := dict.fromkeys(visit.node(each.node_id) for each in items if each.look == "lost"):
+        return f"Its data may still be on what was given up, and never confirmed the removal: node {', '.join(lost)}."
+    return "Nothing of it is left on any node."
 
 
 def payments_to(visit: Visit, case: Case, farmers: Iterable[int], prices: Sequence[Price]) -> list[Payment]:
@@ -255,8 +274,7 @@ def _item(visit: Visit, found: Found, status: WorkloadStatus, look: str) -> Item
         look = "silent"
     elif look == "pending" and status.message:
         look = "working"
-    mark, word = _WORDS[look]
-    return Item(status.workload_id, kind.name, what, address, status.node_id, mark, word, status.message, status.name)
+    return Item(status.workload_id, kind.name, what, address, status.node_id, look, status.message, status.name)
 
 
 def _memory(mebibytes: int) -> str:
@@ -280,7 +298,7 @@ def _arcs(hosts: Sequence[Host]) -> list[tuple[float, float]]:
     return list(combinations(places, 2)) if len(hosts) <= _MOST_ARCS else []
 
 
-def _signing(visit: Visit, case: Case, purpose: Purpose, lines: Sequence[Line]) -> Facts:
+def _signing(visit: Visit, case: Case, purpose: Purpose, history: Sequence[Any]) -> Facts:
     """Return the signers for a purpose, and who of them has signed."""
     counted, asked = rules.quorum(case, purpose), signatures_wanted(case)
     reservation, terms = case.reservation, case.terms
@@ -288,7 +306,7 @@ def _signing(visit: Visit, case: Case, purpose: Purpose, lines: Sequence[Line]) 
         answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
         when = {each.tid: each.epoch for each in answers}
     elif purpose is Purpose.customer:
-        when = {reservation.customer_tid: next((line.at for line in lines if line.what == "signed the order"), 0)}
+        when = {reservation.customer_tid: next((each.epoch for each in history if each.call == "sign_customer"), 0)}
     else:
         when = {each.tid: each.epoch for each in getattr(reservation, f"signatures_{purpose}")}
     signers = [

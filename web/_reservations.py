@@ -26,6 +26,8 @@ class Standing(NamedTuple):
     part: str = ""  # progress in this state, such as ``1 of 2``
     waits_for: str = ""  # whom or what it waits for; empty for nothing
     is_stuck: bool = False  # whether there is a problem with its workloads
+    problem: str = ""  # what went wrong, if waiting does not help
+    all_run: bool = False
 
 
 def standing_of(visit: Visit, case: Case) -> Standing:
@@ -33,23 +35,25 @@ def standing_of(visit: Visit, case: Case) -> Standing:
     tasks = rules.tasks_of(case)
     if case.state in SIGNING:
         return Standing(f"{tasks[0].done} of {tasks[0].needed}", rules.who_signs(case, visit.person))
-    if case.state not in (NextAction.deploy, NextAction.delete):
-        reason = rules.why_invalid(case, visit.person) or "was not signed in time"
-        return Standing("", f"nothing: it {reason}" if case.state is NextAction.invalid else "")
+    if case.state is NextAction.invalid:
+        return Standing(problem=f"it {rules.why_invalid(case, visit.person) or 'was not signed in time'}")
+    if case.state is NextAction.deleted:
+        return Standing()
     statuses, is_running = [each.status for each in rules.statuses_of(case)], case.state is NextAction.deploy
     done, failed = statuses.count("ok" if is_running else "deleted"), statuses.count("error") * is_running
     open_nodes, lost = [task.who for task in tasks if not task.is_of_person], case.terms.lost
-    nodes = [each.node_id for each in case.placements if each.node_id not in lost] if is_running else open_nodes
-    silent = next(filter(visit.silence, nodes), "")  # what it reported before may no longer be true
-    part = "all run" if is_running and done == len(statuses) and not silent else f"{done} of {len(statuses)}"
+    used = [each.node_id for each in case.placements if each.node_id not in lost and not case.is_ending(*each.row)]
+    silent = next(filter(visit.silence, [*open_nodes, *used]), "")  # what it reported before may no longer be true
+    all_run = is_running and done == len(statuses) and not silent
+    part = "all run" if all_run else f"{done} of {len(statuses)}"
     if failed:
-        return Standing(part, f"{count(failed, 'part')} failed", is_stuck=True)
+        return Standing(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
     if lost and is_running:
-        return Standing(part, f"nothing: node {visit.node(next(iter(lost)))} was given up", is_stuck=True)
+        return Standing(part, is_stuck=True, problem=f"node {visit.node(next(iter(lost)))} was given up")
     if silent:
         return Standing(part, f"node {visit.node(silent)}, silent for {span(visit.silence(silent))}", is_stuck=True)
     if not open_nodes:
-        return Standing(part, rules.who_signs(case, visit.person))
+        return Standing(part, rules.who_signs(case, visit.person), all_run=all_run)
     first = visit.node(open_nodes[0])
     others = f" and {count(len(open_nodes) - 1, 'other node')}" if len(open_nodes) > 1 else ""
     return Standing(part, f"node {first}{others} to report", is_stuck=case.reservation.id in visit.urgent)

@@ -231,3 +231,24 @@ def test_who_ends_or_extends_an_order_reads_who_uses_its_network(own, look_alone
     path = f"/reservations/{lender.id}/sign?purpose={purpose}&until={NOW + DAY}&as="
     page = look_alone(f"{path}{own.bob.tid if purpose == 'delete' else own.alice.tid}")
     assert f"Keep in mind Machine {other.id}-1 uses its network {name}." in page
+
+
+def test_after_the_part_of_one_farmer_has_ended_the_page_says_what_still_runs(own, look_alone, running, path):
+    own.extend(running, NOW + 30 * DAY, own.frank)
+    own.answer("decline", running, own.grace)
+    own.clock.now = NOW + 10 * DAY
+    own.gone(f"{running.id}-2", own.south)
+    page = look_alone(path)
+    assert f"1 of 2 parts runs The part at grace.3bot ended on {END}. Ends in 20 d" in page
+    assert "Waits for" not in page
+    assert "1 of 2 parts run" in look_alone(f"/people/{own.alice.tid}")
+
+
+def test_a_deleted_order_may_have_data_left_on_a_node_that_was_given_up(own, look_alone, running, path):
+    own.call("nodes_remove", node_id=own.south.node_id, lost=True)
+    assert "Waits for" not in look_alone(path)
+    own.sign(running, "delete", own.bob, own.carol)
+    own.gone(f"{running.id}-1", own.north)
+    page = look_alone(path)
+    assert "It is deleted Its data may still be on" in page
+    assert "Nothing of it is left" not in page

@@ -148,8 +148,8 @@ async function list() {
     line.append(of, ...Object.entries(acts).map(([words, act]) => {
       const button = document.createElement("button");
       button.textContent = words;
-      button.className = words === "Log in" ? "first" : "";
-      button.setAttribute("aria-label", `${words} ${words === "Log in" ? "as" : "the key of"} ${of}`);
+      button.className = $("#enter") ? "first" : "";
+      button.setAttribute("aria-label", `${words} ${$("#enter") ? "as" : "the key of"} ${of}`);
       button.onclick = () => attempt(button, act);
       return button;
     }));
