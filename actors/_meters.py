@@ -53,24 +53,33 @@ class Polls:
         self.left_out = 0
         self._most = most
         self._clock = clock
-        self._store_at: dict[str, float] = {}
+        self._store_at: dict[str, tuple[float, int]] = {}  # when to store the next poll; the Unix time of the last
 
-    def note(self, node_id: str) -> bool:
-        """Remember that a node polled just now. Return whether to store it: at its first poll, and then every hour."""
-        now = self._clock()
-        if now < self._store_at.get(node_id, 0.0):
-            self.seen[node_id] = now
+    def note(self, node_id: str, now: int = 0) -> bool:
+        """Remember that a node polled just now. Return whether to store it: at its first poll, and then every hour.
+
+        ``now`` is the Unix time. If that has jumped by an hour, the poll is to be stored, too.
+        """
+        steady = self._clock()
+        due, stored = self._store_at.get(node_id, (0.0, 0))
+        if steady < due and abs(now - stored) <= HOUR:
+            self.seen[node_id] = steady
             return False
         if node_id not in self.seen and (len(self.seen) >= self._most or len(node_id) > _LONGEST_NAME):
             self.left_out += 1
             return False
-        self.seen[node_id], self._store_at[node_id] = now, now + HOUR
+        self.seen[node_id], self._store_at[node_id] = steady, (steady + HOUR, now)
         return True
 
     def forget(self, node_id: str) -> None:
         """Forget a node. Its next poll is its first."""
         self.seen.pop(node_id, None)
         self._store_at.pop(node_id, None)
+
+    def silence_of(self, node_id: str) -> float | None:
+        """Return the seconds since the last poll of a node; None if it is not known."""
+        when = self.seen.get(node_id)
+        return None if when is None else self._clock() - when
 
     def silences(self) -> list[tuple[float, str]]:
         """Return the seconds since the last poll of each node, with its id, unsorted. It forgets nodes after a day."""

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 
 from ..errors import NotFound
 from ..rules import NextAction
 from ._access import Access, sees_queues
 from ._call import CallActor
 from ._context import Context
+from ._node_tasks import APPROVE, OFFLINE, NodeTask, NodeTasks
 from ._reading import check_numbers, current_tasks
 from ._tasks import PAY, TaskRow, Waiting, urgency
 from .clock_confirm import clock_warning
@@ -19,6 +22,7 @@ _MOST = 100
 """How many people and nodes are listed by default, and how many reservations of each."""
 _MOST_WAITING = 1000
 """How many waiting reservations are listed."""
+_TID = re.compile(r"[0-9]{1,18}")
 
 
 class ReservationsAttention(CallActor):
@@ -28,6 +32,10 @@ class ReservationsAttention(CallActor):
     a reservation; farmers ``refund`` money for time that did not run. A reservation is urgent if it becomes invalid or
     ends within three hours, one of its workloads failed, or a node takes longer than ten minutes to report. Only the
     operator and guests see nodes.
+
+    Farmers are named for their ``nodes``, too: with ``nodes_approve`` if these wait for approval, and with
+    ``node_offline`` if they have running reservations and have not polled for three hours. ``number`` counts the
+    nodes then.
 
     Errors: ``permission`` for clients that are not logged in, at a closed address.
 
@@ -55,12 +63,14 @@ class ReservationsAttention(CallActor):
             for each in ("counts", "actor", "reservation")
         )
         self._since = context.clock()
+        self._node_tasks = NodeTasks(context)
 
     def reservations_attention(self, *, limit: int = 0, who: str = "") -> object:
         """Return the beginning of the table of tasks."""
         check_numbers(limit=limit)
         context, sees_nodes = self._context, sees_queues(self._caller)
         silences = {node_id: int(silence) for silence, node_id in context.meters.polls.silences()}
+        offline, unapproved = self._farmers(who, limit or _MOST)
         with current_tasks(context) as tasks:
             found = [
                 rows
@@ -69,9 +79,11 @@ class ReservationsAttention(CallActor):
             ]
             found.sort(key=lambda rows: urgency(rows[0].task, tasks.now))
             waiting = tasks.by_urgency[sees_nodes]
+            actors = [self._actor(rows, tasks.now, silences) for rows in found[: limit or _MOST]]
+            urgent = sum(rows[0].task.urgent_from <= tasks.now for rows in found[: limit or _MOST])
             return self._output.type(
                 counts=self._new_counts(**{state.name: tasks.totals.get(int(state), 0) for state in NextAction}),
-                actors=[self._actor(rows, tasks.now, silences) for rows in found[: limit or _MOST]],
+                actors=[*actors[:urgent], *offline, *actors[urgent:], *unapproved][: limit or _MOST],
                 waiting=[self._one(row) for row in waiting[:_MOST_WAITING]],
                 urgent=bisect_left(waiting, 1, key=lambda row: int(row.order[0])),
                 silence_since=self._since,
@@ -90,13 +102,10 @@ class ReservationsAttention(CallActor):
 
     def _actor(self, rows: Sequence[TaskRow], now: int, silences: Mapping[str, int]) -> object:
         """Return the entry of a person or node."""
-        task, name = rows[0].task, ""
-        if task.is_of_person:
-            with suppress(NotFound):
-                name = self._context.phonebook.get(int(task.who)).name
+        task = rows[0].task
         return self._new_actor(
             who=task.who,
-            name=name,
+            name=self._name(int(task.who)) if task.is_of_person else "",
             does=task.does,
             reservations=[row.reservation_id for row in rows[:_MOST]],
             number=len(rows),
@@ -104,3 +113,37 @@ class ReservationsAttention(CallActor):
             urgent=task.urgent_from <= now,
             silent=0 if task.is_of_person else silences.get(task.who, 0),
         )
+
+    def _farmers(self, who: str, limit: int) -> tuple[list[object], list[object]]:
+        """Return the entries of the farmers with nodes that are offline, and with nodes that wait for approval."""
+        if not who:
+            found = self._node_tasks.by_farmer()
+        else:
+            found = {int(who): self._node_tasks.of(int(who))} if _TID.fullmatch(who) else {}
+
+        def entries(does: str) -> list[object]:
+            chosen = ((tid, [each for each in found[tid] if each.does == does]) for tid in sorted(found))
+            return list(islice((self._farmer(tid, tasks) for tid, tasks in chosen if tasks), limit))
+
+        return entries(OFFLINE), entries(APPROVE)
+
+    def _farmer(self, tid: int, tasks: Sequence[NodeTask]) -> object:
+        """Return the entry of a farmer for tasks of one kind."""
+        does, named = tasks[0].does, tasks[:_MOST]
+        return self._new_actor(
+            who=str(tid),
+            name=self._name(tid),
+            does=does,
+            reservations=sorted({number for task in named for number in task.reservations})[:_MOST],
+            number=len(tasks),
+            until=0,
+            urgent=does == OFFLINE,
+            silent=self._context.clock() - min(task.seen for task in tasks) if does == OFFLINE else 0,
+            nodes=[task.node_id for task in named],
+        )
+
+    def _name(self, tid: int) -> str:
+        """Return the name of a user; empty for one who is not in the phonebook."""
+        with suppress(NotFound):
+            return self._context.phonebook.get(tid).name
+        return ""

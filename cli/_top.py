@@ -1,7 +1,9 @@
 """``workloadmanager clock``, and the commands without a noun: attention, completion, demo, doctor, metrics, shell."""
 
 import os
+import shlex
 import sys
+from collections.abc import Sequence
 from enum import StrEnum
 from typing import Annotated
 
@@ -25,9 +27,12 @@ DOES = {
     "payment_returned": "say that a payment is back",
     "refund": "return a payment",
     "end": "extend what ends soon, or copy its data",
+    "nodes_approve": "approve nodes",
+    "node_offline": "bring nodes back online",
 }
 """The actions by the call that performs them."""
 SHOWN = 5  # how many reservations are listed for each actor
+SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 
 
 def _who(actor: Record) -> str:
@@ -35,15 +40,30 @@ def _who(actor: Record) -> str:
     return f"{actor.name} ({actor.who})" if actor.name else f"{actor.who}{silence}"
 
 
+def _nodes(actor: Record) -> list[str]:
+    """Return the nodes that a farmer has to look after. Earlier servers name none."""
+    return list(getattr(actor, "nodes", ()))
+
+
+def _first(things: Sequence[object], number: int) -> str:
+    return ", ".join(map(str, things[:SHOWN])) + (f" and {number - SHOWN} more" if number > SHOWN else "")
+
+
+def _does(actor: Record) -> str:
+    words = DOES.get(actor.does, actor.does)
+    if nodes := _nodes(actor):
+        return f"{words}: {_first([node_id[:SHORT_ID] for node_id in nodes], actor.number)}"
+    return words
+
+
 def _reservations(actor: Record) -> str:
-    more = actor.number - SHOWN
-    return ", ".join(map(str, actor.reservations[:SHOWN])) + (f" and {more} more" if more > 0 else "")
+    return _first(actor.reservations, len(actor.reservations) if _nodes(actor) else actor.number)
 
 
 COLUMNS = (
     Column("", lambda actor: "!" if actor.urgent else ""),
     Column("who", _who, folds=True),
-    Column("has to", lambda actor: DOES.get(actor.does, actor.does)),
+    Column("has to", _does),
     Column("reservations", _reservations),
     Column("until (UTC)", lambda actor: time_text(actor.until)),
 )
@@ -57,14 +77,16 @@ ShellName = Annotated[Shell, Argument(metavar="SHELL", help="bash, zsh or fish."
 def attention(session: Session) -> None:
     """Show who has to act next, the most urgent first.
 
-    A ! marks what needs attention: a reservation that becomes invalid within three hours, a failed workload, or a
-    node that takes more than ten minutes to report.
+    A ! marks what needs attention: a reservation that becomes invalid within three hours, a failed workload, a
+    node that takes more than ten minutes to report, or one that should run something and is offline.
     """
     reply = session.manager.reservations_attention()
     session.rows(reply, reply.actors, columns=COLUMNS, empty="Nobody has to act.")
     if reply.clock:
         session.note(reply.clock)
         session.next_step("clock confirm")
+    elif waiting := [each for each in reply.actors if each.does == "nodes_approve"]:
+        session.next_step(f"node show {shlex.quote(_nodes(waiting[0])[0])}")
 
 
 @command("clock confirm", "", "--connect tcp://127.0.0.1:8901")

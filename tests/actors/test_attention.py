@@ -211,3 +211,56 @@ def test_neither_days_that_pass_nor_a_clock_that_steps_back_a_second_make_it_rea
         world.clock.now = now
         urgent = world.call("reservations_attention").urgent
     assert (urgent, read) == (1, [soon])
+
+
+def about_nodes(world, **arguments):
+    """Which farmer has to do what about which nodes."""
+    actors = world.call("reservations_attention", **arguments).actors
+    return [(each.name, each.does, list(each.nodes), list(each.reservations)) for each in actors if each.nodes]
+
+
+def poll(world, machine):
+    """Let a node poll, and forget it as a server does that starts anew."""
+    world.call("workloads_list", node_id=machine.node_id)
+    world.manager.store.write(lambda _: None)
+    world.manager._runtime.context.meters.polls.forget(machine.node_id)
+
+
+def test_a_farmer_is_named_while_her_nodes_wait_for_approval(world):
+    for machine in (world.north, world.named):
+        world.call("nodes_approve", node_id=machine.node_id, approved=False)
+    told = [("frank.3bot", "nodes_approve", sorted([world.north.node_id, "node-1"]), [])]
+    assert about_nodes(world, caller=user(world.frank)) == about_nodes(world, who=str(world.frank.tid)) == told
+    assert about_nodes(world, who=str(world.grace.tid)) == about_nodes(world, who="node-1") == []
+    for machine in (world.north, world.named):
+        world.call("nodes_approve", node_id=machine.node_id, approved=True)
+    assert about_nodes(world) == []
+
+
+def test_a_farmer_is_named_when_a_node_that_runs_something_has_not_polled_for_three_hours(world):
+    """Neither for a node without reservations, nor for one that never polled."""
+    one = world.bring("deploy", world.order(**in_days(1)))
+    world.bring("deploy", world.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **in_days(1)))
+    poll(world, world.north)
+    poll(world, world.south)
+    world.clock.now += 3 * 3600 - 1
+    assert about_nodes(world) == []
+    world.clock.now += 2
+    assert about_nodes(world) == [("frank.3bot", "node_offline", [world.north.node_id], [one.id])]
+    (actor,) = world.call("reservations_attention", who=str(world.frank.tid)).actors
+    assert (actor.urgent, actor.silent, actor.number) == (True, 3 * 3600 + 1, 1)
+    poll(world, world.north)
+    assert about_nodes(world) == []
+
+
+def test_a_large_grid_reads_all_nodes_only_every_few_seconds(world):
+    """But a farmer sees at once what she has done."""
+    world.manager.store.write(
+        lambda store: [store.put_document("node_availability", f"idle {number}", b"\x80") for number in range(1000)]
+    )
+    world.call("nodes_approve", node_id="node-1", approved=False)
+    assert len(about_nodes(world)) == 1
+    world.call("nodes_approve", node_id="node-1", approved=True)
+    assert (len(about_nodes(world)), about_nodes(world, who=str(world.frank.tid))) == (1, [])
+    world.clock.now += 5
+    assert about_nodes(world) == []

@@ -1,0 +1,88 @@
+"""The nodes that their farmers have to approve, or to look after."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from itertools import islice
+from typing import NamedTuple
+
+import msgspec
+
+from ..bcdb import Filter, Key, Reader
+from ..rules import Availability, NextAction
+from ..words import HOUR
+from ._context import Context
+
+APPROVE, OFFLINE = "nodes_approve", "node_offline"
+"""The tasks of farmers about their nodes."""
+OFFLINE_AFTER = 3 * HOUR
+_AVAILABILITY, _LOST = "node_availability", "node_lost"  # collections
+_NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
+_MOST_RESERVATIONS = 100
+
+_decode = msgspec.msgpack.Decoder(Availability).decode
+
+
+class NodeTask(NamedTuple):
+    """What a farmer has to do about one node."""
+
+    node_id: str
+    does: str  # `APPROVE` or `OFFLINE`
+    seen: int = 0  # when an offline node polled last, in Unix time
+    reservations: tuple[int, ...] = ()  # the first ones that run on an offline node
+
+
+class NodeTasks:
+    """Finds the nodes that wait for approval, and those with running reservations that stopped polling.
+
+    To find them, it reads all nodes. A large grid does that only every few seconds, so that a page stays cheap.
+    """
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._found: Mapping[int, list[NodeTask]] = {}
+        self._good = range(0)  # the times at which this is reused
+
+    def by_farmer(self) -> Mapping[int, list[NodeTask]]:
+        """Return the tasks of all farmers, by threebot id."""
+        now = self._context.clock()
+        if now not in self._good:
+            with self._context.store.read() as reader:
+                stored = list(reader.documents(_AVAILABILITY))
+                tasks = self._tasks_among(reader, stored)
+            self._found, self._good = self._group(tasks), range(now, now + len(stored) // _NODES_PER_SECOND)
+        return self._found
+
+    def of(self, farmer_tid: int) -> list[NodeTask]:
+        """Return the tasks of one farmer. What she has just done is never among them."""
+        node_ids = {task.node_id for task in self.by_farmer().get(farmer_tid, ())}
+        if not node_ids:
+            return []
+        with self._context.store.read() as reader:
+            return self._tasks_among(reader, sorted(reader.get_documents(_AVAILABILITY, node_ids).items()))
+
+    def _tasks_among(self, reader: Reader, stored: Iterable[tuple[Key, bytes]]) -> list[NodeTask]:
+        """Return the tasks about some nodes, given their stored availability."""
+        now, polls = self._context.clock(), self._context.meters.polls
+        tasks, silent = [], {}
+        for key, body in stored:
+            node_id, node = str(key), _decode(body)
+            if node.waits:
+                tasks.append(NodeTask(node_id, APPROVE))
+            if 0 < node.seen <= now - OFFLINE_AFTER:  # it is stored once an hour; this process may know of a later poll
+                silence = polls.silence_of(node_id)
+                seen = node.seen if silence is None else max(node.seen, now - int(silence))
+                if seen <= now - OFFLINE_AFTER:
+                    silent[node_id] = seen
+        for node_id in sorted(silent.keys() - reader.get_documents(_LOST, silent).keys()):
+            running = reader.find_ids(Filter(node_id=node_id, states=(NextAction.deploy,)))
+            if reservations := tuple(islice(running, _MOST_RESERVATIONS)):
+                tasks.append(NodeTask(node_id, OFFLINE, silent[node_id], reservations))
+        return tasks
+
+    def _group(self, tasks: Collection[NodeTask]) -> Mapping[int, list[NodeTask]]:
+        farmers = self._context.farmers_of({task.node_id for task in tasks}) if tasks else {}
+        found = defaultdict[int, list[NodeTask]](list)
+        for task in tasks:
+            if task.node_id in farmers:
+                found[farmers[task.node_id]].append(task)
+        return found
