@@ -7,6 +7,7 @@ from typing import Annotated, Any, Literal
 from typer import Argument, Option
 
 from ..errors import Conflict, InputError, PermissionDenied
+from ..words import date
 from ._command import NoPassphrase, command
 from ._entries import refuse_nothing
 from ._lazy import drafts, signing
@@ -124,7 +125,10 @@ def notify_user(
     ] = None,
     stop: Annotated[bool, Option("--stop", help="Send no messages any more.")] = False,
 ) -> None:
-    """Choose where a user is told what waits, fails or ends soon. Without options, show it."""
+    """Choose where a user is told what waits, runs, fails or ends. Without options, show it.
+
+    A new address first gets a link to confirm it, unless the operator enters it.
+    """
     if (service and stop) or (not service and (address or about)):
         raise InputError("give --service, or --stop alone")
     tid = drafts.user_of(session.manager, user)
@@ -136,6 +140,20 @@ def notify_user(
     where = f"{user} is told what {', '.join(found.about)}: by {found.service}, at {found.address}."
     others = f"{user} gets no messages. Services of this server: {', '.join(found.services) or 'none'}."
     session.said(found, where if found.service in found.services else others)
+    if found.service in found.services and getattr(found, "unconfirmed", False):  # earlier servers ask no address
+        sent = f"was sent there on {date(found.asked)}" if found.asked else "is on its way"
+        session.note(f"Messages begin once the address is confirmed. A link for that {sent}.")
+
+
+@command("user confirm", "7 3f9c0a51d2e84b7c96a1f0e5b8d47c23 --connect tcp://127.0.0.1:8901")
+def confirm_address(
+    session: Session,
+    tid: Annotated[int, Argument(metavar="TID", min=1, help="The user's id, as in the message.")],
+    token: Annotated[str, Argument(metavar="TOKEN", help="The token in the message.")],
+) -> None:
+    """Confirm that an address wants a user's messages, as the link in the first message does. It needs no login."""
+    found = session.manager.users_confirm_notifications(tid=tid, token=token)
+    session.said(found, f"User {tid} now gets messages by {found.service}, at {found.address}.")
 
 
 @command("user remove", "bob")

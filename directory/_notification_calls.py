@@ -1,73 +1,42 @@
 """The calls about notifications: what users want to be told, and where (``docs/notifications.md``)."""
 
-import re
 from concurrent.futures import Future
-from urllib.parse import quote
+from hmac import compare_digest
 
-import msgspec
+from msgspec.structs import replace
 
-from ..bcdb import Reader, Transaction
-from ..errors import InputError, NotFound
+from ..actors import Access
+from ..bcdb import Transaction
+from ..errors import InputError, NotFound, PermissionDenied
+from ..models.documents import UserEntry
 from ..schema import brief, shown
 from ._calls import EntryCall
-from ._entries import Notes
+from ._wishes import KINDS, WISHES, Wishes, address_for, is_same_mail, put_wishes
 
-ADDRESS = "{address}"
-"""Stands for the address of a user in the URL of a service."""
-KINDS = ("waits", "fails", "ends")
-_BY_MAIL = (
-    *("mail", "azure:", "brevo:", "o365:", "postmark:", "resend:", "sendgrid:", "sendpulse:", "ses:", "smtp2go:"),
-    "sparkpost:",
-)
-"""How the URLs of services that send mail begin."""
-_MAIL = re.compile(r"\w[\w.+-]*@[\w-]+(\.[\w-]+)*", re.ASCII)
-_OTHER = re.compile(r"[+@-]?\w[\w-]*|@\w[\w.-]*:[\w-]+(\.[\w-]+)*", re.ASCII)
-"""A number, a name such as ``@alice``, or one of Matrix. Services split texts at many other characters."""
-_LONGEST = 254
-
-
-class Wishes(msgspec.Struct, frozen=True, array_like=True):
-    """What a user wants to be told, and where."""
-
-    service: str = ""  # the name of a service; empty for none
-    address: str = ""
-    about: tuple[str, ...] = ()
-
-
-WISHES = Notes("user_notification", Wishes())
-
-
-def wishes_in(reader: Reader) -> dict[int, Wishes]:
-    """Return the wishes of all users, by threebot id."""
-    return WISHES.among(reader.documents(WISHES.collection))
-
-
-def url_for(service: str, address: str) -> str:
-    """Return the URL of a service for one address, which can change nothing else in it.
-
-    Raises:
-        InputError: the service has no such addresses.
-    """
-    form, example = (_MAIL, "alice@example.org") if service.startswith(_BY_MAIL) else (_OTHER, "@alice or +41791234567")
-    if len(address) > _LONGEST or not form.fullmatch(address):
-        raise InputError(f"must be an address of this service, such as {example}", path="address")
-    return service.replace(ADDRESS, quote(address, safe=""))
+_ASK_AGAIN = 600  # seconds after which choosing the same address again sends its link again
 
 
 class _NotificationCall(EntryCall):
-    """The base of both calls, which have the same reply."""
+    """The base of the calls that have the same reply."""
 
     _blocks = {  # noqa: RUF012 - as the base has it
         "out": """\
 service = (S)     # the service that sends the messages; empty for none
 address = (S)     # the user's address there
 about = (LS)      # waits, fails and ends, or some of them
-services = (LS)   # the services of this server"""
+services = (LS)   # the services of this server
+unconfirmed = (B) # whether messages wait until somebody at the address follows the link in the first one
+asked = (T)       # when that link was sent; 0 if it was not sent yet, or is not needed"""
     }
 
     def _reply(self, wishes: Wishes) -> object:
         return self._output.type(
-            service=wishes.service, address=wishes.address, about=list(wishes.about), services=[*self._context.services]
+            service=wishes.service,
+            address=wishes.address,
+            about=list(wishes.about),
+            services=[*self._context.services],
+            unconfirmed=not wishes.confirmed,
+            asked=0 if wishes.confirmed else wishes.asked,
         )
 
 
@@ -91,6 +60,9 @@ class UsersGetNotifications(_NotificationCall):
 class UsersSetNotifications(_NotificationCall):
     """Set what a user is told, and where. Without a service, messages end.
 
+    A new address first gets a link for `users_confirm_notifications`, unless the operator entered it. Setting it again
+    ten minutes later sends the link again.
+
     Errors: ``permission`` for everybody but the user and the operator; ``not_found`` if there is no such user or
     service; ``input`` for an address that the service cannot have.
 
@@ -106,22 +78,77 @@ class UsersSetNotifications(_NotificationCall):
         self, *, tid: int, service: str = "", address: str = "", about: list[str] | None = None
     ) -> Future[object]:
         self._check_owner(tid, "tid", who="the user")
-        user, services, wishes = self._phonebook.get(tid), self._context.services, Wishes()
+        user, services, now = self._phonebook.get(tid), self._context.services, self._context.clock()
         if service:
             if service not in services:
                 known = f"it has {', '.join(services)}" if services else "its operator can add one"
                 raise NotFound(f'this server has no service "{brief(service)}"; {known}', path="service")
             if wrong := [each for each in about or () if each not in KINDS]:
                 raise InputError(f"must be out of {', '.join(KINDS)}, not {shown(wrong[0])}", path="about")
-            wishes = Wishes(service, address or user.email, tuple(about or KINDS))
-            url_for(services[service], wishes.address)
+            address = address_for(services[service], address or user.email)
+        is_entered = self._is_operator or (self._is_by_operator(user) and is_same_mail(address, user.email))
 
         def change(transaction: Transaction) -> Wishes:
             self._phonebook.users.existing(transaction, tid)
+            before = WISHES.get(transaction, tid)
+            wishes = Wishes(entered=before.entered)
             if service:
-                WISHES.put(transaction, tid, wishes)
-            else:
-                transaction.delete_document(WISHES.collection, tid)
+                agreed = is_entered or is_same_mail(address, before.entered)
+                wishes = replace(_moved(before, service, address, now, agreed=agreed), about=tuple(about or KINDS))
+            put_wishes(transaction, tid, wishes)
             return wishes
 
         return self._write(change, self._reply)
+
+    def _is_by_operator(self, user: UserEntry) -> bool:
+        """Return whether the operator added a user, whose entry nobody has changed since."""
+        return not user.signature and not self._phonebook.counter(user.id)
+
+
+def _moved(before: Wishes, service: str, address: str, now: int, *, agreed: bool) -> Wishes:
+    """Return wishes for an address. The one that they had keeps its agreement, or its link."""
+    is_same = is_same_mail(before.address, address) or (before.service, before.address) == (service, address)
+    wishes = replace(before, service=service, address=address, since=before.since if before.service else now)
+    if not is_same:
+        return wishes.at(address, agreed=agreed)
+    is_recent = 0 <= now - before.asked < _ASK_AGAIN
+    return replace(wishes, confirmed=agreed or before.confirmed, asked=before.asked if is_recent else 0)
+
+
+class UsersConfirmNotifications(EntryCall):
+    """Agree that an address gets the messages of a user. The token is in the first message to that address.
+
+    Agreeing again changes nothing.
+
+    Errors: ``permission`` if the token is wrong, or the user has chosen another address since.
+
+    ```in
+    tid = (I)     # the threebot id of the user
+    token = (S)   # from the link
+    ```
+
+    ```out
+    service = (S)   # the service that sends the messages
+    address = (S)   # the address that agreed
+    ```
+    """
+
+    _access = Access.anybody
+
+    def users_confirm_notifications(self, *, tid: int, token: str) -> Future[object]:
+        given = token.strip().lower().encode(errors="replace")
+
+        def check(wishes: Wishes) -> Wishes:
+            if not (wishes.token and compare_digest(wishes.token.encode(), given)):
+                message = "this link is incomplete, or no longer valid; choose the address again to get a new one"
+                raise PermissionDenied(message, path="token")
+            return wishes
+
+        def change(transaction: Transaction) -> Wishes:
+            wishes = replace(check(WISHES.get(transaction, tid)), confirmed=True)
+            put_wishes(transaction, tid, wishes)
+            return wishes
+
+        with self._context.store.read() as reader:  # so that wrong tokens never hold up the writer
+            check(WISHES.get(reader, tid))
+        return self._write(change, lambda wishes: self._output.type(service=wishes.service, address=wishes.address))

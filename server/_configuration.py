@@ -19,7 +19,7 @@ from urllib.parse import quote
 from ..address import Address
 from ..bcdb import is_folder
 from ..configuration import OPTIONS, Configuration, Option, resolved
-from ..directory import url_for
+from ..directory import address_for
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable, WorkloadManagerError
 from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
 from ..private_files import is_open_to_others
@@ -168,9 +168,11 @@ def send_trial(http: Http, service: str) -> None:
         raise NotFound(f"there is no service {shown(name)} below [notify]{near_miss(name, http.notify)}")
     url = http.notify[name]
     if address or not url.startswith("mailto"):
-        url_for(url, address)
-    if not send(url, address, f"Trial of {http.title}", f"Notifications arrive here: {http.url}", grid=http.title):
-        raise Unavailable(f"{name} did not take the message; check its URL, and whether it can be reached from here")
+        address = address_for(url, address)
+    text = f"Notifications arrive here: {http.url}"
+    if failure := send(url, address, f"Trial of {http.title}", text, grid=http.title):
+        advice = "check its URL, and whether it can be reached from here"
+        raise Unavailable(f"{name} did not take the message: {failure}; {advice}")
 
 
 def _options_for(configuration: Configuration, kind: type[Gedis | Http]) -> dict[str, Any]:

@@ -1,72 +1,59 @@
-"""Tells people what waits for them, fails or ends soon (``docs/notifications.md``)."""
+"""Tells people what waits for them, runs, fails or ends (``docs/notifications.md``)."""
 
 import logging
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from functools import partial
 from threading import Thread
 from time import monotonic
-from typing import TypeAlias
-from zlib import crc32
+from typing import NamedTuple
 
-import msgspec
 import pykka
+from msgspec.structs import replace
 
-from ..actors import Context, RateLimit, Tasks, current_tasks, payments_of
+from ..actors import POLL_SILENCE, Context, RateLimit, Tasks, current_tasks, payments_of
+from ..actors.reservations_attention import OFFLINE, NodeTask, NodeTasks
 from ..bcdb import Reader, Transaction
-from ..directory import Wishes, wishes_in
+from ..directory import WISHES, Wishes, wishes_in
 from ..errors import WorkloadManagerError
-from ..rules import PURPOSE_OF, SIGNING, NextAction, tasks_of
-from ..web import TASK_WORDS, sign_path
-from ..words import date
+from ..rules import NextAction, tasks_of
+from ..web import TASK_WORDS
+from ..words import DAY
 from ._apprise import send
+from ._messages import Part, message_of, news_part, node_part, request_of, task_part
+from ._news import ENDED_BY_OTHERS, RUNS, note_news
 from ._options import Http
+from ._sent import (
+    PERSON,
+    News,
+    Sent,
+    Topic,
+    digest,
+    forget_addresses,
+    has_allowance,
+    put_sent,
+    read_sent,
+    return_allowance,
+    use_allowance,
+)
 
 logger = logging.getLogger(__name__)
 
 _INTERVAL = 5  # seconds between looks at what waits
 _CLAIM = 300  # seconds in which no other server sends to the same person; longer than a message takes
 _RETRY, _MOST_DOUBLED = 60, 6  # seconds after the first failure, and how often they double
-_FEW = 5  # more topics at once come in one message
-_PACE, _AHEAD = 360, 3600  # seconds that each message uses up, and how many can be used up in advance
-_MOST_LINES = 50
+_FEW = 5  # more things at once come in one message
 _LAST = 2  # seconds for the messages that are being sent when the server stops
-_SENT = "notification_sent"
-_ORDERED, _ASKED = "ordered", "asked"
-_IF_REFUSED = {_ORDERED: "It was declined, or not signed and paid in time", _ASKED: "The later end was declined"}
-"""The messages for an order and for a later end that fail. The customer gets no message while they wait."""
-_ANSWERS = ("sign_extend", "sign_extend_paid")
 
-_KIND_OF = {"look": "fails", "end": "ends"} | dict.fromkeys(_IF_REFUSED, "fails")
+_KIND_OF = {"look": "fails", OFFLINE: "fails", "end": "ends"}
 """What the wishes of users call the tasks; all others wait for the user."""
 
-Topic: TypeAlias = tuple[int, str]
-"""A reservation and a task of somebody; or a key of `_IF_REFUSED` for its customer."""
 
+class _Due(NamedTuple):
+    """Where somebody may have to be told something."""
 
-class Sent(msgspec.Struct, frozen=True, array_like=True):
-    """What a person knows."""
-
-    topics: frozenset[Topic] = frozenset()
-    until: int = 0  # a server is sending now, and no other changes this before that time
-    failures: int = 0  # since the last message
-    paced: int = 0  # the time up to which messages are used up
-    retry: int = 0  # when a service that failed is tried again
-    tried: int = 0  # the `_digest` of the address that failed; another one is tried at once
-
-    def allows_message(self, wish: Wishes, now: int) -> bool:
-        """Return whether the next message can be sent: neither a failure nor too many messages were just before."""
-        return (self.retry <= now or self.tried != _digest(wish)) and self.paced + _PACE <= now + _AHEAD
-
-
-def _digest(wish: Wishes) -> int:
-    return crc32(f"{wish.service} {wish.address}".encode())
-
-
-def _read_sent(reader: Reader, tids: Iterable[int]) -> dict[int, Sent]:
-    """Return what people know."""
-    found = reader.get_documents(_SENT, tids)
-    return {tid: msgspec.msgpack.decode(found[tid], type=Sent) if tid in found else Sent() for tid in tids}
+    reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for the nodes
+    nodes: Mapping[Topic, NodeTask]  # what the person has to do about nodes
 
 
 def _wants(wish: Wishes, does: str) -> bool:
@@ -74,27 +61,19 @@ def _wants(wish: Wishes, does: str) -> bool:
     return _KIND_OF.get(does, "waits") in wish.about
 
 
-def _topics_of(tasks: Tasks, wishes: Mapping[int, Wishes]) -> dict[int, set[Topic]]:
-    """Return what each person wants to know of the current tasks."""
-    found = {
-        tid: {
-            (row.reservation_id, does)
-            for does in filter(partial(_wants, wish), TASK_WORDS)
-            for row in tasks.by_actor.get((str(tid), does), ())
-        }
-        for tid, wish in wishes.items()
-    }
-    asked = {row.reservation_id for (_, does), rows in tasks.by_actor.items() if does in _ANSWERS for row in rows}
-    for order in tasks.by_urgency[0]:
-        customer, number = order.customer_tid, order.reservation_id
-        awaits = _ORDERED if NextAction[order.state] in SIGNING else _ASKED if number in asked else ""
-        if awaits and customer in wishes and _wants(wishes[customer], awaits):
-            found[customer].add((number, awaits))
-    return found
+def _topics_of(tasks: Tasks, tid: int, wish: Wishes) -> set[Topic]:
+    """Return what somebody wants to know of the current tasks."""
+    wanted = filter(partial(_wants, wish), TASK_WORDS)
+    return {(row.reservation_id, does) for does in wanted for row in tasks.by_actor.get((str(tid), does), ())}
+
+
+def _endings(told: Sent) -> list[News]:
+    """Return the news that even an address gets that has not agreed."""
+    return [each for each in told.news if each.kind in ENDED_BY_OTHERS]
 
 
 class Notifier(pykka.ThreadingActor):
-    """Compares what waits with what people know, and tells them the rest.
+    """Compares what waits and what happened with what people know, and tells them the rest.
 
     Each service has a thread of its own, so that one that does not answer delays no other.
 
@@ -106,7 +85,9 @@ class Notifier(pykka.ThreadingActor):
         super().__init__()
         self.threads: dict[str, Thread] = {}
         self._context, self._http = context, http
-        self._looked = float("-inf")
+        self._node_tasks = NodeTasks(context)
+        self._began = context.deadline_time()
+        self._looked, self._tidied = float("-inf"), 0
         self._warnings = RateLimit(60)
 
     def on_receive(self, _message: object) -> None:
@@ -130,112 +111,173 @@ class Notifier(pykka.ThreadingActor):
         context, now = self._context, self._context.deadline_time()
         with context.store.read() as reader:
             wishes = wishes_in(reader)
-            sent = _read_sent(reader, wishes)
         if not wishes:
             return
-        with current_tasks(context) as tasks:
-            found = _topics_of(tasks, wishes)
-        waiting = defaultdict[str, dict[int, set[int]]](dict)
-        for tid, told in sent.items():
-            # Orders are noted also while messages wait, as they may fail meanwhile.
-            may_send = told.allows_message(wishes[tid], now)
-            changed = {number for number, does in found[tid] ^ told.topics if does in _IF_REFUSED or may_send}
-            if changed and told.until <= now:
-                waiting[wishes[tid].service][tid] = changed
+        if abs(now - self._tidied) >= DAY:
+            context.store.write(lambda transaction: forget_addresses(transaction, now))
+            self._tidied = now
+        waiting = defaultdict[str, dict[int, _Due]](dict)
+        for tid, due in self._find_due(wishes, now).items():
+            waiting[wishes[tid].service][tid] = due
         for service in waiting.keys() & context.services.keys():
             if service not in self.threads or not self.threads[service].is_alive():
                 arguments = waiting[service], wishes
                 self.threads[service] = Thread(target=self._tell_all, args=arguments, name="Notify", daemon=True)
                 self.threads[service].start()
 
-    def _tell_all(self, changed: dict[int, set[int]], wishes: dict[int, Wishes]) -> None:
-        """Tell people what is new about the reservations that changed for them."""
+    def _find_due(self, wishes: Mapping[int, Wishes], now: int) -> dict[int, _Due]:
+        """Return the people who can get a message now, and for whom something has changed."""
+        with current_tasks(self._context) as tasks:  # first, as it applies the deadlines that have passed
+            topics = {tid: _topics_of(tasks, tid, wish) for tid, wish in wishes.items() if wish.confirmed}
+        note_news(self._context, wishes)
+        with self._context.store.read() as reader:
+            sent = {
+                tid: each for tid, each in read_sent(reader, wishes).items() if each.allows_message(wishes[tid], now)
+            }
+            asked = [tid for tid in sent.keys() - topics.keys() if not wishes[tid].asked or _endings(sent[tid])]
+            found = {tid: _Due((), {}) for tid in sorted(asked) if has_allowance(reader, wishes[tid].address, now)}
+        node_tasks = self._node_tasks.by_farmer()
+        for tid in sorted(sent.keys() & topics.keys()):
+            nodes = self._node_topics(node_tasks.get(tid, ()), wishes[tid], sent[tid], now)
+            changed = {number for number, _ in (topics[tid] | nodes.keys()) ^ sent[tid].topics}
+            if changed or sent[tid].news:
+                found[tid] = _Due(changed, nodes)
+        return found
+
+    def _node_topics(self, tasks: Iterable[NodeTask], wish: Wishes, told: Sent, now: int) -> dict[Topic, NodeTask]:
+        """Return what a farmer should know of her nodes. After a start, they first get the time to poll again."""
+        is_early = 0 <= now - self._began < POLL_SILENCE
+        topics = {(0, f"{task.does} {task.node_id}"): task for task in tasks if _wants(wish, task.does)}
+        return {
+            topic: task
+            for topic, task in topics.items()
+            if not (is_early and task.does == OFFLINE) or topic in told.topics
+        }
+
+    def _tell_all(self, waiting: Mapping[int, _Due], wishes: Mapping[int, Wishes]) -> None:
+        """Send the messages of one service."""
         try:
-            for tid, reservation_ids in changed.items():
-                while not self.actor_stopped.is_set() and self._tell(tid, wishes[tid], reservation_ids):
+            for tid, due in waiting.items():
+                if not wishes[tid].confirmed and not self.actor_stopped.is_set():
+                    self._ask(tid, wishes[tid])
+                while wishes[tid].confirmed and not self.actor_stopped.is_set() and self._tell(tid, wishes[tid], due):
                     pass
         except WorkloadManagerError as error:
             self._warn(error)
 
-    def _read_topics(
-        self, reader: Reader, tid: int, wish: Wishes, reservation_ids: Iterable[int], now: int
-    ) -> tuple[dict[Topic, int], set[Topic]]:
-        """Return what somebody should know, each with its deadline, and the orders and later ends that failed.
+    def _ask(self, tid: int, wish: Wishes) -> None:
+        """Ask an address to agree, and tell it which reservations somebody else has ended."""
+        with self._context.store.read() as reader:
+            told = read_sent(reader, [tid])[tid]
+        news = _endings(told)
+        if news or not wish.asked:
+            parts = [part for each in news if (part := self._word(each))]
+            message = request_of(parts, self._http.url, self._http.title, tid, wish)
+            self._deliver(tid, wish, told, message, told.topics, news)
+
+    def _tell(self, tid: int, wish: Wishes, due: _Due) -> bool:
+        """Send the next message to somebody, and return whether there are more.
 
         It reads the reservations again, as they can change while a service is slow.
         """
-        current, failed = dict[Topic, int](), set[Topic]()
-        for case in filter(None, map(self._context.documents.readable, reader.get_each(reservation_ids))):
-            number, customer, tasks = case.reservation.id, case.reservation.customer_tid, tasks_of(case, now=now)
-            for task in (*tasks, *payments_of(tasks, customer)):
-                if task.who == str(tid) and _wants(wish, task.does):
-                    current[number, task.does] = task.until
-            if customer == tid and _wants(wish, _ORDERED):
-                if case.state in SIGNING:
-                    current[number, _ORDERED] = 0
-                elif case.state is NextAction.invalid:
-                    failed.add((number, _ORDERED))
-                elif any(task.does in _ANSWERS for task in tasks):
-                    current[number, _ASKED] = 0
-                elif any(each.number == len(case.terms.requests) for each in case.terms.declined):
-                    failed.add((number, _ASKED))
-        return current, failed
-
-    def _tell(self, tid: int, wish: Wishes, reservation_ids: Collection[int]) -> bool:
-        """Send the next message to somebody, and return whether there are more."""
-        now = self._context.deadline_time()
         with self._context.store.read() as reader:
-            told = _read_sent(reader, [tid])[tid]
-            current, failed = self._read_topics(reader, tid, wish, sorted(reservation_ids), now)
-        changed = current.keys() ^ {each for each in told.topics if each[0] in reservation_ids}
-        # That an order begins or ceases to wait is only noted, unless it failed.
-        news = sorted(each for each in changed if each in (failed if each[1] in _IF_REFUSED else current))
-        if told.until > now:
+            told = read_sent(reader, [tid])[tid]
+        current = self._current(tid, wish, due)
+        known = frozenset(each for each in told.topics if each[0] not in due.reservation_ids or each in current)
+        worded = {each: self._word(each) for each in told.news}
+        stale = [each for each, part in worded.items() if part is None]
+        things: list[tuple[Topic | News, Part]] = [(each, part) for each, part in worded.items() if part]
+        things += [(topic, current[topic]) for topic in sorted(current.keys() - known)]
+        chosen = dict(things if len(things) > _FEW else things[:1])
+        if not (chosen or stale) and known == told.topics:
             return False
-        known = msgspec.structs.replace(told, topics=told.topics ^ (changed - set(news)))
-        if not (news and told.allows_message(wish, now)):
-            if known != told:
-                self._replace(tid, told, known)
+        message = message_of([*chosen.values()], self._http.url) if chosen else None
+        topics, news = known | (current.keys() & chosen.keys()), [*stale, *(worded.keys() & chosen.keys())]
+        return self._deliver(tid, wish, told, message, topics, news) and len(things) > len(chosen)
+
+    def _current(self, tid: int, wish: Wishes, due: _Due) -> dict[Topic, Part]:
+        """Return the tasks that somebody should know of."""
+        context, now = self._context, self._context.deadline_time()
+        current = {topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids}
+        with context.store.read() as reader:
+            records = list(reader.get_each(sorted(due.reservation_ids)))
+        for case in filter(None, map(context.documents.readable, records)):
+            tasks = tasks_of(case, now=now)
+            for task in (*tasks, *payments_of(tasks, case.reservation.customer_tid)):
+                if task.who == str(tid) and task.does in TASK_WORDS and _wants(wish, task.does):
+                    current[case.reservation.id, task.does] = task_part(case, task)
+        return current
+
+    def _word(self, news: News) -> Part | None:
+        """Return the text of some news; None if it is no longer true."""
+        with self._context.store.read() as reader:
+            record = reader.get(news.reservation_id)
+        case = record and self._context.documents.readable(record)
+        if not case or (news.kind == RUNS and case.state is not NextAction.deploy):
+            return None
+        return news_part(news)
+
+    def _deliver(
+        self,
+        tid: int,
+        wish: Wishes,
+        told: Sent,
+        message: tuple[str, str] | None,
+        topics: frozenset[Topic],
+        news: Collection[News],
+    ) -> bool:
+        """Send a message, if there is one, and store that somebody knows these topics and news. Return whether it did.
+
+        ``told`` is what the message was made from: if another server has changed it since, nothing is sent.
+        """
+        context, now = self._context, self._context.deadline_time()
+
+        def claim(transaction: Transaction) -> bool:
+            if not _may_send(transaction, tid, wish, told, now):
+                return False
+            if not wish.confirmed:
+                use_allowance(transaction, wish.address, now)
+            put_sent(transaction, tid, replace(told, until=now + _CLAIM))
+            return True
+
+        if not context.store.write(claim):
             return False
-        message = news if len(news) > _FEW else news[:1]
-        claimed = msgspec.structs.replace(known, until=now + _CLAIM)
-        if not self._replace(tid, told, claimed):  # another server was quicker
-            return False
-        is_sent = self._send(tid, wish, [(each, current.get(each, 0)) for each in message])
-        after = Sent(known.topics ^ set(message), paced=max(told.paced, now) + _PACE)
+        failure = send(context.services[wish.service], wish.address, *message, grid=self._http.title) if message else ""
+        pause = _RETRY * 2 ** min(told.failures, _MOST_DOUBLED)
+
+        def finish(transaction: Transaction) -> None:
+            sent = read_sent(transaction, [tid])[tid]  # it may have more news by now
+            if sent.until != now + _CLAIM:  # this took so long that another server took over
+                return
+            if failure:
+                sent = replace(sent, until=0, retry=now + pause, failures=told.failures + 1, tried=digest(wish))
+            else:
+                paced = PERSON.after(told.paced, now) if message else told.paced
+                sent = Sent(topics, paced=paced, news=tuple(each for each in sent.news if each not in news))
+            put_sent(transaction, tid, sent)
+            if not wish.confirmed:
+                self._note_request(transaction, tid, wish, is_sent=not failure)
+
+        context.store.write(finish)
+        if failure:
+            self._warn(f"{wish.service} did not take a message to user {tid} ({failure}); the next try is in {pause} s")
+        return not failure
+
+    def _note_request(self, transaction: Transaction, tid: int, wish: Wishes, *, is_sent: bool) -> None:
+        """Store that an address has its link, or that the message does not count against its limit."""
         if not is_sent:
-            pause = _RETRY * 2 ** min(told.failures, _MOST_DOUBLED)
-            after = msgspec.structs.replace(known, retry=now + pause, failures=told.failures + 1, tried=_digest(wish))
-            self._warn(f"{wish.service} did not take a message to user {tid}; the next try is in {pause} s")
-        self._replace(tid, claimed, after)
-        return is_sent and len(news) > len(message)
+            return_allowance(transaction, wish.address)
+        elif (stored := WISHES.get(transaction, tid)).token == wish.token:
+            WISHES.put(transaction, tid, replace(stored, asked=self._context.clock()))
 
     def _warn(self, reason: object) -> None:
         """Log why people are not notified, once a minute."""
         if self._warnings.take() is not None:
             logger.warning("notifications wait: %s", reason)
 
-    def _replace(self, tid: int, before: Sent, after: Sent) -> bool:
-        """Store what somebody knows, unless another server did; return whether it is stored."""
 
-        def change(transaction: Transaction) -> bool:
-            if _read_sent(transaction, [tid])[tid] != before:
-                return False
-            transaction.put_document(_SENT, tid, msgspec.msgpack.encode(after))
-            return True
-
-        return self._context.store.write(change)
-
-    def _send(self, tid: int, wish: Wishes, topics: Sequence[tuple[Topic, int]]) -> bool:
-        """Send a message about some topics, each with its deadline, and return whether the service took it."""
-        parts, base, more = [], self._http.url.rstrip("/"), len(topics) - _MOST_LINES
-        for (number, does), until in topics[:_MOST_LINES]:
-            words = TASK_WORDS[does][1] if does in TASK_WORDS else _IF_REFUSED[does]
-            words = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
-            purpose, due = PURPOSE_OF.get(does), f"Deadline: {date(until)}\n" if until else ""
-            path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"
-            parts.append(f"{words}\n{due}{base}{path}")
-        title = parts[0].partition("\n")[0] if len(topics) == 1 else f"{len(topics)} things wait for you"
-        parts += [f"and {more} more\n{base}/"] * (more > 0)
-        url, text = self._context.services[wish.service], "\n\n".join(parts)
-        return send(url, wish.address, title, text, grid=self._http.title)
+def _may_send(reader: Reader, tid: int, wish: Wishes, told: Sent, now: int) -> bool:
+    """Return whether somebody still has these wishes and this knowledge, and no limit forbids a message."""
+    is_unchanged = WISHES.get(reader, tid) == wish and read_sent(reader, [tid])[tid] == told
+    is_allowed = wish.confirmed or has_allowance(reader, wish.address, now)
+    return is_unchanged and is_allowed and told.allows_message(wish, now)

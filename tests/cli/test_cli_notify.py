@@ -44,9 +44,12 @@ def test_a_trial_shows_whether_a_service_works(cli, mail, hooks):
     assert hooks.messages.get() == ("/to/alice", "Trial of Polaris")
     assert "must be an address of this service, such as @alice" in trial("hook").err
     assert "did you mean 'mail'?" in trial("mial").err
+    mail.is_away = True
+    assert "the server answered 451 try again later" in trial("mail").err
+    mail.is_away = False
     hooks.shutdown()
     hooks.server_close()
-    assert "hook did not take the message" in trial("hook:alice").err
+    assert "hook did not take the message: connection refused" in trial("hook:alice").err
     assert cli("serve", "--notify", "mail").status == 2
 
 
@@ -57,13 +60,16 @@ def test_a_server_tells_a_user_once_also_after_a_restart(cli, registered, serve,
     at = ("--connect", service.address, "--role", "user:bob", "--login", "bob")
     assert cli("user", "notify", "bob", *at).out == "bob gets no messages. Services of this server: mail, hook.\n"
     chosen = cli("user", "notify", "bob", "--service", "mail", "--address", "bob@example.org", "--about", "waits", *at)
-    assert chosen.out == "bob is told what waits: by mail, at bob@example.org.\n"
+    assert chosen.out.startswith("bob is told what waits: by mail, at bob@example.org.\n")
+    assert "once the address is confirmed" in chosen.out
+    command = mail.next()[2].partition("workloadmanager ")[2].splitlines()[0].split()
+    assert cli(*command, "--connect", service.address).out.endswith("gets messages by mail, at bob@example.org.\n")
     assert mail.next()[:2] == (["bob@example.org"], "Order 1: Agree to the order of the customer")
     assert service.stop() == 0
     service = serve("--config", "serve.toml")
     at = ("--connect", service.address, "--role", "user:carol", "--login", "carol")
     assert cli("user", "notify", "carol", "--service", "hook", "--address", "carol", *at).status == 0
-    assert hooks.messages.get(timeout=30) == ("/to/carol", "Order 1: Agree to the order of the customer")
+    assert hooks.messages.get(timeout=30) == ("/to/carol", "Confirm your address for Polaris")
     assert mail.is_empty()
     assert "give --service, or --stop alone" in cli("user", "notify", "carol", "--stop", "--about", "ends").err
     assert cli("user", "notify", "carol", "--stop", *at).out.startswith("carol gets no messages.")

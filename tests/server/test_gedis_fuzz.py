@@ -28,7 +28,7 @@ pytestmark = pytest.mark.slow
 
 MORE = int(os.environ.get("FUZZ", "1"))
 """How many times as much is tried: with more than once, always something else (``FUZZ=100 pytest …``)."""
-PLANTED = "planted-4c1d"
+PLANTED = "4c1d09b7" * 12  # as a sealed secret looks
 LITTLE_MORE = bytes(64)
 """Makes the reader decide whether what stands last can become a command."""
 FOLDERS = {str(Path(workloadmanager.__file__).parent), str(Path(__file__).parent), sys.prefix, str(Path.home())}

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 from receivers import serving_hooks, serving_mail
-from world import GUEST, OPERATOR, STRANGER, World, node, user
+from support.notifying import GRID, Grid, look
+from world import GUEST, OPERATOR, STRANGER, node, user
 
 import workloadmanager
 from workloadmanager.directory import url_for
@@ -15,33 +16,7 @@ from workloadmanager.errors import InputError
 from workloadmanager.server import Http
 from workloadmanager.server._notifier import Notifier  # what is behind the doorway, to look when the test wants it
 
-GRID = "https://grid.example/north"
 PAID, AGREE = "Confirm the payment of the customer", "Agree to the order of the customer"
-
-
-class Grid(World):
-    """A world whose people are notified."""
-
-    def notifier(self, **services):
-        """Return what a server with these services has to notify people."""
-        context = self.manager._runtime.context
-        context.services = services
-        return Notifier(context, Http(url=GRID, notify=services, title="North"))
-
-    def wish(self, person, service="mail", address="someone@example.org", about=()):
-        """Let somebody choose what to be told, and where."""
-        return self.call("users_set_notifications", tid=person.tid, service=service, address=address, about=list(about))
-
-
-def look(*notifiers):
-    """Let servers look at the same time, and wait until they have told everybody."""
-    looking = [threading.Thread(target=notifier.look) for notifier in notifiers]
-    for thread in looking:
-        thread.start()
-    for thread in looking:
-        thread.join()
-    for thread in [each for notifier in notifiers for each in notifier.threads.values()]:
-        thread.join()
 
 
 @pytest.mark.slow
@@ -131,7 +106,7 @@ def test_a_customer_is_told_what_fails_and_what_ends_soon(grid, mail):
     grid.clock.now += 600
     grid.report(f"{running.id}-1", grid.north)
     look(notifier)
-    assert mail.next()[1] == f"Order {unpaid.id}: It was declined, or not signed and paid in time"
+    assert mail.next()[1] == f"Order {unpaid.id}: It was not signed and paid in time"
     look(notifier)
     grid.report(f"{running.id}-1", grid.north, "error")
     grid.clock.now += 2700
@@ -236,9 +211,9 @@ def test_an_order_that_fails_while_messages_wait_is_told_later(grid, mail):
     mail.is_away = False
     grid.clock.now += 60
     look(notifier)
-    assert mail.next()[1] == f"Order {running.id}: Look at what failed"
+    assert mail.next()[1] == f"Order {declined.id}: The farmer declined it"
     assert not mail.is_empty()
-    assert mail.next()[1] == f"Order {declined.id}: It was declined, or not signed and paid in time"
+    assert mail.next()[1] == f"Order {running.id}: Look at what failed"
 
 
 def test_the_log_has_no_secret_of_a_url_with_a_mistake(caplog):

@@ -141,7 +141,7 @@ def test_lines_that_nobody_takes_are_left_out_and_counted():
 
 # Requests
 
-CANARY = "canary-4f1d9b7c2e8a6053"
+CANARY = "4f1d9b7c2e8a6053"
 SECRET = f"{CANARY}.operator"
 
 
@@ -161,7 +161,7 @@ def served(start, key):
     return serve
 
 
-def order(clock, secret=CANARY):
+def order(clock, secret=CANARY * 6):
     """A reservation with a secret in it."""
     zdb = {"workload_id": 1, "node_id": "node-1", "size": 5, "password": secret}
     data = {"zdbs": [zdb], "expiration_provisioning": clock() + 600, "expiration_reservation": clock() + 3600}
