@@ -174,6 +174,22 @@ def check_ssh_keys(keys: list[str], path: str) -> Iterator[Problem]:
             yield Problem(message, f"{path}[{position}]")
 
 
+_HEX = re.compile("(?:[0-9a-fA-F]{2})+")
+_SMALLEST_BOX = 96  # the hex digits that sealing adds to a text
+
+
+def is_open_secret(field: str, text: str, *, takes_filler: bool = True) -> bool:
+    """Return whether the text of a secret field is neither empty nor sealed, so that others could read it.
+
+    Programs fill secrets that nobody uses with hex such as ``00`` or ``abab``. With ``takes_filler``, these texts of
+    at most two different digits pass, except as a password.
+    """
+    if not _HEX.fullmatch(text):
+        return bool(text)
+    is_filler = takes_filler and field != "password" and len(set(text)) <= 2
+    return len(text) < _SMALLEST_BOX and not is_filler
+
+
 def check_private_keys(part: object, path: str) -> Iterator[Problem]:
     """Find the texts with a private key in a part of an order."""
     if isinstance(part, str) and _PRIVATE_KEY in part:

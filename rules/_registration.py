@@ -30,6 +30,10 @@ _LARGEST = {WorkloadKind.volume: 2**20, WorkloadKind.zdb: 2**20, WorkloadKind.ku
 
 _MOST = {"cpu": 1024, "memory": 2**24}  # the maximum of virtual cores, and of MiB of memory, of one container
 _UNSET = frozenset((0, NOT_SET))
+_NOT_SEALED = (
+    "is not sealed: others could read it, and the node could not; seal it to the node's key with signing.seal, "
+    "or leave it empty if the node has no key"
+)
 _NO_VOLUME_ID = (
     "is neither -<workload id>, for a volume of this reservation as in -3, "
     "nor <reservation id>-<workload id>, for one of another as in 12-3"
@@ -140,6 +144,9 @@ def _workload(
     for position, aggregator in enumerate(workload.stats_aggregator):
         if not formats.is_port(aggregator.port):
             yield formats.wrong_port(aggregator.port, f"{path}.stats_aggregator[{position}].port")
+    for field, text, place in _secrets_of(found):
+        if isinstance(text, str) and formats.is_open_secret(field, text):
+            yield Problem(_NOT_SEALED, f"{path}.{place}")
     if found.kind is WorkloadKind.container:
         yield from _container(workload, path, by_id, settings)
         yield from _capacity(workload.capacity, f"{path}.capacity")
@@ -147,6 +154,25 @@ def _workload(
         yield Problem(reason, f"{path}.size")
     if found.kind is WorkloadKind.kubernetes:
         yield from formats.check_ssh_keys(workload.ssh_keys, f"{path}.ssh_keys")
+
+
+def _secrets_of(found: Found) -> Iterator[tuple[str, object, str]]:
+    """Yield what only the node of a workload may read: the field, its value, and its path in the workload."""
+    workload = found.workload
+    for position, aggregator in enumerate(workload.stats_aggregator):
+        yield "secret", aggregator.secret, f"stats_aggregator[{position}].secret"
+    match found.kind:
+        case WorkloadKind.container:
+            for name, value in workload.secret_environment.items():
+                yield "secret_environment", value, f"secret_environment.{brief(name)}"
+        case WorkloadKind.network:
+            field = "wireguard_private_key_encrypted"
+            for position, resource in enumerate(workload.network_resources):
+                yield field, resource.wireguard_private_key_encrypted, f"network_resources[{position}].{field}"
+        case WorkloadKind.zdb:
+            yield "password", workload.password, "password"
+        case WorkloadKind.kubernetes:
+            yield "cluster_secret", workload.cluster_secret, "cluster_secret"
 
 
 def _nodes(found: Found, surroundings: KnownEntries, settings: Settings) -> Iterator[Problem]:

@@ -4,9 +4,10 @@ import time
 
 from workloadmanager import signing
 
-__all__ = ["CANARY", "NODE", "SECRET_PLACES", "exchanged", "settle", "with_canaries"]
+__all__ = ["CANARY", "NODE", "SEALED", "SECRET_PLACES", "exchanged", "settle", "with_canaries"]
 
-CANARY = "canary"
+CANARY = "ca9a41e5"  # hex, as sealed fields take nothing else
+SEALED = CANARY * 12
 NODE = "node-1"
 CUSTOMER = signing.Key(bytes([1]) * 32)
 
@@ -36,15 +37,15 @@ def with_canaries():
         "node_id": NODE,
         "flist": "https://hub.example/shop.flist",
         "hub_url": "zdb://hub.example:9900",
-        "environment": {"TOKEN": "canary-environment"},
-        "secret_environment": {"PASSWORD": "canary-sealed"},
-        "stats_aggregator": [{"addr": "192.0.2.1", "port": 80, "secret": "canary-aggregator"}],
+        "environment": {"TOKEN": f"{CANARY}-environment"},
+        "secret_environment": {"PASSWORD": f"{SEALED}00"},
+        "stats_aggregator": [{"addr": "192.0.2.1", "port": 80, "secret": f"{SEALED}01"}],
         "network_connection": [{"network_id": "net", "ipaddress": "10.10.1.5"}],
     }
     resource = {
         "node_id": NODE,
         "iprange": "10.10.1.0/24",
-        "wireguard_private_key_encrypted": "canary-wireguard",
+        "wireguard_private_key_encrypted": f"{SEALED}02",
         "wireguard_public_key": "G14Nz0BYAd8aCJ5rHioPp+PuNawOpqlhuCf4R0SThB4=",
         "wireguard_listen_port": 3333,
     }
@@ -55,8 +56,8 @@ def with_canaries():
         "data_reservation": {
             "containers": [container],
             "networks": [network],
-            "zdbs": [{"workload_id": 3, "node_id": NODE, "size": 1, "password": "canary-zdb"}],
-            "kubernetes": [{**machine, "cluster_secret": "canary-cluster"}],
+            "zdbs": [{"workload_id": 3, "node_id": NODE, "size": 1, "password": f"{SEALED}03"}],
+            "kubernetes": [{**machine, "cluster_secret": f"{SEALED}04"}],
             "expiration_provisioning": now + 600,
             "expiration_reservation": now + 3600,
         },

@@ -14,11 +14,11 @@ from workloadmanager.server import Gedis, logging_to
 from workloadmanager.server.gedis._commands import COMMANDS  # all that is answered without an actor
 
 from ..server.hosting import Client, command, write_gates
-from .canaries import CANARY, SECRET_PLACES, exchanged, settle, with_canaries
+from .canaries import CANARY, SEALED, SECRET_PLACES, exchanged, settle, with_canaries
 
-OPERATOR = "canary-operator-secret-0123456789"
+OPERATOR = f"{CANARY}-operator-secret-0123456789"
 WORKLOADS = "tfgrid.workloads.workload_manager"
-WRONG_TYPES = ("canary-as-text", ["canary-in-list"], {"canary-name": ["canary-in-object"]}, 4242424242)
+WRONG_TYPES = (f"{CANARY}-as-text", [f"{CANARY}-in-list"], {f"{CANARY}-name": [f"{CANARY}-in-object"]}, 4242424242)
 
 
 @pytest.fixture(scope="module")
@@ -68,9 +68,9 @@ def made(manager):
 
 def test_who_asks_for_the_data_gets_it(made):
     """Attributes, plain data and JSON are complete: masks are for the eye, and change nothing."""
-    assert made.data_reservation.zdbs[0].password == "canary-zdb"  # noqa: S105 - what was asked for
-    assert to_dict(made)["data_reservation"]["containers"][0]["environment"] == {"TOKEN": "canary-environment"}
-    assert to_json(made).count("canary-cluster") == 2  # in the data, and in its text
+    assert made.data_reservation.zdbs[0].password == f"{SEALED}03"
+    assert to_dict(made)["data_reservation"]["containers"][0]["environment"] == {"TOKEN": f"{CANARY}-environment"}
+    assert to_json(made).count(f"{SEALED}04") == 2  # in the data, and in its text
 
 
 def test_no_object_shows_a_secret(manager, made):
@@ -86,7 +86,7 @@ def test_no_object_shows_a_secret(manager, made):
         assert CANARY not in rendered(each)
     assert "'TOKEN': ********" in repr(made)
     assert "password=********" in repr(made)
-    assert workload.content["environment"] == {"TOKEN": "canary-environment"}
+    assert workload.content["environment"] == {"TOKEN": f"{CANARY}-environment"}
 
 
 @pytest.mark.parametrize("place", SECRET_PLACES, ids=lambda place: place[-1])
@@ -94,21 +94,19 @@ def test_no_sentence_about_a_wrong_secret_quotes_it(manager, client, place):
     """Whatever is there in its place, the mistake has its path and says what it should be, and no more."""
     for value in WRONG_TYPES:
         wrong = exchanged(place, value)
-        if isinstance(value, str) and place[-1] not in ("environment", "secret_environment"):
-            continue  # a text is what these take
         with pytest.raises(InputError) as caught:
             manager.reservation_register(reservation=wrong)
         told = json.dumps(caught.value.as_dict()) + repr(caught.value)
         told += str(ask(client, f"{WORKLOADS}.reservation_register", json.dumps({"reservation": wrong})))
         assert place[-1] in told
-        assert CANARY not in told.replace("canary-name", "")  # the name of a variable is none
+        assert CANARY not in told.replace(f"{CANARY}-name", "")  # the name of a variable is none
         assert "4242424242" not in told
 
 
 def test_no_sentence_about_what_is_beside_a_secret_quotes_it(manager, client):
     """A misspelled field, a missing one, and a payload that is cut short or of another form."""
     wrong = with_canaries()
-    wrong["data_reservation"]["containers"][0]["envirnment"] = {"TOKEN": "canary-misspelled"}
+    wrong["data_reservation"]["containers"][0]["envirnment"] = {"TOKEN": f"{CANARY}-misspelled"}
     wrong["data_reservation"]["zdbs"][0]["size"] = "many"
     wrong["data_reservation"]["kubernetes"][0]["node_id"] = "nowhere"
     texts = [json.dumps({"reservation": wrong}), json.dumps({"reservation": json.dumps(wrong)})]
@@ -140,6 +138,6 @@ def test_an_actor_that_dies_takes_what_it_was_told_along(client, log):
     """The reply says that there was a fault and the log where; what was sent is in neither."""
     text = json.dumps({"word": "die", "times": 1})
     assert CANARY not in str(ask(client, "test.gates.hold", text))
-    told = ask(client, "test.gates.pass_on", json.dumps({"word": "canary-word", "times": "canary-times"}))
-    assert "canary-word" not in str(told)
+    told = ask(client, "test.gates.pass_on", json.dumps({"word": f"{CANARY}-word", "times": f"{CANARY}-times"}))
+    assert f"{CANARY}-word" not in str(told)
     assert "hold" in log()

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from ..attacks.canaries import CANARY, SECRET_PLACES, exchanged, with_canaries
+from ..attacks.canaries import CANARY, SEALED, SECRET_PLACES, exchanged, with_canaries
 from .conftest import NODE
 
 FOR_PEOPLE = (
@@ -32,7 +32,7 @@ def on_the_grid(reservation):
 
 
 def as_text(reservation):
-    """Return a reservation with the text that is signed, in which the command line looks for no open secrets."""
+    """Return a reservation with the text that is signed."""
     return {"customer_tid": reservation["customer_tid"], "json": json.dumps(reservation["data_reservation"])}
 
 
@@ -55,14 +55,14 @@ def test_no_command_for_people_shows_a_secret(cli):
 @pytest.mark.usefixtures("kept")
 def test_the_prompt_keeps_what_it_does_not_show(cli):
     asked = "wm.reservation_get(reservation_id=1).data_reservation.zdbs[0].password"
-    assert cli("shell", "-c", asked).out == "'canary-zdb'\n"
+    assert cli("shell", "-c", asked).out == f"'{SEALED}03'\n"
 
 
 @pytest.mark.usefixtures("kept")
 def test_a_program_gets_everything(cli):
     data = cli("reservation", "get", "1", "--json").document["data_reservation"]
-    assert data["containers"][0]["environment"] == {"TOKEN": "canary-environment"}
-    assert data["kubernetes"][0]["cluster_secret"] == "canary-cluster"  # noqa: S105 - what was asked for
+    assert data["containers"][0]["environment"] == {"TOKEN": f"{CANARY}-environment"}
+    assert data["kubernetes"][0]["cluster_secret"] == f"{SEALED}04"
 
 
 def test_an_archive_and_a_backup_have_everything_and_are_for_their_owner(cli, kept):
