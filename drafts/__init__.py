@@ -3,12 +3,13 @@
 The command line makes them on the customer's computer, and the dashboard on the server.
 """
 
-from ._draft import Draft, default_image, draft_of, farms_with_room, is_silent
+from ._draft import Draft, draft_of
 from ._file import DATA_MODEL, NAMED, OPTIONS, RESERVATION
 from ._filling import DATA, PAYING, complete
 from ._images import Logins, check_images
 from ._names import farm_of, gwid_of, node_of, user_of
 from ._network import make_network
+from ._nodes import default_image, farms_with_room, is_silent
 from ._options import files_in
 from ._order import Order, Sources
 from ._syntax import format_of, write_order_text

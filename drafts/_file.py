@@ -14,9 +14,9 @@ from ..errors import InputError, NotFound, PermissionDenied, Problem, printable
 from ..models import UNITS
 from ..rules import WorkloadOptions
 from ..schema import SECRET_FIELDS, Property, Schema, closest
-from ._draft import Manager
 from ._filling import DATA
 from ._names import node_of, user_of
+from ._nodes import Manager
 from ._options import folded
 from ._syntax import read_order_text
 from ._variables import variables_in

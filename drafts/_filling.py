@@ -8,8 +8,8 @@ from typing import Any
 
 from ..errors import InputError, NotFound, Problem
 from ..schema import NOT_SET, Registry, near_miss, to_dict
-from ._draft import Manager
 from ._names import gwid_of
+from ._nodes import Manager
 
 DATA = "data_reservation"
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import Problem, WorkloadManagerError
 from ..rules import RegistryLogin, image_form, may_pull_from, registry_of
-from ._draft import FoundNode, Manager
 from ._filling import DATA
+from ._nodes import FoundNode, Manager
 from ._options import WrittenOptions
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from typing import Any
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..rules import format_gwid, options_of
 from ..schema import near_miss
-from ._draft import Manager
+from ._nodes import Manager
 
 _MAX_DIGITS = 10
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import base64
 import secrets
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
 from itertools import islice
 from typing import Any, NamedTuple
@@ -24,7 +24,8 @@ from ..signing import seal
 PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"))
 """The ranges for networks. The second is only used if the first is full, as Docker often uses parts of it."""
 MOST_NODES = 250
-PORTS = range(2000, 9000)
+PORTS = (range(2000, 9000), range(9000, 32768))
+"""The ports of WireGuard. The second range is only used if the first is full; it ends where Linux picks its own."""
 LOCAL_RANGES = (*PRIVATE, *map(ip_network, ("192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7")))
 """The addresses of local networks, and those behind the NAT of a provider."""
 LOCAL_NAMES = (".local", ".lan", ".home", ".internal", ".arpa")
@@ -95,11 +96,13 @@ def make_network(
     nodes: Sequence[NodeEntry],
     *,
     taken: Iterable[str] = (),
+    ports: Mapping[str, Collection[int]] | None = None,
     with_access: bool = True,
     computer: str = "",
 ) -> Network:
     """Make a network over nodes; its range overlaps none that is taken.
 
+    It avoids the ports that a node reports, and those that ``ports`` has for its id.
     With access, the customer's own computer is a peer, if it can reach a node. If it has a public key already, its
     private key is left out of the configuration.
     """
@@ -107,7 +110,7 @@ def make_network(
         raise InputError(f"a network has at most {MOST_NODES} nodes, this one {len(nodes)}")
     reach = _free_range(taken)
     _, *subnets = reach.subnets(new_prefix=24)
-    ends = _ends_of(nodes, subnets)
+    ends = _ends_of(nodes, subnets, ports or {})
     open_ends = [end for end in ends if end.public_key and (end.ipv4 or end.ipv6)]
     hub = next(iter(sorted(open_ends, key=lambda end: not end.ipv4)), None)
     everyone, access, private_endpoint = [*ends], "", ""
@@ -157,7 +160,17 @@ def _free_range(taken: Iterable[str]) -> IPv4Network:
     raise Conflict("your other networks leave no private range for a new one; delete one that is not needed")
 
 
-def _ends_of(nodes: Sequence[NodeEntry], subnets: Iterable[IPv4Network]) -> list[_End]:
+def _free_port(node_id: str, taken: set[int]) -> int:
+    """Return a free port. It is random, as a range is."""
+    for ports in PORTS:
+        if free := [port for port in ports if port not in taken]:
+            return secrets.choice(free)
+    raise Conflict(f"node {node_id} has no free port for a network; use another node", next_step="node list")
+
+
+def _ends_of(
+    nodes: Sequence[NodeEntry], subnets: Iterable[IPv4Network], ports: Mapping[str, Collection[int]]
+) -> list[_End]:
     """Make the nodes' ends: their keys, ports that nobody uses, and their addresses.
 
     Private addresses only count if no node has another one: then all are in one local network, or on one machine.
@@ -167,7 +180,7 @@ def _ends_of(nodes: Sequence[NodeEntry], subnets: Iterable[IPv4Network]) -> list
         hosts = [list(_hosts([node.address])) for node in nodes]
     ends, used = list[_End](), set[int]()
     for node, subnet, found in zip(nodes, subnets, hosts, strict=False):
-        port = secrets.choice(sorted({*PORTS}.difference(node.wg_ports, used)))
+        port = _free_port(node.node_id, {*node.wg_ports, *ports.get(node.node_id, ()), *used})
         used.add(port)  # several nodes can be on one machine
         private_key, public_key = _new_keys()
         hidden = sealed(node, private_key)

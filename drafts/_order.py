@@ -10,10 +10,10 @@ from typing import Any
 
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..rules import LIVE
-from ._draft import Manager
 from ._file import MOMENTS, OrderFile
 from ._filling import DATA, PAYING, complete, mount_by_name
 from ._images import Logins, check_images
+from ._nodes import Manager
 from ._options import ReadFile, no_files
 from ._placing import lacks_network, lacks_nodes, place
 from ._sealing import Secrets

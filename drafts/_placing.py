@@ -1,6 +1,6 @@
 """Gives a hand-written order what nobody can write by hand: a node with room, and a network with its keys."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from typing import Any
@@ -8,7 +8,8 @@ from typing import Any
 from ..errors import NotFound
 from ..rules import Room, container_room, image_form
 from ..schema import NOT_SET
-from ._draft import Draft, Manager, choose_nodes, disk_type, network_for, remarks_on
+from ._draft import Draft, network_for, remarks_on
+from ._nodes import Manager, Place, choose_nodes, place_on, remarks_on_places
 from ._options import WrittenOptions
 from ._wish import MACHINE, Part, Wish
 
@@ -37,21 +38,20 @@ def place(manager: Manager, tid: int, written: Fields, whole: Fields, options: O
     ``whole`` is the same data with its defaults. Of the wish, only nodes, network and access count.
     """
     data = deepcopy(dict(written))
-    if lacks_nodes(data):
-        _put_on_node(manager, data, _part(data, whole, options), wish)
+    remarks = _put_on_node(manager, data, whole, options, wish) if lacks_nodes(data) else []
     if not lacks_network(written):
-        return Draft(data, "", [])
+        return Draft(data, "", remarks)
     nodes = []
     for node_id in dict.fromkeys(filter(None, (each.get("node_id") for each in _outside(data)))):
         with suppress(NotFound):  # which the registration reports, with all other mistakes
             nodes.append(manager.directory.get_node(node_id))
     if not nodes:
-        return Draft(data, "", [])
+        return Draft(data, "", remarks)
     network = network_for(manager, tid, nodes, wish)
     data.pop("networks", None)  # it comes last, so that the other workloads keep their ids
     names = manager.directory.names_of([node.node_id for node in nodes])
-    remarks = remarks_on(nodes, network, names, with_access=wish.with_access)
-    return Draft({**data, "networks": [network.fields]}, network.access, list(remarks))
+    remarks += remarks_on(nodes, network, names, with_access=wish.with_access)
+    return Draft({**data, "networks": [network.fields]}, network.access, remarks)
 
 
 def _outside(data: Fields) -> list[Fields]:
@@ -60,44 +60,58 @@ def _outside(data: Fields) -> list[Fields]:
     return [each for each in workloads if not (each.get("network_connection") or each.get("network_id"))]
 
 
-def _put_on_node(manager: Manager, data: dict[str, Any], part: Part, wish: Wish) -> None:
+def _put_on_node(manager: Manager, data: dict[str, Any], whole: Fields, options: OptionsAt, wish: Wish) -> list[str]:
     """Put all workloads without a node on one: that of the wish, the only one of the order, or the best.
 
-    If the order names several nodes, they stay without one, and the registration says so.
+    If the order names several nodes, they stay without one, and the registration says so. Return remarks on the place.
     """
     lists = [data.get(kind) or () for kind in _KINDS]
     lists += [network.get("network_resources") or () for network in data.get("networks") or ()]
     named = {each["node_id"] for parts in lists for each in parts if each.get("node_id")}
+    part, places = _part(data, whole, options), list[Place]()
     if wish.nodes or not named:
-        named = {choose_nodes(manager, wish, [part])[0].node_id}
-    if len(named) > 1:
-        return
-    (node_id,), kind_of_disk = named, "HDD"
-    with suppress(NotFound):
-        kind_of_disk = disk_type(manager.directory.get_node(node_id))
+        places = choose_nodes(manager, wish, [part])
+    elif len(named) > 1:
+        return []
+    else:
+        with suppress(NotFound):  # which the registration reports
+            places = [place_on(manager, min(named), part)]
+    node_id, types = (places[0].node.node_id, iter(places[0].types)) if places else (min(named), iter(()))
+    for kind, position, complete in _without_node(whole):
+        workload = data[kind][position]
+        workload["node_id"] = node_id
+        if _takes_any_disk(kind, workload, complete):
+            chosen = next(types, "HDD")
+            workload[_DISK_TYPES[kind]] = chosen if kind == "volumes" else chosen.lower()
+    is_remarkable = any(each.is_slower or each.is_unsure for each in places)
+    return remarks_on_places(places, manager.directory.names_of([node_id])) if is_remarkable else []
+
+
+def _without_node(whole: Fields) -> Iterator[tuple[str, int, Fields]]:
+    """Yield the workloads that name no node, each after its list and its position there."""
     for kind in _KINDS:
-        for workload in data.get(kind) or ():
-            if not workload.get("node_id"):
-                workload["node_id"] = node_id
-                if kind in _DISK_TYPES and workload.get(_DISK_TYPES[kind]) is None:
-                    workload[_DISK_TYPES[kind]] = kind_of_disk if kind == "volumes" else kind_of_disk.lower()
+        yield from ((kind, position, each) for position, each in enumerate(whole[kind]) if not each["node_id"])
+
+
+def _takes_any_disk(kind: str, written: Fields, complete: Fields) -> bool:
+    """Tell whether a workload has a disk of a valid size, and leaves its type open."""
+    return kind in _DISK_TYPES and written.get(_DISK_TYPES[kind]) is None and 0 < complete["size"] < NOT_SET
 
 
 def _part(written: Fields, whole: Fields, options: OptionsAt) -> Part:
     """Return what the workloads without a node need together."""
-    room, needs, containers = Room(), {"network"} if _outside(written) else set[str](), 0
-    for kind, name in _KINDS.items():
-        workloads: Sequence[Fields] = whole[kind]
-        for position, workload in enumerate(workloads):
-            if workload["node_id"]:
-                continue
-            own = options.get((kind, position))
-            needs |= {name, "options"} if own else {name}
-            if kind == "containers":
-                room = room.plus(container_room(workload["capacity"], own.public.get("millicores", 0) if own else 0))
-                needs |= {image_form(workload["flist"])} if workload["flist"] else set()
-                needs |= {"networks"} if len(workload["network_connection"]) > 1 else set()
-                containers += 1
-            elif 0 < workload["size"] < NOT_SET:
-                room = room.plus(MACHINE if kind == "kubernetes" else Room(ssd=1), workload["size"])
-    return Part(room, frozenset(needs), containers)
+    room, needs, containers, disks = Room(), {"network"} if _outside(written) else set[str](), 0, []
+    for kind, position, workload in _without_node(whole):
+        own = options.get((kind, position))
+        needs |= {_KINDS[kind], "options"} if own else {_KINDS[kind]}
+        if kind == "containers":
+            room = room.plus(container_room(workload["capacity"], own.public.get("millicores", 0) if own else 0))
+            needs |= {image_form(workload["flist"])} if workload["flist"] else set()
+            needs |= {"networks"} if len(workload["network_connection"]) > 1 else set()
+            containers += 1
+        elif _takes_any_disk(kind, written[kind][position], workload):
+            disks.append(workload["size"])
+        elif 0 < workload["size"] < NOT_SET:
+            one = MACHINE if kind == "kubernetes" else Room(ssd=1) if workload[_DISK_TYPES[kind]] else Room(hdd=1)
+            room = room.plus(one, workload["size"])
+    return Part(room, frozenset(needs), containers, tuple(disks))

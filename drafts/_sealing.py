@@ -10,9 +10,9 @@ import msgspec
 from ..errors import InputError, NotFound, Problem
 from ..rules import RegistryLogin, WorkloadOptions, node_key, read_options, unseal_options
 from ..signing import seal
-from ._draft import Manager
 from ._file import OrderFile
 from ._filling import DATA
+from ._nodes import Manager
 from ._options import ReadFile, WrittenOptions, read_written_options
 from ._variables import interpolate, variables_in
 

@@ -20,9 +20,10 @@ _SSH_KEY = re.compile(r"(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( |$)")
 class Part(NamedTuple):
     """Workloads that have to be on one node."""
 
-    room: Room
+    room: Room  # without the disks below
     needs: frozenset[str]  # what the node has to offer, as in `OFFERS`
     containers: int = 0  # how many of them are containers, whose roots take disk, too
+    disks: tuple[int, ...] = ()  # the GiB of each disk that can be SSD or HDD
 
 
 @dataclass(kw_only=True)
@@ -41,8 +42,8 @@ class Container:
         kinds = ["container", "network", *(["volume"] if self.mounts else ())]
         kinds += [image_form(self.image)] if self.image else []
         kinds += ["options"] if self.cpu % 1 else []
-        room = Room(cpu=self.cpu, memory=self.memory, ssd=sum(size for size, _ in self.mounts))
-        return Part(room, frozenset(kinds), containers=1)
+        disks = tuple(size for size, _ in self.mounts)
+        return Part(Room(cpu=self.cpu, memory=self.memory), frozenset(kinds), containers=1, disks=disks)
 
 
 @dataclass(kw_only=True)
@@ -70,8 +71,8 @@ class Wish:
         """Return the parts in the order in which the draft has them."""
         return [
             *(each.part() for each in self.containers),
-            *(Part(Room(ssd=size), frozenset({"volume"})) for size in self.disks),
-            *(Part(Room(ssd=size), frozenset({"zdb", "network"})) for size in self.zdbs),
+            *(Part(Room(), frozenset({"volume"}), disks=(size,)) for size in self.disks),
+            *(Part(Room(), frozenset({"zdb", "network"}), disks=(size,)) for size in self.zdbs),
             *[Part(MACHINE, frozenset({"kubernetes", "network"}))] * self.machines,
         ]
 

@@ -359,7 +359,6 @@ def test_the_node_is_one_that_offers_what_is_wanted(new, served):
     [
         ("--node office --kubernetes 1 --ssh-key id.pub", "office does not offer kubernetes machines"),
         (f"--node office --container {FLIST}", "office does not offer flists"),
-        ("--node home --container nginx", "home does not offer images such as nginx:stable"),
         ("--node new", "new is not approved: its farmer does it with workloadmanager node approve new"),
         ("--country XX", "no node in XX is approved"),
     ],
@@ -373,6 +372,24 @@ def test_what_a_node_lacks_is_said_before_it_is_ordered(cli, folder, served, opt
     served.nodes_edit(node_id=newcomer.node_id, name="new")
     finished = cli("reservation", "new", "shop.yaml", "--customer", "alice", "--yes", *options.split())
     assert (finished.status, said in finished.err) == (1, True), finished.err
+
+
+@pytest.mark.usefixtures("grid")
+@pytest.mark.parametrize("named", [(), ("--node", "home")])
+def test_a_node_that_was_only_added_takes_an_image_with_a_warning(cli, named):
+    made = cli("reservation", "new", "shop.yaml", "--customer", "alice", "--yes", "--container", "nginx", *named)
+    assert (made.status, "has not said that it runs images" in made.out) == (0, True)
+    assert cli("reservation", "register", "shop.yaml").status == 0
+
+
+@pytest.mark.usefixtures("grid")
+def test_a_node_that_reports_no_offer_gets_an_image_only_by_name(cli, new, served):
+    """It is probably one of 2019, which would fail after the payment."""
+    for node in served.directory.list_nodes():
+        served.nodes_update_total_capacity(node_id=node.node_id, resource={"cru": 4, "mru": 8, "sru": 100})
+    refused = cli("reservation", "new", "shop.yaml", "--customer", "alice", "--yes", "--container", "nginx")
+    assert (refused.status, "without saying so, name it" in refused.err) == (1, True)
+    assert new("--container", "nginx", "--node", "home")["containers"][0]["node_id"] == "home"
 
 
 @pytest.mark.usefixtures("grid")

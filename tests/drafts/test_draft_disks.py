@@ -2,7 +2,10 @@
 
 import pytest
 
-from workloadmanager.drafts import Wish, draft_of
+from workloadmanager.drafts import Container, Wish, draft_of, farms_with_room
+from workloadmanager.errors import Unavailable
+
+from .conftest import HEAD, NODE, OTHER
 
 
 @pytest.mark.parametrize(("disks", "kind"), [({"hru": 50}, "HDD"), ({"sru": 50}, "SSD"), ({"hru": 9, "sru": 9}, "SSD")])
@@ -11,3 +14,38 @@ def test_disks_are_on_ssd_unless_the_node_has_none(own, disks, kind):
         own.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 1, "mru": 1, **disks})
     data = draft_of(own.manager, own.alice.tid, Wish(disks=[2], zdbs=[3])).data
     assert (data["volumes"][0]["type"], data["zdbs"][0]["disk_type"]) == (kind, kind.lower())
+
+
+@pytest.fixture
+def mixed(grid):
+    """A grid whose node has a small SSD beside large hard disks."""
+    resource = {"cru": 8, "mru": 32, "hru": 4000, "sru": 50}
+    grid.manager.nodes_update_total_capacity(node_id=NODE.node_id, resource=resource)
+    return grid
+
+
+@pytest.mark.parametrize("nodes", [[], ["north"]])
+def test_what_the_ssd_has_no_room_for_is_on_the_hard_disk_with_a_remark(mixed, nodes):
+    shop = Container(image="docker://docker.io/library/nginx:1", mounts=[(10, "/db"), (500, "/archive")])
+    draft = draft_of(mixed.manager, 1, Wish(containers=[shop], disks=[30, 30], zdbs=[600], nodes=nodes))
+    assert [each["type"] for each in draft.data["volumes"]] == ["SSD", "HDD", "SSD", "HDD"]
+    assert draft.data["zdbs"][0]["disk_type"] == "hdd"
+    assert draft.remarks[0] == "500 GiB are on a hard disk, as the SSD of north has no room for them."
+
+
+def test_a_node_with_room_on_ssd_comes_first(mixed):
+    mixed.add_node(OTHER, "south", ssd=501)
+    (volume,) = draft_of(mixed.manager, 1, Wish(disks=[500])).data["volumes"]
+    assert (volume["node_id"], volume["type"]) == (OTHER.node_id, "SSD")
+
+
+def test_the_room_for_a_price_has_the_kind_of_disk_that_is_ordered(mixed):
+    ((_, room),) = farms_with_room(mixed.manager, Wish(disks=[500]))[1]
+    assert (room.hdd, room.ssd) == (500, 0)
+
+
+def test_a_file_gets_hard_disks_too_and_keeps_the_types_that_it_names(mixed):
+    text = f"{HEAD}volumes: [{{size: 10}}, {{size: 500}}, {{size: 900, type: HDD}}, {{size: 5, type: HDD}}]"
+    assert [str(each.type) for each in mixed.register(text).data.volumes] == ["SSD", "HDD", "HDD", "HDD"]
+    with pytest.raises(Unavailable, match="40 GiB of SSD or 2595 GiB of hard disk"):
+        mixed.register(f"{HEAD}volumes: [{{size: 500, type: SSD}}]")
