@@ -22,6 +22,7 @@ _LONGEST_PATH = 107  # the most bytes that the path of a Unix socket has on Linu
 _EXAMPLES = "tcp://127.0.0.1:8901, tcp://[::1]:8901, tls://grid.example:8901 or unix:///run/workloadmanager.sock"
 _HTTP_EXAMPLES = "127.0.0.1:8900, http://[::1]:8900 or https://grid.example:8900"
 _HTTP_URL = re.compile(r"(?:(?P<scheme>https?)://)?(?P<rest>[^@/]+:[0-9]+)/?", re.IGNORECASE)
+_DASHBOARD = re.compile(r"http(?P<tls>s?)://(?P<host>[^/?#]+?)(:[0-9]+)?([/?#].*)?", re.IGNORECASE)
 _URL = re.compile(r"(?P<scheme>tcp|tls|unix)://(?:(?P<user>[^@/]*)@)?(?P<rest>.*)", re.DOTALL | re.IGNORECASE)
 _HOST_AND_PORT = re.compile(r"(?:\[(?P<literal>[^\[\]]*)\]|(?P<name>[^\[\]:/]*))(?::(?P<port>[0-9]{1,5}))?/?")
 _NAME = re.compile(
@@ -71,6 +72,15 @@ def parse_address(text: str, *, path: str = "") -> Address:
             raise InputError(message, path=path)
         return Address(scheme, path=rest, role=role, secret=secret)
     return Address(scheme, *_host_and_port(rest, path), role=role, secret=secret)
+
+
+def server_beside(text: str) -> str:
+    """Return ``tls://HOST`` for ``https://HOST/…``, a page of a dashboard. Other addresses stay as they are.
+
+    Commands use the default port of the same host, and ``tcp://`` if the page is not encrypted.
+    """
+    found = _DASHBOARD.fullmatch(text.strip())
+    return f"{'tls' if found['tls'] else 'tcp'}://{found['host']}:{DEFAULT_PORT}" if found else text
 
 
 def parse_http_address(text: str, *, path: str = "") -> Address:

@@ -52,8 +52,8 @@ class Misuse(WorkloadManagerError):
 STORE = "The folder of the store, or the address of a database; by default WORKLOADMANAGER_STORE, or your own store."
 SET = "A setting of the workload manager, as unknown_nodes=declared; can be repeated."
 KEYS = "The folder of your key files; by default WORKLOADMANAGER_KEYS, or the one in your user data."
-CONNECT = """Use the server at this address, as tcp://127.0.0.1:8901; by default WORKLOADMANAGER_CONNECT.
-A secret for logging in is read from WORKLOADMANAGER_SECRET."""
+CONNECT = """Use the server at this address, as tcp://127.0.0.1:8901, or at that of its dashboard; by default
+WORKLOADMANAGER_CONNECT. A secret for logging in is read from WORKLOADMANAGER_SECRET."""
 ROLE = "Log in as operator, node:NODE or user:USER; by default WORKLOADMANAGER_ROLE."
 LOGIN = "Log in with this key of yours; by default WORKLOADMANAGER_LOGIN."
 
@@ -241,6 +241,7 @@ class Command(_Common, TyperCommand):
             if problem := _wrong_form(ctx) or _wrong_place(ctx):
                 ctx.fail(problem)
             super().invoke(ctx)
+            ctx.update_login()
         except WorkloadManagerError as error:
             if error.advice:
                 error.message = error.message.replace(error.advice, error.next_step)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from shlex import quote
-from typing import BinaryIO, TypedDict
+from typing import BinaryIO, NotRequired, TypedDict
 
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
 from ..private_files import is_open_to_others, new_private_file, replace_private_file
@@ -92,6 +92,7 @@ class Grid(TypedDict):
     connect: str
     role: str
     login: str
+    identity: NotRequired[str]  # the role as the server names it, with an id, which outlasts a change of name
 
 
 class Logins(TypedDict):

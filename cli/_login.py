@@ -3,8 +3,11 @@
 import os
 import re
 import shlex
+from collections.abc import Mapping
+from contextlib import suppress
+from itertools import chain, count
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Literal
 
 import typer
 from typer import Argument, Option
@@ -14,10 +17,8 @@ from ._command import NO_SETTINGS, REFUSED, command
 from ._files import Grid, Logins, read_logins, write_logins
 from ._lazy import address, bcdb, schema
 from ._session import Session
-from ._text import Column
+from ._text import Column, Look
 
-WEBSITE = re.compile(r"http(s?)://([^/@]+?)(:[0-9]+)?(/.*)?\Z", re.IGNORECASE)
-"""The address of a dashboard. Commands use the default port of the same host."""
 HOW = "login ADDRESS --user NAME --key KEY"
 
 COLUMNS = (
@@ -44,6 +45,7 @@ Every = Annotated[bool, Option("--all", help="Forget all logins, even if their f
     "https://grid.example --user alice --key alice",
     "tls://grid.example:8901 --operator --key admin --name home",
     "home",
+    "home --name house",
     shared=("keys", "as_json"),
 )
 def log_in(
@@ -58,54 +60,82 @@ def log_in(
 ) -> None:
     """Log in at a server, which commands use from then on.
 
-    With the name of an earlier login, commands use that one again; without anything, all logins are listed. Secrets
-    and passphrases are not stored. Shared options and variables, such as --store and WORKLOADMANAGER_STORE, win.
+    With the name of an earlier login, commands use that one again, and --name or --key changes it. Without anything,
+    all logins are listed. Secrets and passphrases are not stored. Shared options and variables, such as --store and
+    WORKLOADMANAGER_STORE, win.
     """
     logins = read_logins(session.logins)
     grids = logins["grids"]
     roles = [role for role in (user and f"user:{user}", node and f"node:{node}", operator and "operator") if role]
     if len(roles) > 1:
         raise InputError("log in as a user, as a node or as the operator: give only one of these options")
-    is_new = bool(roles or key or name)
-    if not grid and is_new:
+    if not grid and (roles or key or name):
         raise InputError("name the server, as https://grid.example")
-    if key and not roles:
-        raise InputError("say whose key it is, with --user, --node or --operator", path="--key")
     if not grid:
         rows = [{"name": each, "current": each == logins["current"], **about} for each, about in grids.items()]
         session.rows({"logins": rows}, rows, columns=COLUMNS, empty="There are no logins yet.", next_step=HOW)
         return
     if "://" not in grid:
         _require(grid, logins)
-    if is_new or grid not in grids:
+    if key and not (roles or (grid in grids and grids[grid]["role"])):
+        raise InputError("say whose key it is, with --user, --node or --operator", path="--key")
+    if grid in grids and not roles:
+        login, name = _with_key(session, grids.pop(grid), key), name or grid
+    else:
         login = _try(session, grids[grid]["connect"] if grid in grids else grid, "".join(roles), key)
-        grid = name or re.sub(r"^\w+://|:8901$", "", login["connect"])
-        grids[grid] = login
-    logins["current"] = grid
+        name = name or _name_for(login, grids)
+    replaced = grids.get(name)
+    grids[name], logins["current"] = login, name
     write_logins(session.logins, logins)
-    session.said({"name": grid, **grids[grid]}, f"Commands now use {_described(grid, grids[grid])}.")
+    session.said({"name": name, **login}, f"Commands now use {_described(name, login)}.")
+    if replaced and not _is_same(replaced, login):
+        session.note(f"It replaces {_described(name, replaced)}.", Look.WARNING)
     for variable in ("WORKLOADMANAGER_STORE", "WORKLOADMANAGER_CONNECT"):
         if os.environ.get(variable):
             session.note(f"But {variable} is set, and wins: unset {variable}")
 
 
+def _with_key(session: Session, login: Grid, key: str) -> Grid:
+    """Return a stored login with another key, if one is given and the server takes it."""
+    if not key:
+        return login
+    return {**_try(session, login["connect"], login.get("identity", login["role"]), key), "role": login["role"]}
+
+
+def _name_for(login: Grid, grids: Mapping[str, Grid]) -> str:
+    """Return the default name of a login: its host, or ``fred@host`` if somebody else's login has that name."""
+    host = re.sub(r"^\w+://|:8901$", "", login["connect"])
+    own = f"{login['role'].rpartition(':')[2] or 'guest'}@{host}"
+    names = chain((host, own), (f"{own}-{number}" for number in count(2)))
+    return next(name for name in names if name not in grids or _is_same(grids[name], login))
+
+
+def _is_same(one: Grid, other: Grid) -> bool:
+    """Tell whether two logins are those of one person at one server."""
+    field: Literal["identity", "role"] = "identity" if "identity" in one and "identity" in other else "role"
+    return (one["connect"], one.get(field)) == (other["connect"], other.get(field))
+
+
 def _try(session: Session, server: str, role: str, key: str) -> Grid:
     """Log in at a server, and return what repeats it. Variables give what is not typed, as in every command."""
-    server = WEBSITE.sub(lambda found: f"{'tls' if found[1] else 'tcp'}://{found[2]}", server)
+    server = address.server_beside(server)
     place = address.parse_address(server)
     if "/" in key or (key and "keys" in session.obj):  # later commands run in other folders, without --keys
         key = str((Path(key).expanduser() if "/" in key else session.keyring().path(key)).absolute())
     typed = {"connect": server, "role": role or place.role, "login": key}
     session.obj |= {name: value for name, value in typed.items() if value}
     try:
-        _ = session.client.role
+        identity = session.client.role
     except PermissionDenied as error:  # a server does not tell whether the user or the key is unknown
         kind, _, user = role.partition(":")
         if kind == "user" and key and not user.isdecimal():
             joining = shlex.join(("user", "add", user, "--key", key, "--connect", str(place)))
             error.add_note(f"If you are new there: workloadmanager {printable(joining)}")
         raise
-    return _options(session, str(place))
+    login = _options(session, str(place))
+    if login["role"]:
+        login["identity"] = identity
+    return login
 
 
 def _options(session: Session, server: str) -> Grid:
@@ -131,11 +161,25 @@ def who_am_i(session: Session) -> None:
         role = session.client.role
     except WorkloadManagerError as error:
         problem = error.message
+    if session.grid.get("role"):
+        login["role"] = _stored_role(session, role)
     outcome = f"This fails: {problem}" if problem else f"The server agrees: your role is {role}."
     name = session.grid.get("name", "")
     session.said({"name": name, **login, "server": role, "problem": problem}, f"{_described(name, login)}. {outcome}")
     if problem:
         raise typer.Exit(REFUSED)
+
+
+def _stored_role(session: Session, identity: str) -> str:
+    """Return the role of the stored login, with the name that its user has now. The login keeps that name."""
+    logins = read_logins(session.logins)
+    login, (kind, _, tid) = logins["grids"][logins["current"]], identity.partition(":")
+    if kind == "user" and login["role"] != identity:
+        with suppress(WorkloadManagerError, OSError):  # then it shows the earlier name
+            if (role := f"user:{session.client.phonebook.get(int(tid)).name}") != login["role"]:
+                login["role"], login["identity"] = role, identity
+                write_logins(session.logins, logins)
+    return login["role"]
 
 
 @command("logout", "", "home", "--all", shared=("as_json",))

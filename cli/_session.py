@@ -15,15 +15,18 @@ from typing import TYPE_CHECKING, Any, cast
 import typer
 
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
-from ._files import read_logins, read_private
+from ._files import read_logins, read_private, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, signing
 from ._text import Column, Look, Record, csv_text, describe, is_terminal, json_text, on_screen, paint, repeated, table
 
 if TYPE_CHECKING:
     from ._key_files import KeyFile, Keyring
 
+FIRST = frozenset({"user add"})
+"""The commands whose `Session.manager` creates a missing store. All others need a user, so the place is mistyped."""
+
 READING = frozenset({"list", "get", "show", "find", "watch", "logs", "attention"})
-"""The commands that only read."""
+"""The verbs that only read. They find the user's own store empty until a first command creates it."""
 
 REMOTE = ("connect", "role", "login")
 """The shared options for a server, which `workloadmanager login` stores."""
@@ -67,14 +70,16 @@ class Session(typer.Context):
         if any(self._given(name) is not None for name in ("store", "connect")):
             return {}
         logins = read_logins(self.logins)
-        found = {"name": logins["current"], **logins["grids"].get(logins["current"], {})}
+        found: dict[str, Any] = {"name": logins["current"], **logins["grids"].get(logins["current"], {})}
+        found["role"] = found.pop("identity", "") or found.get("role")
         other = any(self._given(name) for name in ("role", "login", "secret"))
         return {name: str(text) for name, text in found.items() if text and not (other and name in ("role", "login"))}
 
     @property
     def server(self) -> str | None:
         """The address of the server; None if the store is opened here."""
-        return None if "store" in self.obj and "connect" not in self.obj else self.option("connect")
+        given = None if "store" in self.obj and "connect" not in self.obj else self.option("connect")
+        return given and address.server_beside(given)
 
     def settings(self) -> dict[str, Any]:
         """Return the settings by their names, as `workloadmanager.start` takes them, or refuse all that are wrong."""
@@ -97,9 +102,14 @@ class Session(typer.Context):
         """
         if self.server is not None:
             return cast("host.WorkloadManager", self.client)
-        given = self.option("store")
-        place = self._existing_place() if given is not None and self.info_name in READING else given
-        return self.with_resource(launcher.start(path=place, packages=None, **self.settings()))
+        settings = self.settings()
+        if self.command_path.partition(" ")[2] in FIRST:
+            place = self.place()
+        elif self.option("store") is None and self.info_name in READING and not bcdb.store_exists(self.place()):
+            place = ":memory:"
+        else:
+            place = self._existing_place()
+        return self.with_resource(launcher.start(path=place, packages=None, **settings))
 
     @cached_property
     def client(self) -> client.Client:
@@ -111,6 +121,17 @@ class Session(typer.Context):
         key = self.key(login) if login else None
         secret = None if key is not None or named.secret else os.environ.get("WORKLOADMANAGER_SECRET") or None
         return self.with_resource(client.connect(str(self.server), secret=secret, role=role, key=key))
+
+    def update_login(self) -> None:
+        """Give the stored login its identity, if it has none and the command has just used it."""
+        if "client" not in vars(self) or not self.grid.get("role"):
+            return
+        with suppress(WorkloadManagerError, OSError):  # the next command tries again
+            logins = read_logins(self.logins)
+            login = logins["grids"][logins["current"]]
+            if "identity" not in login and self.logins.stat().st_uid == os.geteuid():  # not under sudo
+                login["identity"] = self.client.role
+                write_logins(self.logins, logins)
 
     def ask_as_person(self, call: str, **arguments: object) -> Record:
         """Make a call with the login at a server, or else as the operator, who can open the store."""

@@ -1,5 +1,7 @@
 """Logging in once for all later commands."""
 
+import json
+
 import pytest
 
 import workloadmanager
@@ -115,6 +117,10 @@ def test_the_address_of_the_dashboard_is_enough(cli, monkeypatch):
     address = "tcp://127.83.1.77:8901"  # no other program listens at this address of the local machine
     with workloadmanager.start(":memory:", gedis=Gedis(listen=address), packages=None):
         assert cli("login", "http://127.83.1.77:8900/orders", "--json").document["connect"] == address
+        assert cli("logout").status == 0
+        for page in ("http://127.83.1.77:8900", "HTTP://127.83.1.77/reservations?state=pay"):
+            assert cli("whoami", "--connect", page, "--json").document["connect"] == address
+            assert cli("user", "list", "--connect", page).status == 0
 
 
 @pytest.mark.parametrize(
@@ -140,3 +146,47 @@ def test_a_file_that_others_can_read_is_refused(alice, folder):
     stored = folder / "config/workloadmanager/logins.json"
     stored.chmod(0o644)
     assert f"chmod 600 {stored}" in alice("user", "list").err
+
+
+def logins_of(cli):
+    return {each["name"]: (each["role"], each["login"]) for each in cli("login", "--json").document["logins"]}
+
+
+def test_a_second_person_at_a_server_gets_a_login_of_her_own(alice, running):
+    host = running.removeprefix("tcp://")
+    for user in ("bob", "carol", "carol", "2"):
+        assert alice("login", running, "--user", user, "--key", "carol" if user == "carol" else "bob").status == 0
+    assert logins_of(alice) == {
+        "home": ("user:alice", "alice"),
+        host: ("user:2", "bob"),
+        f"carol@{host}": ("user:carol", "carol"),
+    }
+
+
+def test_a_login_that_takes_the_name_of_another_one_says_so(alice, running):
+    finished = alice("login", running, "--user", "bob", "--key", "bob", "--name", "home")
+    assert f"It replaces home ({running}), as user:alice." in finished.out
+
+
+def test_a_login_keeps_its_user_under_another_name_and_with_another_key(alice, keys):
+    assert alice("login", "home", "--name", "house").status == 0
+    assert logins_of(alice) == {"house": ("user:alice", "alice")}
+    assert alice("login", "house", "--key", "bob").status == 1
+    assert alice("login", "house", "--key", str(keys / "alice.key")).status == 0
+    assert logins_of(alice) == {"house": ("user:alice", str(keys / "alice.key"))}
+    assert alice("whoami", "--json").document["server"] == "user:1"
+
+
+@pytest.mark.parametrize("made_by", ["this version", "an earlier one"])
+def test_a_login_outlasts_the_name_of_its_user(grid, cli, monkeypatch, made_by):
+    monkeypatch.delenv("WORKLOADMANAGER_STORE")
+    with answering(grid / "store") as manager:
+        assert cli("login", manager.addresses[0], "--user", "alice", "--key", "alice", "--name", "home").status == 0
+        if made_by == "an earlier one":
+            login = {"connect": manager.addresses[0], "role": "user:alice", "login": "alice"}
+            stored = grid / "config/workloadmanager/logins.json"
+            stored.write_text(json.dumps({"current": "home", "grids": {"home": login}}))
+        assert cli("user", "edit", "alice", "--name", "alicia", "--sign-with", "alice").status == 0
+        known = cli("whoami", "--json").document
+    assert (known["role"], known["server"]) == ("user:alicia", "user:1")
+    assert logins_of(cli) == {"home": ("user:alicia", "alice")}

@@ -112,7 +112,7 @@ def test_an_empty_path_is_no_default(cli, line):
 
 def test_without_any_store_the_users_own_is_used(cli, folder, monkeypatch):
     monkeypatch.delenv("WORKLOADMANAGER_STORE")
-    assert cli("user", "list").status == 0
+    assert cli("user", "add", "alice", "--no-passphrase").status == 0
     assert (folder / "data" / "workloadmanager" / "bcdb").is_dir()
     (folder / "file").write_text("no store")
     assert cli("--store", "file", "user", "list").err.count("\n") == 1
@@ -342,21 +342,6 @@ def test_an_address_in_the_place_of_a_command_is_shown_without_its_password(cli)
     for following in ("doctor", "doctr", "user list"):
         refused = cli("postgresql://grid:secret@db/grid", *following.split())
         assert "'postgresql://grid:***@db/grid'; see workloadmanager --help" in refused.err
-
-
-@pytest.mark.parametrize(
-    "command", ["reservation list", "reservation get 1", "node find", "user show alice", "attention"]
-)
-def test_who_only_reads_is_refused_at_a_place_without_a_store(cli, folder, monkeypatch, command):
-    (folder / "empty").mkdir()
-    for place in ("stroe", "empty"):
-        refused = cli(*command.split(), "--store", place)
-        assert refused.status == 1
-        assert f"there is no store at {place}; name another one with --store" in refused.err
-        monkeypatch.setenv("WORKLOADMANAGER_STORE", place)
-        assert f"there is no store at {place}; name another one" in cli(*command.split()).err
-    assert sorted(path.name for path in folder.glob("*/*.mdb")) == []
-    assert not (folder / "stroe").exists()
 
 
 def test_several_values_in_one_option_are_refused_with_the_way_out(cli):
