@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import StrEnum
 from inspect import Parameter, signature
@@ -113,14 +113,25 @@ def _announce(session: Session, ready: server.Ready) -> None:
     document |= {name: found for name, found in (("http", http), ("metrics", list(ready.metrics))) if found}
     lines = [paint(Look.HEADING, f"Serving {printable(ready.store)}")]
     lines += (f"  {paint(Look.NAME, printable(place))}  {paint(Look.DIM, how)}" for place, how, _ in ready.described())
-    first = min((_reached(address) for address, _ in ready.addresses), key=lambda each: EASIEST.index(each.scheme))
-    lines += (
-        f"{paint(Look.DIM, 'Next')}  redis-cli {_redis_cli(first)} {TRY}",
-        f"      workloadmanager reservation list --connect {first}",
-        *(f"      curl {_reached(address)}/api/v2/reservations" for address, _ in ready.http[:1]),
-        f"{paint(Look.DIM, 'Stop')}  Ctrl-C, or kill {os.getpid()}",
-    )
+    first, *more = _first_steps(ready)
+    lines += (f"{paint(Look.DIM, 'Next')}  {first}", *(f"      {each}" for each in more))
+    lines.append(f"{paint(Look.DIM, 'Stop')}  Ctrl-C, or kill {os.getpid()}")
     session.result(document, "\n".join(lines))
+
+
+def _first_steps(ready: server.Ready) -> Iterator[str]:
+    """Yield commands that work at the easiest address. If all are closed, they begin with a login."""
+    easiest, is_open = min(ready.addresses, key=lambda each: (not each[1], EASIEST.index(each[0].scheme)))
+    first = _reached(easiest)
+    if is_open:
+        yield f"redis-cli {_redis_cli(first)} {TRY}"
+        yield f"workloadmanager reservation list --connect {shlex.quote(str(first))}"
+    else:
+        yield f"workloadmanager user add NAME --connect {shlex.quote(str(first))}"
+        yield f"workloadmanager login {shlex.quote(str(first))} --user NAME --key NAME"
+        yield "workloadmanager reservation list"
+    for web, is_open in sorted(ready.http, key=lambda each: not each[1])[:1]:
+        yield f"curl {_reached(web)}/api/v2/reservations" if is_open else f"or in a browser: {_reached(web)}"
 
 
 def _reached(address: address.Address) -> address.Address:

@@ -7,9 +7,13 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import time
+from itertools import takewhile
 
 import pytest
+
+from .conftest import COMMAND
 
 TEXT = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (DEBUG|INFO|WARNING|ERROR) +[\w.]+: .+")
 
@@ -254,3 +258,19 @@ def test_a_secret_is_shown_once_or_as_a_line_of_the_file(cli):
     assert re.fullmatch(r"[0-9a-f]{64}\n", cli("key", "secret").out)
     assert re.fullmatch(r'"node:n-1" = "[0-9a-f]{64}"\n', cli("key", "secret", "node:n-1").out)
     assert cli("key", "secret", "root").status == 1
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("ctrl_c")
+def test_what_to_type_next_works_at_a_closed_server(cli, folder, monkeypatch):
+    arguments = ("serve", "--closed", "--store", ":memory:", "--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0")
+    with subprocess.Popen([*COMMAND, *arguments], stdout=subprocess.PIPE, text=True, cwd=folder) as server:
+        try:
+            said = "".join(takewhile(lambda line: not line.startswith("Stop"), server.stdout))
+            monkeypatch.delenv("WORKLOADMANAGER_STORE")
+            monkeypatch.setenv("WORKLOADMANAGER_PASSPHRASE", "correct horse battery staple")
+            lines = re.findall(r" workloadmanager (.*)", said)
+            assert [cli(*line.replace("NAME", "olga").split()).err for line in lines] == ["", "", ""]
+            assert ("curl" in said, "redis-cli" in said) == (False, False)
+        finally:
+            server.terminate()
