@@ -51,6 +51,8 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
         return f"<Client of {self._address} as {who}{'' if self._close.alive else ', closed'}>"
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - it never returns; the calls are set on the class
+        if name == "actors":
+            raise AttributeError("the actors run in the server; their calls are methods here, as reservation_list()")
         public = [each for each in dir(self) if not each.startswith("_")]
         raise AttributeError(f'there is no call "{name}"{near_miss(name, public)}')
 

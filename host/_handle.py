@@ -43,6 +43,43 @@ def call_method(name: str, actor_class: ActorClass) -> Callable[..., Any]:
     return method
 
 
+class _Actors(Mapping[str, ActorRef]):
+    """The actors by name. As in a 3Bot, a call is also an attribute, here and below ``workload_manager``."""
+
+    def __init__(self, manager: "WorkloadManager", references: Mapping[str, ActorRef]) -> None:
+        self._manager, self._references = manager, references
+
+    def __getitem__(self, name: str) -> ActorRef:
+        try:
+            return self._references[name]
+        except KeyError:
+            raise KeyError(self._unknown(name)) from None
+
+    def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - a method, or this object
+        if name == "workload_manager":
+            return self
+        if name.startswith("_"):
+            raise AttributeError(name)
+        if name not in self._references:
+            raise AttributeError(self._unknown(name))
+        return getattr(self._manager, name)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._references)
+
+    def __len__(self) -> int:
+        return len(self._references)
+
+    def __dir__(self) -> Iterator[str]:
+        return iter({*super().__dir__(), *self})
+
+    def __repr__(self) -> str:
+        return repr(self._references)
+
+    def _unknown(self, name: object) -> str:
+        return f'there is no call "{name}"{near_miss(str(name), self) or "; list(wm.actors) has all"}'
+
+
 class WorkloadManager:
     """A running workload manager, made by `start`. End it with a ``with`` block, or by `stop`.
 
@@ -83,8 +120,11 @@ class WorkloadManager:
 
     @property
     def actors(self) -> Mapping[str, ActorRef]:
-        """The Pykka references of the actors, by the name of their call, also after a restart."""
-        return self._runtime.supervisor.actors
+        """The Pykka references of the actors, by the name of their call, also after a restart.
+
+        ``actors.reservation_list`` is the method of that call.
+        """
+        return _Actors(self, self._runtime.supervisor.actors)
 
     @property
     def addresses(self) -> tuple[str, ...]:

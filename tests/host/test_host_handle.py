@@ -116,6 +116,17 @@ def test_the_actors_are_those_of_pykka(world):
     assert set(manager.actors) == {*CALLS, *DIRECTORY_CALLS, *PHONEBOOK_CALLS}
 
 
+def test_calls_are_attributes_of_the_actors_as_in_a_3bot(world):
+    actors = world.manager.actors
+    assert actors.reservation_list().reservations == actors.workload_manager.reservations_list().reservations == []
+    assert "reservation_list" in dir(actors)
+    with pytest.raises(AttributeError, match=r"did you mean .reservation_list."):
+        _ = actors.reservation_lst
+    with pytest.raises(KeyError, match=r"did you mean .+reservation_list"):
+        _ = actors["reservation_lst"]
+    assert ("reservation_lst" in actors, actors.get("reservation_lst")) == (False, None)
+
+
 def test_a_call_to_an_actor_that_is_away_is_unavailable(start, ask):
     """It says that it comes back by itself; whoever asks the old reference is told too. So it is after a stop."""
     manager = start()
