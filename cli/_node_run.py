@@ -252,16 +252,20 @@ def _range(text: str) -> IPv6Network | None:
 
 
 def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.WorkloadManager:
-    """Return the session's manager if it can speak for nodes, or else a client that logs in with the node's key."""
+    """Return the manager on the store, or a client that is logged in as the node: only its own polls show it alive.
+
+    Who else is logged in, or a guest at an open server, adds the node first, so that it needs no approval.
+    """
     manager, role = session.manager, "host" if session.server is None else "stranger"
     with suppress(Unavailable):  # a server that does not answer may want a login
         role = getattr(manager, "role", role)
-    if role.startswith("user:"):
+    if role == "host" or role.startswith("node:"):
+        return manager
+    if role != "stranger":
         with suppress(PermissionDenied):  # only its farmer can add and approve it; otherwise it adds itself, and waits
             manager.directory.add_node(node_id=key.node_id, farm_id=drafts.farm_of(manager, farm))
-            manager.directory.approve_node(key.node_id)
-    elif role != "stranger":
-        return manager
+            if role.startswith("user:"):
+                manager.directory.approve_node(key.node_id)
     session.client.close()
     own = client.connect(str(session.server), role=f"node:{key.node_id}", key=key)
     return cast("host.WorkloadManager", session.with_resource(own))
