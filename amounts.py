@@ -31,6 +31,7 @@ _LENGTHS = {
     "y yr year": 365 * _A_DAY,
 }
 _UNITS = {name: seconds for names, seconds in _LENGTHS.items() for name in names.split()}
+_UNITS |= {f"{name}s": seconds for name, seconds in _UNITS.items() if len(name) > 1}  # ms is no plural
 _PART = re.compile(r"([0-9]{1,10})\s*([a-z]+)(?:\s+and\b|\s*,)?\s*")
 _MONTHS = [name.lower() for name in month_name[1:]]
 _TIME = r"(?:(?:\s*,|\s+at|t)?\s*(?P<hour>[0-9]{1,2}):(?P<minute>[0-9]{2})(?::(?P<second>[0-9]{2}))?\s*(?:z|utc|gmt)?)?"
@@ -82,7 +83,7 @@ def bytes_in(text: str) -> int:
 def seconds_in(text: str) -> float:
     """Return the seconds of a short interval, as ``1m30s`` or ``500ms``. A number without a unit is in seconds."""
     words = re.sub(r"^[0-9.]+$", r"\g<0>s", text.strip().lower())
-    parts = [(n, _SHORT_UNITS.get(unit, _UNITS.get(unit.removesuffix("s")))) for n, unit in _INTERVAL.findall(words)]
+    parts = [(n, _SHORT_UNITS.get(unit)) for n, unit in _INTERVAL.findall(words)]
     if not parts or _INTERVAL.sub("", words) or not all(length for _, length in parts):
         raise InputError(f'"{printable(text)}" is not a duration; examples: 30s, 1m30s, 500ms')
     return round(sum(float(number) * (length or 0) for number, length in parts), 6)
@@ -144,7 +145,7 @@ def duration_in(text: str) -> int | None:
         count, unit = part.groups()
         if unit == "m" and length != _HOUR:
             raise _ambiguous(text, f"{count} minutes", f"{count} months")
-        length = _UNITS.get(unit, _UNITS.get(unit.removesuffix("s"), 0))
+        length = _UNITS.get(unit, 0)
         if not length:
             return None
         seconds += int(count) * length

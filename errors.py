@@ -12,10 +12,23 @@ _LONGEST = 600  # characters of a message, which can quote what was sent
 
 
 def printable(text: str) -> str:
-    """Return a text with escapes for all characters that cannot be printed, or sent as UTF-8."""
+    """Return a text with escapes for all characters that cannot be printed, or sent as UTF-8.
+
+    The joiners inside of words stay, as Persian and Sinhala are spelled with them.
+    """
     if text.isprintable():
         return text
-    return "".join(c if c.isprintable() else c.encode("unicode_escape", "surrogatepass").decode() for c in text)
+    return "".join(
+        c if c.isprintable() or _joins_letters(text, at) else c.encode("unicode_escape", "surrogatepass").decode()
+        for at, c in enumerate(text)
+    )
+
+
+def _joins_letters(text: str, at: int) -> bool:
+    """Tell whether a character is a zero-width joiner or non-joiner between letters of a script that uses them."""
+    if text[at] not in "\u200c\u200d" or not 0 < at < len(text) - 1:
+        return False
+    return all("\u0600" <= each <= "\u0dff" and each.isprintable() for each in (text[at - 1], text[at + 1]))
 
 
 def in_words(error: BaseException) -> str:

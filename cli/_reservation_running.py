@@ -224,11 +224,11 @@ def _follow(
         if reservation.next_action not in (rules.LIVE if wanted == {RUNNING} else rules.OPEN):
             ways = " or ".join(sorted(wanted))
             raise Conflict(f"reservation {reservation_id} ended as {state} and cannot reach {ways}", next_step=look)
-        if monotonic() + every > deadline:
+        if (left := deadline - monotonic()) <= 0:
             waits = f" ({printable(reply.status.summary)})" if status else ""
             message = f"reservation {reservation_id} {is_in(state)} after {timeout:g} s{waits}"
             raise Unavailable(f"{message}; try again with a longer --timeout", next_step=look)
-        sleep(every)
+        sleep(min(every, left))
 
 
 def _failure(reservation_id: int, failed: Sequence[Record], *, in_one_line: bool) -> Conflict:

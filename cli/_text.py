@@ -63,8 +63,14 @@ def is_unicode(stream: TextIO) -> bool:
 
 
 def json_text(document: object, stream: TextIO) -> str:
-    """Return plain data, with objects of a schema in it, as one line of JSON that a stream takes."""
-    return json.dumps(document, ensure_ascii=not is_unicode(stream), default=lambda each: schema.to_dict(each))
+    """Return plain data, with objects of a schema in it, as one line of JSON that a stream takes.
+
+    Characters that a terminal would obey or hide are escapes, which programs read as the same text.
+    """
+    text = json.dumps(document, ensure_ascii=not is_unicode(stream), default=lambda each: schema.to_dict(each))
+    if text.isprintable():
+        return text
+    return text.translate({ord(each): json.dumps(each)[1:-1] for each in set(text) if not each.isprintable()})
 
 
 def on_screen(text: str) -> str:

@@ -79,3 +79,9 @@ def test_what_does_not_print_is_told_as_its_escape():
     for error in (InputError(problem.message, path="a\nb"), InputError.of([problem])):
         assert str(error).isprintable()
         assert (error.message, error.path) == (r"there is no table [\x1b[31m\t]", r"a\nb")
+
+
+def test_joiners_are_shown_only_inside_of_words_that_are_spelled_with_them():
+    persian, sinhala = "\u0639\u0644\u06cc\u200c\u0631\u0636\u0627", "\u0dc1\u0dca\u200d\u0dbb\u0dd3"
+    assert InputError(f"{persian} {sinhala}").message == f"{persian} {sinhala}"
+    assert InputError("fr\u200ded\u200c").message == r"fr\u200ded\u200c"

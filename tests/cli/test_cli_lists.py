@@ -39,3 +39,14 @@ def test_a_spreadsheet_gets_full_values_and_no_formula(rows, cli):
         assert cli("user", "add", name, "--public-key", ALICE.public_key).status == 0
     assert cli("user", "list", "--csv").out.startswith("\ufefftid,name,public key\n")  # Excel needs this mark
     assert [row["name"] for row in rows("user", "list")] == ["'=1+1", "'@home", "José, Ángel"]
+
+
+@pytest.mark.usefixtures("deployed", "served")
+def test_no_form_of_output_has_characters_that_a_terminal_obeys(cli):
+    message = "größer \x9b31m \u202e \x7f \u2028 \U000e0041"
+    assert cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", message).status == 0
+    for line in ("reservation get 1", "reservation get 1 --json", "reservation list --json", "workload list --csv"):
+        shown = cli(*line.split()).out.removeprefix("\ufeff")
+        assert ("größer" in shown, shown.replace("\n", "").isprintable()) == (True, True), line
+    assert cli("reservation", "get", "1", "--json").document["results"][0]["message"] == message
+    assert cli("reservation", "watch", "1", "--until", "running", "--json").err.strip().isprintable()

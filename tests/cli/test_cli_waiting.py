@@ -29,6 +29,7 @@ def meanwhile(monkeypatch):
 
         monkeypatch.setattr("workloadmanager.cli._reservation_running.sleep", pause)
         monkeypatch.setattr("workloadmanager.cli._reservation_running.monotonic", lambda: clock[0])
+        return clock
 
     return plan
 
@@ -73,6 +74,15 @@ def test_who_waits_too_long_is_told_who_has_to_act(cli, order, meanwhile):
     finished = cli(*REGISTER, "--timeout", "600", stdin=order)
     assert finished.status == 1
     assert "is in pay after 600 s (waits for farmer to confirm payment, " in finished.err
+
+
+@pytest.mark.usefixtures("deployed", "served")
+def test_a_watch_that_looks_seldom_waits_until_its_timeout_and_looks_once_more(cli, meanwhile, on_another_terminal):
+    watch = ("reservation", "watch", "1", "--until", "running", "--timeout", "30", "--every", "60")
+    clock = meanwhile()
+    assert (cli(*watch).status, clock) == (1, [30])
+    meanwhile(lambda: on_another_terminal("workload", "result", "1-1", "--state", "ok", "--key", "node"))
+    assert cli(*watch).status == 0
 
 
 @pytest.mark.usefixtures("deployed", "served")
