@@ -37,6 +37,11 @@ def _metrics_of(checked: Any) -> object:  # noqa: ANN401
     return next((address for address in checked.http.addresses if address.path), None)
 
 
+def _is_cut_short(case: Any, farmer: int, end: int, place: int = -1) -> bool:  # noqa: ANN401
+    until, lost = min(end, case.terms.stopped.get(farmer, end)), case.terms.lost
+    return any(lost[node_id][0] < until and place < lost[node_id][1] for node_id in case.nodes_of(farmer) & lost.keys())
+
+
 _NO_COUNTS = property(lambda _: SimpleNamespace(keys=0, documents=0))
 _UNCOUNTED = "nothing: reads are not counted any more"
 _NOT_LATE = "nothing: all index rows are written at once"
@@ -51,6 +56,7 @@ _MEMBERS: Mapping[str, Mapping[str, tuple[str, object]]] = {
         "decode_lazy": ("Schema.decode", lambda self, data: self.decode(data)),
         "convert_plain": ("Schema.convert", _convert_plain),
     },
+    "Case": {"is_cut_short": ("refunds_of", _is_cut_short)},
     "Row": {
         "guard": ("Row.when", property(lambda row: row.when)),
         "permit": ("Row.when", property(lambda row: lambda case, event: row.when(case, event, 0))),

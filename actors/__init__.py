@@ -9,6 +9,7 @@ import sys
 from ..models.documents import Farm, Node, User
 from ..released import Letter, Stored, Together, answer_here, old_class, once_together
 from . import clock_confirm, reading_calls, reporting_calls, reservation_register, reservations_attention, signing_calls
+from ._accepting import accept_waiting as accept_waiting  # for the directory alone
 from ._access import (
     HOST,
     Access,
@@ -29,20 +30,24 @@ from ._access import (
 from ._access import read_call as read_call  # "as" marks what is for the server alone
 from ._call import CallActor, call_of
 from ._call import calls_in as calls_in  # for the directory alone
-from ._changes import expire_due
+from ._changes import HOLD_RELEASED, expire_due
 from ._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from ._documents import Documents, History
 from ._lost_nodes import give_up_node as give_up_node  # for the directory alone
+from ._lost_nodes import offline_nodes
 from ._meters import ELSEWHERE, Happened, Meter, Meters, RateLimit
 from ._meters import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
 from ._reading import Page, check_numbers, reserved_on_nodes, reserved_rooms
 from ._reading import catch_up as catch_up  # for the server alone
 from ._reading import current_tasks as current_tasks
+from ._reading import reading as reading  # for the directory alone
 from ._repeats import LONGEST_KEY as LONGEST_KEY  # for the server alone
 from ._room import forget_rooms
 from ._runtime import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
+from ._status import payments_for
 from ._tasks import Tasks as Tasks  # for the server alone
 from ._tasks import payments_of as payments_of
+from ._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone
 from .clock_confirm import clock_warning
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
 
@@ -53,7 +58,7 @@ __all__ += ["sees_queues", "sees_secrets", "takes_part", "with_visible_results"]
 # What they work with:
 __all__ += ["ELSEWHERE", "Context", "Directory", "Documents", "Farm", "Happened", "History", "ManyNodes", "ManyUsers"]
 __all__ += ["Meter", "Meters", "Node", "Phonebook", "RateLimit", "User", "clock_warning", "expire_due"]
-__all__ += ["forget_rooms", "reserved_on_nodes", "reserved_rooms"]
+__all__ += ["HOLD_RELEASED", "forget_rooms", "offline_nodes", "payments_for", "reserved_on_nodes", "reserved_rooms"]
 # The runtime:
 __all__ += ["Actor", "ActorStopped", "AsyncReply", "ErrorDetails", "Inbox", "Reply", "ask_async", "ask_into"]
 # Released names:

@@ -8,7 +8,7 @@ import msgspec
 
 from ..bcdb import Record
 from ..errors import InputError, Internal
-from ..rules import Case, NextAction, Options, Placement, Progress, Reservation, ResultState, Terms, next_deadline
+from ..rules import Case, NextAction, Options, Placement, Progress, Reservation, ResultState, Terms, next_due
 from ..schema import Registry, Schema
 from ._access import add_replies
 
@@ -103,7 +103,7 @@ class Documents:
             state=int(reservation.next_action),
             epoch=reservation.epoch,
             customer_tid=reservation.customer_tid,
-            deadline=next_deadline(case),
+            deadline=next_due(case),
             node_ids=tuple(dict.fromkeys(placement.node_id for placement in case.placements)),
             body=_encode(_body_of(case, stored)),
         )

@@ -13,7 +13,7 @@ from hashlib import blake2b
 import msgspec
 
 from ..bcdb import Filter, Key, Reader, Transaction
-from ..errors import Conflict, Problem
+from ..errors import Problem
 from ..rules import Case, NextAction, Reservation, continued_networks
 from ._context import Context
 
@@ -88,21 +88,6 @@ def take_held(transaction: Transaction, reservation_id: int, holders: Holders) -
         transaction.put_document(HELD, hold.key, _encode([*[each.reservation.id for each in cases], reservation_id]))
 
 
-def take_if_signed(context: Context, transaction: Transaction, before: Case, after: Case, now: int) -> None:
-    """Let a reservation that was registered without a signature hold its names and ports, if it is signed now.
-
-    Raises:
-        Conflict: others have taken one since the registration.
-    """
-    if before.state != NextAction.create or after.state not in _HOLDING:
-        return
-    holders = find_holders(context, transaction, after.reservation, now)
-    if taken := check_held(after.reservation, holders, {}):
-        reasons = "; ".join(each.message for each in taken)
-        raise Conflict(f"reservation {after.reservation.id} has to be registered again with a change: {reasons}")
-    take_held(transaction, after.reservation.id, holders)
-
-
 @lru_cache(4096)
 def _digest(*what: object) -> str:
     """Return a digest for a key, as names and node ids are too long for one."""
@@ -125,11 +110,11 @@ def _holds_of(reservation: Reservation) -> list[Hold]:
 
 
 def _holder(context: Context, reader: Reader, reservation_id: int, hold: Hold, now: int) -> Case | None:
-    """Return a reservation that took something, or None if it is over, or all nodes have deleted the network."""
+    """Return a reservation that took something, or None if it holds nothing, or has no such network left."""
     record = reader.get(reservation_id)
     if not record or record.state not in _HOLDING or (record.state in _UNPAID and record.deadline <= now):
         return None  # the deadline may not be applied yet
-    if (case := context.documents.readable(record)) is None:
+    if (case := context.documents.readable(record)) is None or not case.holds:
         return None
     present = {each.workload_id for each in case.not_yet_deleted()}
     held = {each.key for each in _holds_of(case.reservation) if each.workload_id in present}

@@ -1,18 +1,28 @@
-"""Nodes that are given up, and those that poll again (``docs/extending.md``, "Nodes that are gone")."""
+"""Nodes that are offline, given up, or back (``docs/extending.md``, "Nodes that are gone")."""
 
+from collections.abc import Collection
 from contextlib import suppress
+from functools import partial
 
 from ..bcdb import Filter, Transaction
-from ..errors import Conflict, Overloaded, Unavailable
+from ..errors import Conflict, Internal, Overloaded, Unavailable
 from ..rules import OPEN, NodeFound, NodeLost
-from ._changes import Cause, change_one, in_parts, missing_owners
+from ._changes import Cause, change_one, in_parts
 from ._context import Context
 
-_LOST = "node_lost"  # the collection with an empty document for each node that was given up, and has not polled since
+OFFLINE_AFTER = 3 * 3600
+"""The seconds without a poll after which a node counts as offline. Polls are stored only once an hour."""
+_LOST = "node_lost"  # the collection with an empty document for each node that was given up, and is not back
+
+
+def offline_nodes(context: Context, node_ids: Collection[str]) -> dict[str, int]:
+    """Return those of some nodes that have stopped polling, each with when it was last heard of."""
+    before = context.clock() - OFFLINE_AFTER
+    return {node_id: seen for node_id, seen in context.last_polls(node_ids).items() if seen < before}
 
 
 def give_up_node(context: Context, node_id: str, who: str) -> None:
-    """Wait no longer for a node, in all its reservations, until it polls again."""
+    """Wait no longer for a node, in all its reservations, until it is back."""
 
     def mark(transaction: Transaction) -> None:
         transaction.put_document(_LOST, node_id, b"")
@@ -22,11 +32,17 @@ def give_up_node(context: Context, node_id: str, who: str) -> None:
     context.store.write(mark)  # again, as it may have polled meanwhile
 
 
-def hear_of_node(context: Context, node_id: str) -> None:
-    """Store that a node polls. It is called at its first poll, and then once an hour."""
+def hear_of_node(context: Context, node_id: str, call: str, *, is_proved: bool) -> None:
+    """Store that a node is there: at its first poll, then once an hour, and when a lost one reports.
+
+    Only its own word brings a lost node back: ``is_proved`` says that it logged in, or signed.
+    """
     with suppress(Overloaded, Unavailable):  # polls are answered while the disk is full
         if node_id in context.store.get_documents({_LOST: (node_id,)})[_LOST]:
-            _tell_reservations(context, NodeFound(node_id), "workloads_list", node_id)
+            if not is_proved:
+                context.meters.polls.forget(node_id)  # so that its own poll is a first one
+                return
+            _tell_reservations(context, NodeFound(node_id), call, node_id)
             context.store.write(lambda transaction: transaction.delete_document(_LOST, node_id))
         if note_poll := getattr(context.directory, "note_poll", None):
             note_poll(node_id)
@@ -37,19 +53,11 @@ def _tell_reservations(context: Context, event: NodeLost | NodeFound, call: str,
     cause = Cause(call, who, context.clock(), context.deadline_time())
     with context.store.read() as reader:
         found = list(reader.find_ids(Filter(node_id=event.node_id, states=OPEN)))
+
+    def change(reservation_ids: list[int], transaction: Transaction) -> None:
+        for reservation_id in reservation_ids:
+            with suppress(Conflict, Internal):  # it has just ended, or is damaged
+                change_one(context, reservation_id, event, cause, transaction)
+
     for part in in_parts(found):
-        _tell_some(context, part, event, cause)
-
-
-def _tell_some(context: Context, reservation_ids: list[int], event: NodeLost | NodeFound, cause: Cause) -> None:
-    """Apply an event to some reservations, in one transaction."""
-    with context.store.read() as reader:
-        cases = [context.documents.readable(record) for record in reader.get_each(reservation_ids)]
-    owners = {case.reservation.id: missing_owners(context, case) for case in cases if case}
-
-    def change(transaction: Transaction) -> None:
-        for reservation_id, known in owners.items():
-            with suppress(Conflict):  # it has just ended
-                change_one(context, reservation_id, event, cause, known, transaction)
-
-    context.store.write(change)
+        context.store.write(partial(change, part))

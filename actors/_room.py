@@ -68,7 +68,7 @@ def update_reserved_room(context: Context, transaction: Transaction, before: Cas
         if number % BATCH == 0 and number - _last_added(transaction) > _MOST_NEW:
             _add_some(context, transaction)
         return
-    if before.reservation.results == after.reservation.results and before.is_over == after.is_over:
+    if before.reservation.results == after.reservation.results and before.holds == after.holds:
         return
     if after.reservation.id <= _last_added(transaction):
         more = defaultdict[str, Reserved](Reserved)
@@ -109,16 +109,23 @@ def check_free(context: Context, reader: Reader, known: KnownEntries) -> list[Pr
     """
     if not counts_free_room(context, known):
         return []
-    add_all(context, reader)
-    stored, roots, free = reader.get_documents(ROOMS, known.hardware), known.roots(), {}
-    for node_id, hardware in known.hardware.items():
-        reserved = _decode(stored[node_id]) if node_id in stored else Reserved()
-        left = total_of(hardware).minus(reserved.with_roots(roots.get(node_id, NOTHING)))
+    roots, free = known.roots(), {}
+    for node_id, left in free_rooms(context, reader, known).items():
         if context.settings.overbooking == "refuse":
             free[node_id] = left
         elif node_id in roots:
             free[node_id] = left._replace(cpu=_UNLIMITED, memory=_UNLIMITED)
     return list(check_room(known.needs.workloads, free, _find_another, roots))
+
+
+def free_rooms(context: Context, reader: Reader, known: KnownEntries) -> dict[str, Room]:
+    """Return the room that is not reserved on the nodes that reported their capacity. It can be negative."""
+    add_all(context, reader)
+    stored, roots, free = reader.get_documents(ROOMS, known.hardware), known.roots(), {}
+    for node_id, hardware in known.hardware.items():
+        reserved = _decode(stored[node_id]) if node_id in stored else Reserved()
+        free[node_id] = total_of(hardware).minus(reserved.with_roots(roots.get(node_id, NOTHING)))
+    return free
 
 
 def add_registered(transaction: Transaction, case: Case) -> None:

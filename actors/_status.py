@@ -1,15 +1,20 @@
 """The status of reservations, which calls add to their reply on request."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache
+from typing import TypeVar
 
 import msgspec
 
 from .. import rules
 from ..bcdb import Filter, Reader, stored_clock
 from ._context import Context
+from ._lost_nodes import offline_nodes
 
-_PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status")
+_PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status.payment", "status")
+_OF_TASK = ("who", "does", "until", "done", "needed")
+
+Priced = TypeVar("Priced", rules.Price, rules.Payment)
 
 
 def warnings_for(context: Context, case: rules.Case) -> list[str]:
@@ -23,7 +28,27 @@ def warnings_for(context: Context, case: rules.Case) -> list[str]:
         others, since = _related(context, reader, case), stored_clock(reader).since
         entries = map(context.documents.history.decode, reader.history(reservation.id) if reservation.id else ())
         ran_before = any(each.call == "set_workload_result" and each.epoch < since for each in entries)
-    return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes)
+    offline = offline_nodes(context, _running_nodes(case))
+    names = context.names_of(offline) if offline else {}
+    offline = {names.get(node_id, node_id): seen for node_id, seen in offline.items()}
+    return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes, offline=offline)
+
+
+def _running_nodes(case: rules.Case) -> set[str]:
+    """Return the nodes that have to run something of a reservation now."""
+    farmers = case.running_farmers() if case.state is rules.NextAction.deploy else ()
+    return set[str]().union(*map(case.nodes_of, farmers)) - case.lost_nodes()
+
+
+def payments_for(context: Context, case: rules.Case) -> list[rules.Payment]:
+    """Return the payments of a reservation, each with the present account of its farm."""
+    return [_with_account(each, context.account_of) for each in rules.payments_of(case, context.deadline_time())]
+
+
+def _with_account(priced: Priced, account_of: Callable[[int, int], str | None]) -> Priced:
+    """Return a price or a payment with the present account. A farm that is gone or sold keeps the earlier one."""
+    account = account_of(priced.farm_id, priced.farmer_tid) if priced.farm_id else None
+    return priced if account is None else rules.with_fields(priced, account=account)
 
 
 def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
@@ -50,32 +75,46 @@ class Statuses:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._now = context.deadline_time()
-        self._new_workload, self._new_task, self._new_price, self._new_refund, self._new = (
+        self._new_workload, self._new_task, self._new_price, self._new_refund, self._new_payment, self._new = (
             context.registry.get(f"tfgrid.workloads.{part}.1").type for part in _PARTS
         )
         self._name = cache(context.name_of)
+        self._account = cache(context.account_of)
+        self._is_offline = cache(lambda node_id: bool(offline_nodes(context, (node_id,))))
 
     def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = ()) -> object:
         """Return the status of a reservation, with the price of a later end: by default, of what was asked for last."""
         statuses = rules.statuses_of(case)
         workloads = [msgspec.convert(each, self._new_workload, from_attributes=True) for each in statuses]
         tasks = [
-            msgspec.convert(each, self._new_task, from_attributes=True) for each in rules.tasks_of(case, now=self._now)
+            self._new_task(**{name: getattr(each, name) for name in _OF_TASK}, free=each.is_free)
+            for each in rules.tasks_of(case, now=self._now)
         ]
-        requests = case.terms.requests
+        requests, offline = case.terms.requests, sum(map(self._is_offline, _running_nodes(case)))
+        payments = [_with_account(each, self._account) for each in rules.payments_of(case, self._now)]
         return self._new(
-            summary=rules.summary_of(case, statuses, self._now, self._name),
+            summary=rules.summary_of(case, statuses, self._now, self._name, offline=offline),
             workloads=workloads,
             tasks=tasks,
             ends=case.ends,
             asked=requests[-1].until if requests else 0,
             requests=len(requests),
-            prices=self._prices(case, case.terms.prices),
-            added=self._prices(case, rules.added_prices(case, until)),
+            prices=self._prices(case, case.terms.prices, 0),
+            added=self._prices(case, rules.added_prices(case, until), _number_of_request(case, until)),
             warnings=list(warnings),
             refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(case)],
+            payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
         )
 
-    def _prices(self, case: rules.Case, prices: Iterable[rules.Price]) -> list[object]:
-        reference = f"order {case.reservation.id}" if case.reservation.id else ""
-        return [self._new_price(**msgspec.structs.asdict(each), reference=reference) for each in prices]
+    def _prices(self, case: rules.Case, prices: Iterable[rules.Price], number: int) -> list[object]:
+        present = [_with_account(each, self._account) for each in prices]
+        return [
+            self._new_price(**msgspec.structs.asdict(each), reference=rules.reference_of(case, each, number))
+            for each in present
+        ]
+
+
+def _number_of_request(case: rules.Case, until: int) -> int:
+    """Return the number of the request for an end: that of the latest one, or the next if it asks for another end."""
+    requests = case.terms.requests
+    return len(requests) + (not requests or until not in (0, requests[-1].until))

@@ -142,7 +142,7 @@ class Tasks:
 
 def payments_of(tasks: Iterable[Task], customer_tid: int) -> list[Task]:
     """Return what the customer of a reservation has to pay, given its tasks."""
-    paid = next((task for task in tasks if task.does in _CONFIRM), None)
+    paid = next((task for task in tasks if task.does in _CONFIRM and not task.is_free), None)
     return [replace(paid, who=str(customer_tid), does=PAY)] if paid else []
 
 

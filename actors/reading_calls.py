@@ -91,7 +91,7 @@ class ReservationList(CallActor):
 
     ```in
     node_id = (S)        # only with a workload on this node
-    farm_id = (I)        # only with a workload on a node of this farm
+    farm_id = (I)        # only with a workload on a node of this farm, also a lost or removed one
     state = (S)          # only in this state, or in one of several: a name or a number, a list, or "sign,pay"
     epoch = (I)          # only registered after this second
     cursor = (I)         # only with this id or a higher one; with newest first, or a lower one
@@ -158,6 +158,9 @@ class ReservationList(CallActor):
         if not hasattr(directory, "list_nodes"):
             raise InputError("the directory of this server does not list the nodes of a farm", path="farm_id")
         nodes = {each.node_id for each in directory.list_nodes(farm_id)}
+        if hasattr(directory, "former_nodes"):  # but not those that are in another farm now
+            former = directory.former_nodes(farm_id)
+            nodes |= {*former} - self._context.farmers_of(former).keys()
         if wanted.node_id:
             nodes &= {wanted.node_id}
         runs = [reader.find_ids(msgspec.structs.replace(wanted, node_id=each)) for each in nodes]
@@ -232,8 +235,8 @@ class WorkloadsList(CallActor):
         context, caller = self._context, self._caller
         node_id = own_node(caller, node_id)
         if node_id and caller.role not in (Role.operator, Role.user):
-            if context.meters.polls.note(node_id):  # health checks name silent nodes
-                hear_of_node(context, node_id)
+            if context.meters.polls.note(node_id, context.clock()):  # health checks name silent nodes
+                hear_of_node(context, node_id, self._call.name, is_proved=caller.role in (Role.node, Role.host))
             if context.timekeeper:
                 context.timekeeper.note_poll()
         found: list[tuple[Case, Workload]] = []

@@ -6,11 +6,14 @@ from functools import partial
 from typing import Any, cast
 
 from .. import rules
-from ..bcdb import Record
+from ..bcdb import Record, Transaction
 from ..errors import Conflict, PermissionDenied
+from ._accepting import accept_by_rule, rules_for
 from ._access import Access, Role
-from ._changes import Cause, ChangingCall, SingleUse, case_of, missing_owners
+from ._changes import Cause, ChangingCall, SingleUse, case_of, change_one
 from .reporting_calls import StateCall, stored_line
+
+_BEFORE_FARMERS = (rules.Purpose.customer, rules.Purpose.provision, rules.Purpose.extend)
 
 
 class SigningCall(ChangingCall):
@@ -47,11 +50,21 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
         signature: str,
     ) -> Future[object]:
         """Verify the signature of a signer, then count it in one transaction."""
-        cause = self._verified(self._record(reservation_id), event.purpose, tid, signature)
+        record = self._record(reservation_id)
+        cause = self._verified(record, event.purpose, tid, signature)
         entry = self._context.documents.signature.type(tid=tid, signature=signature, epoch=cause.now)
-        return self._change(
-            reservation_id, event(tid, cast("rules.Signature", entry)), cause, self._progress(event.purpose)
-        )
+        return self._sign(record, event(tid, cast("rules.Signature", entry)), event.purpose, cause)
+
+    def _sign(self, record: Record, event: rules.Event, purpose: rules.Purpose, cause: Cause) -> Future[object]:
+        """Apply a verified signature. If farmers are asked next, their rules can accept it in the same transaction."""
+        context = self._context
+        known = rules_for(context, record.node_ids) if purpose in _BEFORE_FARMERS else None
+
+        def change(transaction: Transaction) -> rules.Case:
+            case = change_one(context, record.id, event, cause, transaction)
+            return accept_by_rule(context, transaction, case, known, cause) if known else case
+
+        return self._submit(change, self._progress(purpose), cause, record.id)
 
     def _progress(self, purpose: rules.Purpose, *, decided: bool = False) -> Callable[[rules.Case], object]:
         """Return a function that makes the answer of a signing call. ``decided`` leaves out who can still sign."""
@@ -87,9 +100,7 @@ class SignCustomer(SigningCall):
         cause = self._verified(record, rules.Purpose.customer, record.customer_tid, signature)
         if tid not in (None, record.customer_tid):
             raise PermissionDenied(f"the customer has to sign, who is not {tid}", path="tid")
-        return self._change(
-            reservation_id, rules.CustomerSigned(signature), cause, self._progress(rules.Purpose.customer)
-        )
+        return self._sign(record, rules.CustomerSigned(signature), rules.Purpose.customer, cause)
 
 
 class SignProvision(SigningCall):
@@ -111,11 +122,11 @@ class SignFarmer(SigningCall):
     """Add the signature of a farmer, who confirms that the reservation is paid.
 
     Each farmer whose nodes the reservation uses signs once, for all their nodes. After the last signature, the
-    reservation moves to ``deploy``.
+    reservation moves to ``deploy``. A farmer whose rule has accepted it need not sign, and can confirm a payment later.
 
     Errors: ``not_found`` if there is no such reservation or signer; ``permission`` if the signature does not
-    verify or the signer is not one of the farmers; ``conflict`` if the reservation does not wait for this, or the
-    signature was used for something else.
+    verify or the signer is not one of the farmers; ``conflict`` if the reservation does not wait for this, the
+    signature was used for something else, or it was unpaid for so long that others have taken its room or a port.
     """
 
     def sign_farmer(self, *, reservation_id: int, tid: int, signature: str) -> Future[object]:
@@ -182,15 +193,14 @@ signature = (S)        # made with the signer's private key, 128 hex digits""",
         reason: str = "",
     ) -> Future[object]:
         """Find the request that a signature names, and count the signature in one transaction."""
-        context = self._context
-        case, cause, key = context.documents.case(self._record(reservation_id)), self._by(tid), context.key_of(tid)
+        context, record = self._context, self._record(reservation_id)
+        case, cause, key = context.documents.case(record), self._by(tid), context.key_of(tid)
         verify = partial(rules.verify, key, signature, json=case.reservation.json, purpose=purpose, tid=tid)
         for number in _requests(case, purpose, tid, until):
             found = verify(reservation_id=reservation_id, forms=("bound",), number=number, until=until)
             if found:
                 signed = rules.Answered(purpose, rules.Answer(tid, number, signature, cause.now, reason), until)
-                owners = missing_owners(context, case)
-                return self._change(reservation_id, signed, cause, self._progress(purpose), owners=owners)
+                return self._sign(record, signed, purpose, cause)
         raise PermissionDenied(f"the signature is refused: {found.reason}", path="signature")
 
 
@@ -218,7 +228,7 @@ class SignExtend(_AnsweringCall):
 
     Errors: ``input`` if the end is too far away; ``not_found`` if there is no such reservation or signer;
     ``permission`` if the signature does not verify, or the signer is not listed; ``conflict`` if the reservation does
-    not run, ends later already, or its customer asked for another end.
+    not run, ends later already, has only lost nodes, or its customer asked for another end.
     """
 
     def sign_extend(self, *, reservation_id: int, until: int, tid: int, signature: str) -> Future[object]:

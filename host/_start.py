@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import pykka
 
-from ..actors import Context, RateLimit, clock_warning, expire_due
+from ..actors import Context, RateLimit, clock_warning, expire_due, upgrade_reservations
 from ..actors import Directory as AnyDirectory
 from ..actors import Phonebook as AnyPhonebook
 from ..bcdb import Timekeeper, open_store, without_password
@@ -62,6 +62,7 @@ def start_host(
         stopper.callback(supervisor.stop)
         if clock is None:
             context.timekeeper = Timekeeper(store, now, found=lambda _: logger.warning("%s", clock_warning(context)))
+        upgrade_reservations(context)
         calls = Calls(supervisor.actors, chosen.timeout, context.meters)
         stopper.callback(calls.close)
         runtime = Runtime(without_password(place), context, supervisor, calls, loader, stopper)

@@ -27,12 +27,26 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
-from ._accept_rules import AcceptRule
-from ._case import Answer, Case, Found, Placement, Price, Progress, QueueRow, Step, Terms, placements_of, workloads_of
+from ._accept_rules import ACCEPTED, AcceptRule, acceptance_of
+from ._case import (
+    Acceptance,
+    Answer,
+    Case,
+    Found,
+    Placement,
+    Price,
+    Progress,
+    QueueRow,
+    Step,
+    Terms,
+    placements_of,
+    workloads_of,
+)
 from ._case import with_fields as with_fields  # for the directory alone
 from ._engine import apply, can_sign, open_case, still_needed, with_signature
 from ._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ._events import (
+    Accepted,
     Answered,
     CustomerSigned,
     DeadlinePassed,
@@ -59,7 +73,9 @@ from ._option_reading import are_options, options_of, read_options, unseal_optio
 from ._option_words import describe_options
 from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
 from ._options import Options as Options
-from ._prices import Tariff, added_prices, check_prices, prices_of, refunds_of
+from ._paying import MAX_WAIT, awaited_farmers
+from ._payments import Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
+from ._prices import Tariff, added_prices, check_prices, is_free, prices_of, recovered_rates
 from ._prices import unpaid as unpaid
 from ._quorum import Quorum, quorum, signers_of
 from ._registration import check_document_size, check_json, check_registration, same_data
@@ -97,7 +113,7 @@ from ._signatures import (
     verify,
     verify_result,
 )
-from ._states import TABLE, Row, Trigger, next_deadline
+from ._states import TABLE, Row, Trigger, next_deadline, next_due
 from ._status import (
     SIGNING,
     Task,
@@ -118,6 +134,7 @@ from ._surroundings import (
     check_other_reservations,
     continued_networks,
     farmers_of,
+    first_terms,
     needs,
     owners_of,
 )
@@ -134,12 +151,16 @@ __all__ += ["Verification", "accepted_forms", "can_sign", "embedded_text", "logi
 __all__ += ["reporter_of", "result_bytes", "signature_bytes", "signed_bytes", "signers_of", "still_needed"]
 __all__ += ["user_bytes", "verifies", "verify", "verify_result", "with_signature"]
 # Registration:
-__all__ += ["AcceptRule", "Answer", "Found", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms"]
+__all__ += ["Answer", "Found", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms"]
 __all__ += ["added_prices", "check_document_size", "check_json", "check_other_reservations", "check_prices"]
 __all__ += ["check_private_keys", "check_registration", "continued_networks", "farmers_of", "guests_of", "node_address"]
 __all__ += ["node_address_beside"]
 __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "refunds_of", "same_data"]
 __all__ += ["warnings_of", "workloads_of"]
+# Money:
+__all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
+__all__ += ["acceptance_of", "awaited_farmers", "first_terms", "is_free", "next_due", "payments_of", "recovered_rates"]
+__all__ += ["reference_of"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]

@@ -7,6 +7,7 @@ import msgspec
 
 from ..errors import PermissionDenied
 from ..models.documents import Data, Reservation, Result
+from ..released import with_released
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
 from ._options import Options, WorkloadOptions
@@ -32,6 +33,7 @@ class Request(msgspec.Struct, frozen=True, array_like=True):
     until: int
     signature: str
     epoch: int  # when it was accepted, as in every signature
+    without: tuple[str, ...] = ()  # the nodes that were lost then, and are not in its price
 
 
 class Answer(msgspec.Struct, frozen=True, array_like=True):
@@ -43,6 +45,25 @@ class Answer(msgspec.Struct, frozen=True, array_like=True):
     epoch: int
     reason: str = ""  # why a farmer declined, in words
     is_late: bool = False  # whether a payment could no longer count when it was confirmed
+
+
+class Acceptance(msgspec.Struct, frozen=True, array_like=True):
+    """An order or an extension that a farmer's rule accepted, in place of the farmer's signature."""
+
+    tid: int
+    number: int  # of the request; 0 for the order itself
+    rule: str  # a key of `ACCEPTED`
+    epoch: int
+
+
+class Repayment(msgspec.Struct, frozen=True, array_like=True):
+    """A part of a payment that the customer has back, or never had to pay."""
+
+    tid: int  # of the farmer
+    number: int  # of the request; 0 for the order itself
+    farm_id: int
+    amount: str
+    epoch: int  # when the customer had it back; 0 if it was taken off a price that was on credit
 
 
 class Terms(msgspec.Struct, frozen=True, array_like=True):
@@ -58,8 +79,17 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     stopped: Mapping[int, int] = {}  # since when the workloads at a farmer's nodes are to be deleted
     lost: Mapping[str, tuple[int, int]] = {}  # since when a node is given up, and how many were in ``paid`` then
     retries: tuple[tuple[str, int], ...] = ()  # nodes and workloads that are deleted first, and then run again
-    returned: tuple[tuple[int, int], ...] = ()  # farmers and numbers of payments that the customer has back
+    returned: tuple[tuple[int, int], ...] = ()  # farmers and numbers of payments that earlier versions got back whole
     dropped: tuple[str, ...] = ()  # nodes that were lost, and delete everything, as the customer has the money back
+    rates: Mapping[str, tuple[int, str]] = {}  # the farm and the price for 30 days of each node that costs something
+    priced: int = 0  # from when its prices count; 0 for its epoch
+    delay: int = 0  # the seconds by which its first end moved, as it had to wait
+    free: tuple[int, ...] = ()  # the farmers at whose nodes it costs nothing
+    accepted: tuple[Acceptance, ...] = ()
+    gone: Mapping[str, int] = {}  # since when nodes were lost whose workloads are deleted, even if they come back
+    repaid: tuple[Repayment, ...] = ()
+    holds_until: int = 0  # when it stops holding room, names and ports if it is unpaid; 0 for never
+    is_released: bool = False  # whether that has happened
 
 
 Document = TypeVar("Document")
@@ -119,6 +149,7 @@ class Found(msgspec.Struct, frozen=True):
         return f"{self.path}{resource}.node_id"
 
 
+@with_released
 class Case(msgspec.Struct, frozen=True, gc=False):
     """A reservation, with what the server knows about it. The rules are functions of a case."""
 
@@ -139,6 +170,11 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def is_over(self) -> bool:
         """Whether the reservation is invalid or deleted."""
         return self.state in (NextAction.invalid, NextAction.deleted)
+
+    @property
+    def holds(self) -> bool:
+        """Whether it holds room, names and ports: until it is over, but not while it is unpaid for too long."""
+        return not self.is_over and not (self.terms.is_released and self.state < NextAction.deploy)
 
     def holding(self, reservation: Reservation) -> Self:
         """Return the same case with another reservation in it."""
@@ -203,14 +239,14 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         """Return the nodes of a farmer that it uses."""
         return {each.node_id for each in self.placements if self.owner_of(each.node_id) == farmer}
 
-    def is_cut_short(self, farmer: int, end: int, place: int = -1) -> bool:
-        """Return whether a node of a farmer was given up before an end, and before it had to delete everything.
+    def lost_nodes(self) -> set[str]:
+        """Return the nodes on which nothing can run: they are lost, or were when the customer got the money back."""
+        return {*self.terms.lost, *self.terms.dropped}
 
-        ``place`` is that of the payment in `Terms.paid`: later ones are for the other nodes.
-        """
-        until, lost = min(end, self.terms.stopped.get(farmer, end)), self.terms.lost
-        gone = [lost[node_id] for node_id in self.nodes_of(farmer) if node_id in lost]
-        return any(since < until and place < paid for since, paid in gone)
+    @property
+    def first_end(self) -> int:
+        """Its end without extensions, in seconds since 1970: that of the signed text, plus the time that it waited."""
+        return self.reservation.data_reservation.expiration_reservation + self.terms.delay
 
     @property
     def ends(self) -> int:
@@ -220,7 +256,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def end_of(self, farmer: int) -> int:
         """Return until when the workloads at a farmer's nodes are paid, in seconds since 1970."""
-        return self.terms.ends.get(farmer, self.reservation.data_reservation.expiration_reservation)
+        return self.terms.ends.get(farmer, self.first_end)
 
     def end_of_workload(self, workload_id: int, node_id: str = "") -> int:
         """Return until when a workload is paid on a node, or on the last of its nodes."""

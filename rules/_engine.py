@@ -12,11 +12,13 @@ from ._case import Answer, Case, Placement, QueueRow, Step, Terms, is_deletion, 
 from ._enums import NextAction, Purpose
 from ._formats import format_gwid
 from ._options import Options
+from ._payments import repayments_of
 from ._quorum import Quorum, quorum, signers_of
-from ._running import is_known, refusal
+from ._refusals import refusal
+from ._retrying import is_being_retried
 from ._settings import Settings
 from ._states import TABLE, Row, keep_result, next_deadline
-from ._status import waits_for
+from ._status import waits_for, what_ended
 
 
 def open_case(
@@ -110,7 +112,7 @@ def _is_repeat(case: Case, event: events.Event) -> bool:
     state = case.state
     match event:
         case events.Answered() | events.Retried() | events.PaymentReturned() | events.NodeLost() | events.NodeFound():
-            return is_known(case, event)
+            return _is_known(case, event)
         case events.FarmerSigned():
             late = [each.tid for each in case.terms.paid if not each.number]
             return event.tid in (*quorum(case, event.purpose).signed, *late)
@@ -127,6 +129,26 @@ def _is_repeat(case: Case, event: events.Event) -> bool:
         case events.Reported():
             reported = case.results().get((format_gwid(case.reservation.id, event.workload_id), event.node_id))
             return is_deletion(reported)
+    return False
+
+
+def _is_known(case: Case, event: events.Event) -> bool:
+    """Return whether the terms of a reservation have an event already."""
+    terms = case.terms
+    match event:
+        case events.Answered(Purpose.extend, answer):
+            is_latest = answer.number == len(terms.requests) > 0 and event.until == terms.requests[-1].until
+            return is_latest and answer.tid in (case.reservation.customer_tid, *quorum(case, Purpose.extend).signed)
+        case events.Answered(purpose, answer):
+            answers = terms.paid if purpose is Purpose.extend_paid else terms.declined
+            return (answer.tid, answer.number) in [(each.tid, each.number) for each in answers]
+        case events.Retried():
+            return is_being_retried(case, event.workload_id)
+        case events.PaymentReturned(farmer):
+            repaid = [each.tid for each in terms.repaid] + [tid for tid, _ in terms.returned]
+            return farmer in repaid and not repayments_of(case, farmer, 0)
+        case events.NodeLost() | events.NodeFound():
+            return (event.node_id in terms.lost) == isinstance(event, events.NodeLost)
     return False
 
 
@@ -151,7 +173,7 @@ def _impossible(case: Case, event: events.Event) -> str:
     if isinstance(event, events.ResultReported):
         what += f" with a result {'deleted' if is_deletion(event.result) else 'ok or error'}"
     if case.is_over:
-        why = "it was deleted" if case.state is NextAction.deleted else waits_for(case).partition(": ")[2]
+        why = "it was deleted" if case.state is NextAction.deleted else what_ended(case)
         return f"ended, so {what} is not possible: {why}"
     return f"is in {case.state.name}, where {what} is not possible; it waits for {waits_for(case)}"
 

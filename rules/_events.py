@@ -5,7 +5,7 @@ from typing import ClassVar
 import msgspec
 
 from ..models.documents import Result, Signature
-from ._case import Answer
+from ._case import Acceptance, Answer
 from ._enums import Purpose
 
 
@@ -76,6 +76,13 @@ class Answered(Event, frozen=True):
         return f"sign_{self.purpose.name}"
 
 
+class Accepted(Event, frozen=True):
+    """A farmer's rule accepts the order, or the later end that its customer asks for."""
+
+    name = "accept_rule"
+    acceptance: Acceptance
+
+
 class Retried(Event, frozen=True):
     """The customer wants a failed workload to be tried again."""
 
@@ -99,7 +106,7 @@ class NodeLost(Event, frozen=True):
 
 
 class NodeFound(Event, frozen=True):
-    """A node that was given up polls again."""
+    """A node that was given up polls with its login, or sends a signed report."""
 
     name = "node_found"
     node_id: str

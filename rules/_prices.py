@@ -1,24 +1,22 @@
-"""What a reservation costs (``docs/extending.md``, "Prices").
+"""What a reservation costs (``docs/money.md``, "Prices").
 
-Farms have prices for 30 days and one core, or one GiB of memory or disk. Amounts are rounded up to cents.
+Farms have prices for 30 days and one core, or one GiB of memory or disk. Amounts are rounded up to the smallest unit of
+their currency.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from decimal import ROUND_CEILING, Context, Decimal, InvalidOperation
 from typing import Any, NamedTuple
 
-import msgspec
-
 from ..errors import Problem
 from ..schema import brief
-from ._case import Case, Price, with_fields
+from ._case import Case, Price, with_fields, workloads_of
 from ._enums import NextAction, Purpose
 from ._quorum import quorum
-from ._room import Room
+from ._room import Room, rooms_of
 
 MONTH = 30 * 86400  # the seconds that the prices of a farm are for
-_CENT = Decimal("0.01")
 _LONG = Context(prec=400)  # enough digits for the largest price that a farm can have
 
 
@@ -39,29 +37,84 @@ class Tariff(NamedTuple):
 def prices_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], seconds: int) -> tuple[Price, ...]:
     """Return what room on nodes costs at each farm, for some seconds. ``tariffs`` has the nodes that are not free."""
     monthly = defaultdict[Tariff, Decimal](Decimal)
+    for node_id, month in _monthly(rooms, tariffs).items():
+        monthly[tariffs[node_id]] += month
+    return tuple(
+        Price(one.farm_id, one.farmer_tid, _for(month, seconds, one.digits), one.currency, one.account, f"{month:f}")
+        for one, month in sorted(monthly.items())
+    )
+
+
+def rates_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
+    """Return the farm and the price for 30 days of each node on which room costs something, for `Terms.rates`."""
+    return {node_id: (tariffs[node_id].farm_id, f"{month:f}") for node_id, month in _monthly(rooms, tariffs).items()}
+
+
+def _monthly(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff]) -> dict[str, Decimal]:
+    """Return the price for 30 days of each node on which room costs something."""
+    monthly = defaultdict[str, Decimal](Decimal)
     for node_id, room in rooms if tariffs else ():
         if tariff := tariffs.get(node_id):
             cores, memory = Decimal(room.millicores) / 1000, Decimal(room.memory) / 1024
-            monthly[tariff] += tariff.cru * cores + tariff.mru * memory + tariff.hru * room.hdd + tariff.sru * room.ssd
-    return tuple(
-        Price(each.farm_id, each.farmer_tid, _for(month, seconds), each.currency, each.account, f"{month:f}")
-        for each, month in sorted(monthly.items())
-        if month
-    )
+            monthly[node_id] += tariff.cru * cores + tariff.mru * memory + tariff.hru * room.hdd + tariff.sru * room.ssd
+    return {node_id: month for node_id, month in monthly.items() if month}
+
+
+def node_rates(case: Case, price: Price) -> dict[str, Decimal]:
+    """Return how the price for 30 days at a farm is divided among its nodes.
+
+    A reservation of version 0.3.0 or earlier can lack this. Then cores, memory and disks count the same, and each node
+    has its share of them.
+    """
+    if rates := {node_id: Decimal(rate) for node_id, (farm, rate) in case.terms.rates.items() if farm == price.farm_id}:
+        return rates
+    nodes, amounts = case.nodes_of(price.farmer_tid), defaultdict[str, Room](Room)
+    for node_id, room in rooms_in(case):
+        if node_id in nodes:
+            amounts[node_id] = amounts[node_id].plus(Room(room.millicores, room.memory, room.hdd + room.ssd))
+    totals = [sum(column) for column in zip(*amounts.values(), strict=True)]
+    shares = {
+        node_id: sum(Decimal(own) / Decimal(total) for own, total in zip(room, totals, strict=True) if total)
+        for node_id, room in amounts.items()
+    }
+    return {node_id: Decimal(price.monthly) * share / sum(shares.values()) for node_id, share in shares.items()}
+
+
+def recovered_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
+    """Return the `Terms.rates` of a reservation that lacks them, at the farms whose prices have not changed."""
+    rooms = list(rooms_in(case))
+    asked = {(each.farm_id, Decimal(each.monthly)) for each in prices_of(rooms, tariffs, 0)}
+    farms = {each.farm_id for each in case.terms.prices if (each.farm_id, Decimal(each.monthly)) in asked}
+    return {node_id: rate for node_id, rate in rates_of(rooms, tariffs).items() if rate[0] in farms}
+
+
+def rooms_in(case: Case) -> Iterator[tuple[str, Room]]:
+    """Yield the room that each workload of a reservation was ordered with, and its node."""
+    return rooms_of(workloads_of(case.reservation.data_reservation, case.options))
+
+
+def added_price(case: Case, price: Price, seconds: int, without: Collection[str]) -> Price | None:
+    """Return what more time costs at a farm, without some nodes; None if no other node costs anything."""
+    month = Decimal(price.monthly)
+    if without and not (rates := node_rates(case, price)).keys().isdisjoint(without):
+        month = sum((rate for node_id, rate in rates.items() if node_id not in without), Decimal(0))
+    amount = _for(month, max(seconds, 0), digits_of(price))
+    return with_fields(price, amount=amount, monthly=f"{month:f}") if month else None
 
 
 def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
-    """Return what a later end costs: the same for each day as before.
+    """Return what a later end costs: the same for each day as before, for the nodes that are not lost.
 
-    By default, it is the end that the customer asked for last, at the farmers who have not answered.
+    By default, it is the end that the customer asked for last, at the farmers who have not answered. Its price stays
+    as it was then.
     """
-    farmers = case.running_farmers() if until else quorum(case, Purpose.extend_paid).missing
-    end = until or (case.terms.requests[-1].until if case.terms.requests else 0)
-    return tuple(
-        with_fields(each, amount=_for(Decimal(each.monthly), added))
-        for each in case.terms.prices
-        if each.farmer_tid in farmers and (added := end - case.end_of(each.farmer_tid)) > 0
-    )
+    farmers, without = tuple(case.running_farmers()), tuple(case.lost_nodes())
+    if not until and case.terms.requests:
+        request = case.terms.requests[-1]
+        farmers, until, without = quorum(case, Purpose.extend_paid).missing, request.until, request.without
+    later = [each for each in case.terms.prices if each.farmer_tid in farmers and until > case.end_of(each.farmer_tid)]
+    added = [added_price(case, each, until - case.end_of(each.farmer_tid), without) for each in later]
+    return tuple(filter(None, added))
 
 
 def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
@@ -72,11 +125,17 @@ def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
     return quorum(case, Purpose.extend_paid).missing, added_prices(case)
 
 
-def _paid_amount(case: Case, farmer: int, added: int | None = None) -> str:
-    """Return what a farmer was paid, as ``12.50 EUR``: for the order, or for some added seconds. Empty for nothing."""
-    own = [each for each in case.terms.prices if each.farmer_tid == farmer]
-    amounts = [each.amount if added is None else _for(Decimal(each.monthly), max(added, 0)) for each in own]
-    return " and ".join(f"{amount} {each.currency}" for amount, each in zip(amounts, own, strict=True))
+def is_free(case: Case, farmer: int) -> bool:
+    """Return whether a reservation costs nothing at a farmer's nodes.
+
+    At a farm without prices, it is free only if the farmer's rule accepted it: else they agree on a price elsewhere.
+    """
+    return farmer in case.terms.free
+
+
+def digits_of(price: Price) -> int:
+    """Return how many digits after the decimal point the amounts in the currency of a price have."""
+    return len(price.amount.partition(".")[2])
 
 
 def check_prices(signed: object, asked: Sequence[Price]) -> Iterator[Problem]:
@@ -105,44 +164,6 @@ def _read(amount: object) -> Decimal:
     return read if read.is_finite() else Decimal(0)
 
 
-def _for(month: Decimal, seconds: int) -> str:
+def _for(month: Decimal, seconds: int, digits: int) -> str:
     """Return the price for some seconds, given that for 30 days."""
-    return f"{(month * seconds / MONTH).quantize(_CENT, ROUND_CEILING, _LONG):f}"
-
-
-class Refund(msgspec.Struct, frozen=True):
-    """A confirmed payment that the customer should get back."""
-
-    farmer_tid: int
-    number: int  # of the request that was paid; 0 for the order itself
-    reason: str
-    amount: str  # as ``12.50 EUR``; empty if the farm had no prices
-
-
-def refunds_of(case: Case) -> tuple[Refund, ...]:
-    """Return the confirmed payments whose time never began, or was cut short by somebody other than the customer."""
-    found = _refunds(case) if case.state >= NextAction.deploy else ()
-    return tuple([each for each in found if (each.farmer_tid, each.number) not in case.terms.returned])
-
-
-def _refunds(case: Case) -> Iterator[Refund]:
-    terms, first_end = case.terms, case.reservation.data_reservation.expiration_reservation
-    paid = quorum(case, Purpose.farmer)
-    for farmer in paid.signed:
-        if not paid.reached:
-            yield Refund(farmer, 0, "it was never deployed", _paid_amount(case, farmer))
-        elif case.is_cut_short(farmer, first_end):
-            yield Refund(farmer, 0, "a node was given up", _paid_amount(case, farmer))
-    before: dict[int, int] = {}  # the end before each payment, by farmer
-    for place, each in enumerate(terms.paid):
-        begins = before.get(each.tid, first_end)
-        until = terms.requests[each.number - 1].until if each.number else begins
-        amount = _paid_amount(case, each.tid, until - begins if each.number else None)
-        if each.is_late:
-            yield Refund(each.tid, each.number, "it was paid too late", amount)
-            continue
-        before[each.tid] = until
-        if case.is_cut_short(each.tid, until, place):
-            yield Refund(each.tid, each.number, "a node was given up", amount)
-        elif terms.stopped.get(each.tid, until) <= begins:
-            yield Refund(each.tid, each.number, "it ended before the added time began", amount)
+    return f"{(month * seconds / MONTH).quantize(Decimal(1).scaleb(-digits), ROUND_CEILING, _LONG):f}"

@@ -57,6 +57,8 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
 
     ``extend`` and ``extend-paid`` count those who signed the latest request for a later end: as many co-signers as for
     provision, and every farmer whose workloads would run longer. ``decline`` needs one farmer.
+
+    A farmer whose rule has accepted the order or the request is not needed.
     """
     match purpose:
         case Purpose.extend:
@@ -70,6 +72,9 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
         counted = allowed if reservation.customer_signature else ()
     else:
         counted = tuple(dict.fromkeys([entry.tid for entry in getattr(reservation, "signatures_" + purpose)]))
+    if purpose is Purpose.farmer and case.terms.accepted:
+        accepted = {each.tid for each in case.terms.accepted if not each.number}
+        allowed = tuple([tid for tid in allowed if tid in counted or tid not in accepted])
     needed = request.quorum_min if request else len(allowed)
     missing = () if len(counted) >= needed else tuple([tid for tid in allowed if tid not in counted])
     return Quorum(needed, counted, missing)
@@ -92,14 +97,14 @@ def _payments(case: Case) -> Quorum:
     number, until = len(terms.requests), terms.requests[-1].until if terms.requests else 0
     paid = {each.tid for each in terms.paid if each.number == number and not each.is_late}
     declined = {each.tid for each in terms.declined if each.number == number}
-    asked = [
-        farmer
-        for farmer in case.running_farmers()
-        if farmer in paid
-        or (case.end_of(farmer) < until and not case.nodes_of(farmer) <= {*terms.lost, *terms.dropped})
-    ]
+    asked = [farmer for farmer in case.running_farmers() if farmer in paid or can_extend(case, farmer, until)]
     signed = tuple([farmer for farmer in asked if farmer in paid])
     return Quorum(len(asked), signed, tuple([farmer for farmer in asked if farmer not in paid | declined]))
+
+
+def can_extend(case: Case, farmer: int, until: int) -> bool:
+    """Return whether anything at a farmer's nodes would run longer with an end."""
+    return case.end_of(farmer) < until and not case.nodes_of(farmer) <= case.lost_nodes()
 
 
 def _request(case: Case, purpose: Purpose) -> SigningRequest | None:

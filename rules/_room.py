@@ -109,8 +109,8 @@ def rooms_of(workloads: Iterable[Found]) -> Iterator[tuple[str, Room]]:
 def reserved_by(case: Case) -> Mapping[str, Room]:
     """Return what a reservation reserves on its nodes; nodes on which it reserves nothing are absent.
 
-    It reserves room from its registration until it is invalid or deleted. A workload that its node reported as deleted
-    reserves nothing; a failed one can be tried again.
+    It reserves room as long as it `Case.holds`. A workload that its node reported as deleted reserves nothing; a failed
+    one can be tried again.
     """
     rooms: dict[str, Room] = {}
     for node_id, room in rooms_of(reserving(case)):
@@ -121,7 +121,7 @@ def reserved_by(case: Case) -> Mapping[str, Room]:
 def reserving(case: Case) -> list[Found]:
     """Return the workloads of a reservation that count in `reserved_by`."""
     reservation = case.reservation
-    if case.is_over:
+    if not case.holds:
         return []
     # The id of the workload is enough: only networks are on several nodes, and they take no room.
     ended = {result.workload_id for result in reservation.results if result.state == ResultState.deleted}

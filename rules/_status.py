@@ -13,7 +13,8 @@ from ..words import time_left
 from ._case import Case, Progress, is_deletion, with_fields
 from ._enums import PURPOSE_OF, NextAction, Purpose, ResultState
 from ._formats import format_gwid, is_port, is_private, parse_gwid, read_address
-from ._prices import refunds_of
+from ._payments import refunds_of
+from ._prices import is_free
 from ._quorum import quorum
 from ._reports import report_of
 from ._states import next_deadline
@@ -25,6 +26,7 @@ _SOON = 3 * 3600  # a reservation is urgent if it becomes invalid within this nu
 _LATE = 600  # it is also urgent if a node takes more seconds than this to report
 _LAST_DAYS, _LAST_PART = 7 * 86400, 10
 """A customer is told of the end in the last tenth of the time, at most seven days before."""
+_PAID = (Purpose.farmer, Purpose.extend_paid)
 _NODES_DO = ("set_workload_result", "workload_deleted")
 
 
@@ -43,10 +45,15 @@ def waits_for(case: Case) -> str:
             waiting = case.not_yet_deleted()
             return f"its nodes to report {len(waiting)} of {len(case.placements)} workloads as deleted"
         case NextAction.invalid:
-            reason = why_invalid(case, "threebot {}".format)
-            words = f"it {reason}" if reason else "a deadline passed before it was deployed"
-            return f"nothing: {words}, and it has to be registered again"
+            return f"nothing: {what_ended(case)}"
     return "nothing: it is over"
+
+
+def what_ended(case: Case) -> str:
+    """Return in words what made a reservation invalid, and what follows from that."""
+    reason = why_invalid(case, "threebot {}".format)
+    words = f"it {reason}" if reason else "a deadline passed before it was deployed"
+    return f"{words}, and it has to be registered again"
 
 
 def why_invalid(case: Case, name_of: Callable[[int], str]) -> str:
@@ -68,6 +75,7 @@ class Task(msgspec.Struct, frozen=True):
     done: int = 0  # how many people have signed so far, or how many workloads were reported
     needed: int = 0  # how many have to be
     begins: int = 0  # from when it has to be done
+    is_free: bool = False  # whether a farmer only accepts by it, as it costs nothing
 
     @property
     def is_of_person(self) -> bool:
@@ -119,7 +127,10 @@ def _signing_tasks(case: Case) -> list[Task]:
         purpose = Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend
     counted, until = quorum(case, purpose), next_deadline(case)
     does, done = f"sign_{purpose.name}", len(counted.signed)
-    return [Task(str(tid), does, until, until - _SOON, done, counted.needed) for tid in counted.missing]
+    free = [tid for tid in counted.missing if purpose in _PAID and is_free(case, tid)]
+    return [
+        Task(str(tid), does, until, until - _SOON, done, counted.needed, is_free=tid in free) for tid in counted.missing
+    ]
 
 
 class WorkloadStatus(msgspec.Struct, frozen=True):
@@ -248,8 +259,13 @@ def _reported_address(result: Result) -> str:
     return f"[{address}]:{reported.Port}" if address.version == 6 else f"{address}:{reported.Port}"
 
 
-def summary_of(case: Case, statuses: Sequence[WorkloadStatus], now: int, name_of: Callable[[int], str]) -> str:
-    """Summarise the status of a reservation in a few words; ``name_of`` returns the name of a threebot."""
+def summary_of(
+    case: Case, statuses: Sequence[WorkloadStatus], now: int, name_of: Callable[[int], str], *, offline: int = 0
+) -> str:
+    """Summarise the status of a reservation in a few words.
+
+    ``name_of`` returns the name of a threebot. ``offline`` is how many of its nodes have stopped polling.
+    """
     state = case.state
     if state in SIGNING:
         return f"waits for {who_signs(case, name_of)}, {time_left(next_deadline(case) - now)} left"
@@ -258,6 +274,8 @@ def summary_of(case: Case, statuses: Sequence[WorkloadStatus], now: int, name_of
     counted = Counter(each.status for each in statuses)
     first = "ok" if state is NextAction.deploy else "deleted"
     others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != first]
+    if offline:
+        others.append(f"{offline} node{'s' * (offline > 1)} offline")
     if any(task.does == "end" for task in tasks_of(case, now=now)):
         others.append(f"ends in {time_left(case.ends - now)}")
     return ", ".join([f"{counted[first]} of {len(statuses)} {first}", *others])
@@ -266,6 +284,8 @@ def summary_of(case: Case, statuses: Sequence[WorkloadStatus], now: int, name_of
 def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
     """Return whose signatures a reservation waits for, as ``1 of alice, bob to sign``; empty for nobody's."""
     for purpose in filter(None, [PURPOSE_OF.get(task.does) for task in tasks_of(case)]):
-        does = "confirm payment" if purpose in (Purpose.farmer, Purpose.extend_paid) else "sign"
-        return f"{quorum(case, purpose).who(name_of)} to {does}"
+        counted, does = quorum(case, purpose), "sign"
+        if purpose in _PAID:
+            does = "accept" if all(is_free(case, tid) for tid in counted.missing) else "confirm payment"
+        return f"{counted.who(name_of)} to {does}"
     return ""

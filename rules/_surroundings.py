@@ -9,13 +9,13 @@ from ..models.documents import Container, Data, Reservation
 from ..released import warn
 from ..schema import NOT_SET
 from ._accept_rules import AcceptRule
-from ._case import Found, placements_of, workloads_of
+from ._case import Found, Price, Terms, placements_of, workloads_of
 from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
 from ._offers import Availability
 from ._options import Options
-from ._prices import Tariff
-from ._room import Hardware, Room, root_room
+from ._prices import Tariff, rates_of
+from ._room import Hardware, Room, rooms_of, root_room
 from ._settings import Settings
 
 
@@ -97,6 +97,28 @@ def owners_of(data: Data, known: KnownEntries) -> dict[str, int]:
     """Return the threebot id of the farmer of each node: the declared one if the directory does not know the node."""
     declared = {node_id: each.workload.farmer_tid for each in workloads_of(data) for node_id in each.node_ids}
     return {node_id: known.farmers.get(node_id, farmer) for node_id, farmer in declared.items()}
+
+
+def first_terms(
+    data: Data, known: KnownEntries, settings: Settings, farmers: Sequence[int], prices: tuple[Price, ...], now: int
+) -> Terms:
+    """Return the terms of a new reservation with the prices that count from ``now``."""
+    holds_until = now + settings.unpaid_hold
+    if min(data.expiration_provisioning, data.expiration_reservation) <= holds_until:
+        holds_until = 0
+    is_of_one_farmer = len(farmers) == 1
+    if is_of_one_farmer and not (known.tariffs or known.free_nodes):
+        return Terms(holds_until=holds_until)
+    owners = owners_of(data, known)
+    by_agreement = {owners[node_id] for node_id in owners.keys() - {*known.tariffs, *known.free_nodes}}
+    return Terms(
+        owners={} if is_of_one_farmer else owners,
+        prices=prices,
+        rates=rates_of(rooms_of(known.needs.workloads), known.tariffs),
+        priced=now if prices else 0,
+        free=tuple(sorted({*owners.values()} - by_agreement - {each.farmer_tid for each in prices})),
+        holds_until=holds_until,
+    )
 
 
 def check_other_reservations(data: Data, others: Mapping[int, Data]) -> list[Problem]:

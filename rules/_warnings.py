@@ -19,11 +19,13 @@ def warnings_of(
     *,
     ran_before: bool = False,
     nodes: Mapping[str, Availability] = MappingProxyType({}),
+    offline: Mapping[str, int] = MappingProxyType({}),
 ) -> list[str]:
     """Return what can cost a reservation its data or end it early, and what it asks for in vain.
 
     ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
-    is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes.
+    is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes, ``offline`` the
+    last poll of those that have stopped polling.
     """
     if case.state > NextAction.deploy:
         return []
@@ -32,6 +34,13 @@ def warnings_of(
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
         found.append(f"threebot {answer.tid} declined the later end{reason}")
+    for node, seen in offline.items():
+        found.append(f"node {node} has been offline since {moment(seen)}; its farmer has to look after it")
+    if not case.holds:
+        found.append(
+            f"it has held no room, names or ports since {moment(case.terms.holds_until)}, as it is unpaid: "
+            "it can be signed only while they are free"
+        )
     if ran_before:
         first_end = moment(case.reservation.data_reservation.expiration_reservation)
         found.append(f"a node of 2019 or 2020 deletes it at {first_end}, even if it is extended")

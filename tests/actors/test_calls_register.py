@@ -35,7 +35,7 @@ def order(world):
     data = world.every_kind(signing_request_delete={"signers": [world.bob.tid, world.carol.tid], "quorum_min": 2})
     data["containers"][0] |= {
         "secret_environment": {"TOKEN": "00ff"},
-        "stats_aggregator": [{"addr": "192.0.2.1", "port": 6379, "secret": "s"}],
+        "stats_aggregator": [{"addr": "192.0.2.1", "port": 6379, "secret": "00"}],
     }
     data["networks"][0]["network_resources"][1] |= {
         "wireguard_public_key": KEY,

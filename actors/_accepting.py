@@ -1,0 +1,82 @@
+"""Starts orders and extensions that a farmer's rule accepts (``docs/money.md``, "Orders that start by rule")."""
+
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from functools import partial
+
+from .. import rules
+from ..bcdb import Filter, Transaction
+from ..errors import Conflict
+from ..rules import Case, KnownEntries, NextAction
+from ._changes import Cause, change_one, current_case, in_parts, record_of
+from ._context import Context
+from ._room import free_rooms
+
+_STATES = (int(NextAction.pay), int(NextAction.deploy))
+_NOTHING_KNOWN = KnownEntries()
+
+
+def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
+    """Return what `accept_by_rule` has to know about nodes. That is little if their farms have no rules."""
+    return context.parties((), node_ids) if context.accept_rules_of(node_ids) else _NOTHING_KNOWN
+
+
+def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
+    """Let the rules of the farmers for whom a stored reservation waits accept it. Return it as it is afterwards."""
+    for farmer, number in rules.awaited_farmers(case) if known.accept_rules else ():
+        acceptance = rules.acceptance_of(
+            case,
+            farmer,
+            number,
+            cause.now,
+            rules={node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer},
+            others=partial(_others, context, transaction, case),
+            fits=partial(_fits, context, transaction, case, known),
+        )
+        if acceptance is not None:
+            by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
+            with suppress(Conflict):  # its hold was released, and something that it needs is taken
+                case = change_one(context, case.reservation.id, rules.Accepted(acceptance), by_rule, transaction)
+    return case
+
+
+def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
+    """Apply changed rules to the reservations that wait on some nodes, and return the ids of those that they accept."""
+    waiting, accepted = dict[int, KnownEntries](), list[int]()
+    with context.store.read() as reader:
+        ids = {each for node_id in node_ids for each in reader.find_ids(Filter(node_id=node_id, states=_STATES))}
+        records = (each for each in reader.get_each(sorted(ids)) if not context.documents.all_run(each))
+        cases = [case for case in map(context.documents.readable, records) if case and rules.awaited_farmers(case)]
+    for case in cases:
+        waiting[case.reservation.id] = rules_for(context, {each.node_id for each in case.placements})
+    cause = Cause("", "", context.clock(), context.deadline_time())
+
+    def change(reservation_ids: list[int], transaction: Transaction) -> list[int]:
+        changed = []
+        for number in reservation_ids:
+            before = current_case(context, transaction, record_of(transaction, number), cause.deadline_time)
+            if accept_by_rule(context, transaction, before, waiting[number], cause) is not before:
+                changed.append(number)
+        return changed
+
+    for part in in_parts(list(waiting)):
+        accepted += context.store.write(partial(change, part))
+    return accepted
+
+
+def _others(context: Context, transaction: Transaction, case: Case) -> Iterator[Case]:
+    """Yield the other reservations of the same customer that a rule can have accepted, and that are not ending."""
+    for record in transaction.find(Filter(states=_STATES, customer_tid=case.reservation.customer_tid)):
+        if record.id != case.reservation.id and (other := context.documents.readable(record)):
+            yield other
+
+
+def _fits(context: Context, transaction: Transaction, case: Case, known: KnownEntries, node_ids: set[str]) -> bool:
+    """Return whether a reservation overbooks none of some nodes."""
+    free = free_rooms(context, transaction, known)
+    for node_id, room in rules.reserved_by(case.agreed_on(is_released=False)).items():
+        if node_id in node_ids and node_id in free:
+            left = free[node_id] if case.holds else free[node_id].minus(room)
+            if any(own and amount < 0 for own, amount in zip(room, left, strict=True)):
+                return False
+    return True

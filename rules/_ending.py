@@ -1,0 +1,50 @@
+"""Conditions and effects of the table for what ends: workloads that are deleted, and nodes that are lost.
+
+The first lines of the docstrings are printed on the page ``docs/states.md``.
+"""
+
+from . import _events as events
+from ._case import Case, Step, with_fields
+
+
+def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) -> bool:
+    """It uses the node."""
+    return any(each.node_id == event.node_id for each in case.placements)
+
+
+def give_up(case: Case, event: events.NodeLost, now: int) -> Step:
+    """Wait no longer for the node; name what is owed."""
+    return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (now, len(case.terms.paid))}))
+
+
+def take_back(case: Case, event: events.NodeFound, _now: int) -> Step:
+    """Wait for the node again."""
+    lost = {node_id: since for node_id, since in case.terms.lost.items() if node_id != event.node_id}
+    return Step(case.agreed_on(lost=lost))
+
+
+def stop(case: Case, farmers: list[int], now: int) -> Step:
+    """Return the step that deletes everything at the nodes of some farmers."""
+    stopping = [farmer for farmer in farmers if farmer not in case.terms.stopped]
+    after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)})
+    return _delete_at(with_fields(after, progress=()), set[str]().union(*map(case.nodes_of, stopping)))
+
+
+def drop_lost_nodes(case: Case, farmer: int, now: int) -> Step:
+    """Return the step that deletes everything at the lost nodes of a farmer."""
+    nodes = case.nodes_of(farmer)
+    dropped = nodes & case.lost_nodes()
+    if dropped == nodes:
+        return stop(case, [farmer], now)
+    return _delete_at(case.agreed_on(dropped=tuple(sorted({*case.terms.dropped, *dropped}))), dropped)
+
+
+def _delete_at(case: Case, nodes: set[str]) -> Step:
+    """Return the step that queues the deletion of everything at some nodes, where nothing is tried again.
+
+    What is owed for those that are lost stays owed, even if they come back.
+    """
+    terms, rows = case.terms, tuple([each.row for each in case.not_yet_deleted() if each.node_id in nodes])
+    lost = {node_id: since for node_id, (since, _) in terms.lost.items() if node_id in nodes}
+    retries = tuple([row for row in terms.retries if row[0] not in nodes])
+    return Step(case.agreed_on(retries=retries, gone={**lost, **terms.gone}), enqueue=rows)

@@ -1,0 +1,84 @@
+"""Conditions and effects of the table for later ends.
+
+The first lines of the docstrings are printed on the page ``docs/states.md``.
+"""
+
+from ..words import moment
+from . import _events as events
+from ._case import Answer, Case, Request, Step
+from ._enums import Purpose
+from ._quorum import can_extend, quorum
+from ._refusals import check_signer, refusal
+
+# Conditions
+
+
+def asks_for_later(case: Case, event: events.Answered, now: int) -> bool:
+    """Its customer asks for a later end, and has not signed the deletion."""
+    if event.answer.number != len(case.terms.requests) + 1:
+        return False
+    check_signer(case, event, (case.reservation.customer_tid,))
+    earliest = min(map(case.end_of, case.running_farmers()))
+    if event.until < earliest:
+        raise refusal(case, f"runs until {moment(earliest)}, and cannot end earlier; delete it instead")
+    if event.until > earliest and not any(can_extend(case, each, event.until) for each in case.running_farmers()):
+        raise refusal(case, f"cannot run longer: the nodes of what ends at {moment(earliest)} are lost; order it again")
+    if event.until > earliest <= now and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
+        raise refusal(case, "would end at once: it only runs on for the request that its co-signers agreed to")
+    return True
+
+
+def agrees_to_later(case: Case, event: events.Answered, _now: int) -> bool:
+    """A co-signer agrees to the latest request, and has not signed the deletion."""
+    requests = case.terms.requests
+    if event.answer.number != len(requests):
+        if not requests:
+            raise refusal(case, "ends as ordered: its customer has not asked for a later end")
+        raise refusal(case, f"has a newer request of its customer: to run until {moment(requests[-1].until)}")
+    check_signer(case, event)
+    return True
+
+
+def pays_for_later(case: Case, event: events.Answered, _now: int) -> bool:
+    """Enough co-signers agreed, and a farmer confirms the payment."""
+    check_signer(case, event)
+    if not _is_asked(case, event.answer):
+        return False
+    if not (counted := quorum(case, Purpose.extend)).reached:
+        raise refusal(case, f"waits for co-signers before the payment of its later end ({counted})")
+    return True
+
+
+def declines_later(case: Case, event: events.Answered, _now: int) -> bool:
+    """A farmer does not take the latest request, and has not confirmed its payment."""
+    check_signer(case, event)
+    return _is_asked(case, event.answer)
+
+
+def _is_asked(case: Case, answer: Answer) -> bool:
+    """Return whether a farmer answers the latest request, and has not paid it yet. One who declined can still do so."""
+    if not 0 < answer.number == len(case.terms.requests):
+        return False
+    has_declined = answer.tid in quorum(case, Purpose.decline).signed and answer.tid in case.running_farmers()
+    return has_declined or answer.tid in quorum(case, Purpose.extend_paid).missing
+
+
+# Effects
+
+
+def request_later(case: Case, event: events.Answered, _now: int) -> Step:
+    """Keep the request; answers to earlier ones go."""
+    request = Request(event.until, event.answer.signature, event.answer.epoch, tuple(sorted(case.lost_nodes())))
+    return Step(case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=()))
+
+
+def count_agreement(case: Case, event: events.Answered, _now: int) -> Step:
+    """Count the signature."""
+    return Step(case.agreed_on(agreed=(*case.terms.agreed, event.answer)))
+
+
+def move_end(case: Case, event: events.Answered, _now: int) -> Step:
+    """The later end counts for the farmer's nodes."""
+    terms, farmer = case.terms, event.answer.tid
+    ends = {**terms.ends, farmer: terms.requests[-1].until}
+    return Step(case.agreed_on(paid=(*terms.paid, event.answer), ends=ends))

@@ -1,0 +1,116 @@
+"""Conditions and effects of the table for money: payments, orders that need none, and refunds.
+
+The first lines of the docstrings are printed on the page ``docs/states.md``.
+"""
+
+from . import _events as events
+from ._case import Case, Step, with_fields
+from ._ending import drop_lost_nodes
+from ._enums import NextAction, Purpose
+from ._payments import repayments_of
+from ._quorum import quorum
+from ._refusals import check_signer, refusal
+
+MAX_WAIT = 3600
+"""The seconds for which an order with a price can wait to be deployed before its end moves."""
+
+
+# Conditions
+
+
+def is_awaited(case: Case, event: events.Accepted, _now: int) -> bool:
+    """It waits for this farmer, whose rule accepts it."""
+    return (event.acceptance.tid, event.acceptance.number) in awaited_farmers(case)
+
+
+def pays_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+    """A farmer confirms a payment for what a rule has started."""
+    accepted = [(each.tid, each.number) for each in case.terms.accepted]
+    return (event.answer.tid, event.answer.number) in accepted and quorum(case, Purpose.farmer).reached
+
+
+def pays_too_late(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+    """A farmer confirms a payment that no longer counts."""
+    check_signer(case, event)
+    return True
+
+
+def declines_order(case: Case, event: events.Answered, _now: int) -> bool:
+    """A farmer does not take the order."""
+    check_signer(case, event)
+    return event.answer.number == 0
+
+
+def has_payments(case: Case, event: events.PaymentReturned, now: int) -> bool:
+    """The farmer was paid for time that did not run."""
+    if not repayments_of(case, event.farmer_tid, now):
+        raise refusal(case, f"has no payment that threebot {event.farmer_tid} has to return")
+    return True
+
+
+def hold_ends(case: Case, _event: object, now: int) -> bool:
+    """It has been unpaid for `unpaid_hold`, seven days by default."""
+    return case.holds and 0 < case.terms.holds_until <= now
+
+
+# Effects
+
+
+def run_all(case: Case, _event: object, now: int) -> Step:
+    """Queue every workload; if it has a price and waited for over an hour, its end moves by that time."""
+    terms = case.terms
+    if terms.prices and (waited := now - (terms.priced or case.reservation.epoch)) > MAX_WAIT:
+        case = case.agreed_on(delay=waited)
+    return Step(case, enqueue=tuple([each.row for each in case.placements]))
+
+
+def accept(case: Case, event: events.Accepted, _now: int) -> Step:
+    """The farmer need not sign; a later end counts for the farmer's nodes."""
+    terms, farmer = case.terms, event.acceptance.tid
+    ends = {**terms.ends, farmer: terms.requests[-1].until} if event.acceptance.number else terms.ends
+    is_free = not event.acceptance.number and all(each.farmer_tid != farmer for each in terms.prices)
+    free = tuple(sorted({*terms.free, farmer})) if is_free else terms.free
+    return Step(case.agreed_on(accepted=(*terms.accepted, event.acceptance), ends=ends, free=free))
+
+
+def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
+    """Keep the payment, which is for the time that was not cut off."""
+    if isinstance(event, events.FarmerSigned):
+        signatures = [*case.reservation.signatures_farmer, with_fields(event.entry, tid=event.tid)]
+        paid = case.holding(with_fields(case.reservation, signatures_farmer=signatures))
+    else:
+        paid = case.agreed_on(paid=(*case.terms.paid, event.answer))
+    waived = [each for each in repayments_of(paid, event.answer.tid, 0) if each.number == event.answer.number]
+    return Step(paid.agreed_on(repaid=(*case.terms.repaid, *waived)))
+
+
+def keep_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
+    """Keep the payment, which has to be returned."""
+    return Step(case.agreed_on(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
+
+
+def keep_reason(case: Case, event: events.Answered, _now: int) -> Step:
+    """Keep the reason."""
+    return Step(case.agreed_on(declined=(*case.terms.declined, event.answer)))
+
+
+def note_return(case: Case, event: events.PaymentReturned, now: int) -> Step:
+    """Keep the amounts; everything at the farmer's lost nodes is deleted."""
+    farmer = event.farmer_tid
+    after = case.agreed_on(repaid=(*case.terms.repaid, *repayments_of(case, farmer, now)))
+    is_running = case.state is NextAction.deploy and farmer in case.running_farmers()
+    return drop_lost_nodes(after, farmer, now) if is_running else Step(after)
+
+
+def release(case: Case, _event: object, _now: int) -> Step:
+    """Free its room, names and ports."""
+    return Step(case.agreed_on(is_released=True))
+
+
+def awaited_farmers(case: Case) -> list[tuple[int, int]]:
+    """Return the farmers for whom a reservation waits now, each with the number of the request; 0 for the order."""
+    if case.state is NextAction.pay:
+        return [(farmer, 0) for farmer in quorum(case, Purpose.farmer).missing]
+    if case.state is NextAction.deploy and case.terms.requests and quorum(case, Purpose.extend).reached:
+        return [(farmer, len(case.terms.requests)) for farmer in quorum(case, Purpose.extend_paid).missing]
+    return []
