@@ -10,6 +10,7 @@ from ..models.documents import Farm, Node, User
 from ..released import Letter, Stored, Together, answer_here, old_class, once_together
 from . import clock_confirm, reading_calls, reporting_calls, reservation_register, reservations_attention, signing_calls
 from ._accepting import accept_waiting as accept_waiting  # for the directory alone
+from ._accepting import with_accepted
 from ._access import (
     HOST,
     Access,
@@ -37,6 +38,10 @@ from ._lost_nodes import give_up_node as give_up_node  # for the directory alone
 from ._lost_nodes import offline_nodes
 from ._meters import ELSEWHERE, Happened, Meter, Meters, RateLimit
 from ._meters import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
+from ._node_tasks import APPROVE as APPROVE  # for the server alone
+from ._node_tasks import OFFLINE as OFFLINE
+from ._node_tasks import NodeTask as NodeTask
+from ._node_tasks import NodeTasks as NodeTasks
 from ._reading import Page, check_numbers, reserved_on_nodes, reserved_rooms
 from ._reading import catch_up as catch_up  # for the server alone
 from ._reading import current_tasks as current_tasks
@@ -58,7 +63,15 @@ __all__ += ["sees_queues", "sees_secrets", "takes_part", "with_visible_results"]
 # What they work with:
 __all__ += ["ELSEWHERE", "Context", "Directory", "Documents", "Farm", "Happened", "History", "ManyNodes", "ManyUsers"]
 __all__ += ["Meter", "Meters", "Node", "Phonebook", "RateLimit", "User", "clock_warning", "expire_due"]
-__all__ += ["HOLD_RELEASED", "forget_rooms", "offline_nodes", "payments_for", "reserved_on_nodes", "reserved_rooms"]
+__all__ += [
+    "HOLD_RELEASED",
+    "forget_rooms",
+    "offline_nodes",
+    "payments_for",
+    "reserved_on_nodes",
+    "reserved_rooms",
+    "with_accepted",
+]
 # The runtime:
 __all__ += ["Actor", "ActorStopped", "AsyncReply", "ErrorDetails", "Inbox", "Reply", "ask_async", "ask_into"]
 # Released names:

@@ -5,11 +5,12 @@ from contextlib import suppress
 from functools import partial
 
 from .. import rules
-from ..bcdb import Filter, Transaction
+from ..bcdb import Filter, Reader, Transaction
 from ..errors import Conflict
 from ..rules import Case, KnownEntries, NextAction
 from ._changes import Cause, change_one, current_case, in_parts, record_of
 from ._context import Context
+from ._reading import reading
 from ._room import free_rooms
 
 _STATES = (int(NextAction.pay), int(NextAction.deploy))
@@ -24,19 +25,27 @@ def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
 def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
     """Let the rules of the farmers for whom a stored reservation waits accept it. Return it as it is afterwards."""
     for farmer, number in rules.awaited_farmers(case) if known.accept_rules else ():
-        acceptance = rules.acceptance_of(
-            case,
-            farmer,
-            number,
-            cause.now,
-            rules={node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer},
-            others=partial(_others, context, transaction, case),
-            fits=partial(_fits, context, transaction, case, known),
-        )
+        acceptance = _acceptance(context, transaction, case, known, (farmer, number), cause.now)
         if acceptance is not None:
             by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
             with suppress(Conflict):  # its hold was released, and something that it needs is taken
                 case = change_one(context, case.reservation.id, rules.Accepted(acceptance), by_rule, transaction)
+    return case
+
+
+def with_accepted(context: Context, case: Case) -> Case:
+    """Return a reservation with what the rules of its farmers would accept, once its signers have signed.
+
+    The reservation need not be stored. Nothing is stored, and its state stays.
+    """
+    farmers, known = rules.unpaid(case)[0], rules_for(context, {each.node_id for each in case.placements})
+    if case.state > NextAction.deploy or not (farmers and known.accept_rules):
+        return case
+    with reading(context, rooms=True) as reader:
+        for farmer in farmers:
+            awaited = farmer, len(case.terms.requests)
+            if acceptance := _acceptance(context, reader, case, known, awaited, context.clock()):
+                case = rules.with_acceptance(case, acceptance)
     return case
 
 
@@ -64,19 +73,29 @@ def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
     return accepted
 
 
-def _others(context: Context, transaction: Transaction, case: Case) -> Iterator[Case]:
+def _acceptance(
+    context: Context, reader: Reader, case: Case, known: KnownEntries, awaited: tuple[int, int], now: int
+) -> rules.Acceptance | None:
+    """Return how the rules of one of its `awaited_farmers` accept a reservation; None if they do not."""
+    own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == awaited[0]}
+    others, fits = partial(_others, context, reader, case), partial(_fits, context, reader, case, known)
+    return rules.acceptance_of(case, *awaited, now, rules=own, others=others, fits=fits)
+
+
+def _others(context: Context, reader: Reader, case: Case) -> Iterator[Case]:
     """Yield the other reservations of the same customer that a rule can have accepted, and that are not ending."""
-    for record in transaction.find(Filter(states=_STATES, customer_tid=case.reservation.customer_tid)):
+    for record in reader.find(Filter(states=_STATES, customer_tid=case.reservation.customer_tid)):
         if record.id != case.reservation.id and (other := context.documents.readable(record)):
             yield other
 
 
-def _fits(context: Context, transaction: Transaction, case: Case, known: KnownEntries, node_ids: set[str]) -> bool:
+def _fits(context: Context, reader: Reader, case: Case, known: KnownEntries, node_ids: set[str]) -> bool:
     """Return whether a reservation overbooks none of some nodes."""
-    free = free_rooms(context, transaction, known)
+    free = free_rooms(context, reader, known)
+    is_counted = case.holds and case.reservation.id
     for node_id, room in rules.reserved_by(case.agreed_on(is_released=False)).items():
         if node_id in node_ids and node_id in free:
-            left = free[node_id] if case.holds else free[node_id].minus(room)
+            left = free[node_id] if is_counted else free[node_id].minus(room)
             if any(own and amount < 0 for own, amount in zip(room, left, strict=True)):
                 return False
     return True

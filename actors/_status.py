@@ -1,6 +1,6 @@
 """The status of reservations, which calls add to their reply on request."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from functools import cache
 from typing import TypeVar
 
@@ -40,15 +40,23 @@ def _running_nodes(case: rules.Case) -> set[str]:
     return set[str]().union(*map(case.nodes_of, farmers)) - case.lost_nodes()
 
 
+class _Accounts:
+    """Finds the present accounts of farms. Each is looked up once."""
+
+    def __init__(self, context: Context) -> None:
+        self._account_of, self._farm_of = cache(context.account_of), cache(context.farm_of)
+
+    def added_to(self, case: rules.Case, priced: Priced) -> Priced:
+        """Return a price or a payment with the present account. A farm that is gone or sold keeps the earlier one."""
+        farm_id = priced.farm_id or self._farm_of(min(case.nodes_of(priced.farmer_tid), default=""))
+        account = self._account_of(farm_id, priced.farmer_tid) if farm_id else None
+        return priced if account is None else rules.with_fields(priced, account=account)
+
+
 def payments_for(context: Context, case: rules.Case) -> list[rules.Payment]:
     """Return the payments of a reservation, each with the present account of its farm."""
-    return [_with_account(each, context.account_of) for each in rules.payments_of(case, context.deadline_time())]
-
-
-def _with_account(priced: Priced, account_of: Callable[[int, int], str | None]) -> Priced:
-    """Return a price or a payment with the present account. A farm that is gone or sold keeps the earlier one."""
-    account = account_of(priced.farm_id, priced.farmer_tid) if priced.farm_id else None
-    return priced if account is None else rules.with_fields(priced, account=account)
+    accounts = _Accounts(context)
+    return [accounts.added_to(case, each) for each in rules.payments_of(case, context.deadline_time())]
 
 
 def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
@@ -79,7 +87,7 @@ class Statuses:
             context.registry.get(f"tfgrid.workloads.{part}.1").type for part in _PARTS
         )
         self._name = cache(context.name_of)
-        self._account = cache(context.account_of)
+        self._accounts = _Accounts(context)
         self._is_offline = cache(lambda node_id: bool(offline_nodes(context, (node_id,))))
 
     def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = ()) -> object:
@@ -91,7 +99,7 @@ class Statuses:
             for each in rules.tasks_of(case, now=self._now)
         ]
         requests, offline = case.terms.requests, sum(map(self._is_offline, _running_nodes(case)))
-        payments = [_with_account(each, self._account) for each in rules.payments_of(case, self._now)]
+        payments = [self._accounts.added_to(case, each) for each in rules.payments_of(case, self._now)]
         return self._new(
             summary=rules.summary_of(case, statuses, self._now, self._name, offline=offline),
             workloads=workloads,
@@ -107,7 +115,7 @@ class Statuses:
         )
 
     def _prices(self, case: rules.Case, prices: Iterable[rules.Price], number: int) -> list[object]:
-        present = [_with_account(each, self._account) for each in prices]
+        present = [self._accounts.added_to(case, each) for each in prices]
         return [
             self._new_price(**msgspec.structs.asdict(each), reference=rules.reference_of(case, each, number))
             for each in present

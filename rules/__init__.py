@@ -27,7 +27,7 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
-from ._accept_rules import ACCEPTED, AcceptRule, acceptance_of
+from ._accept_rules import ACCEPTED, AcceptRule, acceptance_of, with_acceptance
 from ._case import (
     Acceptance,
     Answer,
@@ -65,6 +65,7 @@ from ._events import (
 from ._formats import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alone
 from ._formats import IMAGE_NAME as IMAGE_NAME
 from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
+from ._formats import is_open_secret as is_open_secret  # for drafts alone
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from ._networks import guests_of, node_address, node_address_beside
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
@@ -77,7 +78,7 @@ from ._paying import MAX_WAIT, awaited_farmers
 from ._payments import Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
 from ._prices import Tariff, added_prices, check_prices, is_free, prices_of, recovered_rates
 from ._prices import unpaid as unpaid
-from ._quorum import Quorum, quorum, signers_of
+from ._quorum import Quorum, can_extend, quorum, signers_of
 from ._registration import check_document_size, check_json, check_registration, same_data
 from ._registries import is_registry, may_pull_from, registry_of
 from ._reports import report_of, without_logs
@@ -160,7 +161,7 @@ __all__ += ["warnings_of", "workloads_of"]
 # Money:
 __all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
 __all__ += ["acceptance_of", "awaited_farmers", "first_terms", "is_free", "next_due", "payments_of", "recovered_rates"]
-__all__ += ["reference_of"]
+__all__ += ["can_extend", "reference_of", "with_acceptance"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]

@@ -64,3 +64,12 @@ def acceptance_of(
             room = room.plus(reserved) if each.owner_of(node_id) == farmer else room
     is_allowed = all(rule.allows(room, end - now) for rule in distrusting) and (number > 0 or fits(nodes))
     return Acceptance(farmer, number, _FREE, now) if is_allowed else None
+
+
+def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
+    """Return a reservation with the terms that follow from an acceptance. Its state stays."""
+    terms, farmer = case.terms, acceptance.tid
+    ends = {**terms.ends, farmer: terms.requests[-1].until} if acceptance.number else terms.ends
+    is_free = not acceptance.number and all(each.farmer_tid != farmer for each in terms.prices)
+    free = tuple(sorted({*terms.free, farmer})) if is_free else terms.free
+    return case.agreed_on(accepted=(*terms.accepted, acceptance), ends=ends, free=free)

@@ -4,6 +4,7 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
 from . import _events as events
+from ._accept_rules import with_acceptance
 from ._case import Case, Step, with_fields
 from ._ending import drop_lost_nodes
 from ._enums import NextAction, Purpose
@@ -66,11 +67,7 @@ def run_all(case: Case, _event: object, now: int) -> Step:
 
 def accept(case: Case, event: events.Accepted, _now: int) -> Step:
     """The farmer need not sign; a later end counts for the farmer's nodes."""
-    terms, farmer = case.terms, event.acceptance.tid
-    ends = {**terms.ends, farmer: terms.requests[-1].until} if event.acceptance.number else terms.ends
-    is_free = not event.acceptance.number and all(each.farmer_tid != farmer for each in terms.prices)
-    free = tuple(sorted({*terms.free, farmer})) if is_free else terms.free
-    return Step(case.agreed_on(accepted=(*terms.accepted, event.acceptance), ends=ends, free=free))
+    return Step(with_acceptance(case, event.acceptance))
 
 
 def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:

@@ -129,6 +129,7 @@ TABLE = (
     Endpoint("GET", f"{_USER}/counter", "users_counter"),
     Endpoint("GET", f"{_USER}/notifications", "users_get_notifications"),
     Endpoint("PUT", f"{_USER}/notifications", "users_set_notifications"),
+    Endpoint("POST", f"{_USER}/notifications/confirm", "users_confirm_notifications"),
 )
 """All calls of this package. ``POST /calls/{name}`` makes those of other packages."""
 
