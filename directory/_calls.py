@@ -13,7 +13,7 @@ from ..actors import Access, CallActor, Documents, Role, takes_part
 from ..bcdb import Change, Filter, Reader
 from ..errors import Conflict, PermissionDenied
 from ..models.documents import Location, NodeEntry
-from ..rules import OPEN
+from ..rules import OPEN, Settings
 from ._checks import same_name
 from ._directory import Directory
 from ._phonebook import Phonebook
@@ -46,6 +46,11 @@ class EntryCall(CallActor):
     @property
     def _is_operator(self) -> bool:
         return self._caller.role in (Role.host, Role.operator)
+
+    @property
+    def _limits(self) -> Settings | None:
+        """The settings with the limits for one user; None for the operator and this process, who have none."""
+        return None if self._is_operator else self._context.settings
 
     def _check_owner(self, tid: int, path: str, *, guests: bool = False, who: str = "the farmer") -> None:
         """Raise `PermissionDenied` unless the caller is the operator, this user or, with ``guests``, a guest.

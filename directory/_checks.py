@@ -8,13 +8,12 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from ipaddress import ip_interface
-from itertools import islice, takewhile
+from itertools import islice
 from typing import Any, TypeVar
 
 import msgspec
 
-from ..bcdb import Key, Reader, Transaction
-from ..errors import Conflict, InputError, Problem, WorkloadManagerError
+from ..errors import InputError, Problem, WorkloadManagerError
 from ..models.documents import FarmEntry, Interface, NodeEntry, Price, PublicInterface
 from ..rules import IMAGES, WorkloadKind, is_registry, node_key
 from ..schema import NOT_SET, shown
@@ -29,10 +28,18 @@ MOST_IN_A_LIST = 1024
 _MOST_PROBLEMS = 50
 _KEY = re.compile(r"[0-9a-fA-F]{64}")
 _MASK = re.compile(r"[^/]+/[0-9]{1,3}")
+_SPACES = re.compile(r"[\xa0\u1680\u2000-\u200a\u202f\u205f\u3000]")
+_NO_JOINERS = str.maketrans("", "", "\u200c\u200d")
+
+
+def plain_spaces(name: str) -> str:
+    """Return a name as it is stored: with a plain space for each other one, such as that of Japanese keyboards."""
+    return _SPACES.sub(" ", name)
 
 
 def same_name(name: str) -> str:
-    """Return a name in a form for comparisons that ignore case."""
+    """Return a name in a form for comparisons that ignore case, kinds of spaces, and joiners."""
+    name = plain_spaces(name).translate(_NO_JOINERS)
     return unicodedata.normalize("NFC", unicodedata.normalize("NFC", name).casefold())
 
 
@@ -79,12 +86,12 @@ def text_problems(text: str, path: str, longest: int = LONGEST_TEXT, *, lines: b
 
 
 def name_problems(name: object, path: str = "name") -> Iterator[Problem]:
-    """Yield the problems of a user's or a farm's name."""
+    """Yield the problems of any name, even a stored one. `check_name` has those of a new one."""
     if not isinstance(name, str):
         yield Problem(f"must be a text, not {shown(name)}", path)
     elif not 1 <= len(name) <= LONGEST_NAME:
         yield Problem(f"a name has 1 to {LONGEST_NAME} characters, not {len(name)}", path)
-    elif name != name.strip() or not name.isprintable():
+    elif name != name.strip() or not plain_spaces(name).translate(_NO_JOINERS).isprintable():
         yield Problem(f"{name!r} begins or ends with a space, or has an unprintable character", path)
 
 
@@ -234,52 +241,3 @@ _CHECKS: Mapping[str, Callable[[Any, str], Iterator[Problem]]] = {
     "public_config": _public_problems,
 }
 """The checks of single fields. For addresses, version 0 allows both."""
-
-
-_HOLDERS = {"user": "threebot id {}", "farm": "farm {}", "node_name": 'node "{}"'}
-"""The owner of a name in errors, by collection."""
-SHORTEST_BEGINNING = 6
-_NUMBER = re.compile(r"[+-]?\d+")
-
-
-def holder_of(reader: Reader, collection: str, name: str) -> Key | None:
-    """Return the id that has a name in a collection, ignoring case, or None."""
-    return next(iter(reader.lookup(collection, "name", same_name(name))), None)
-
-
-def check_name(reader: Reader, collection: str, name: str, path: str, *, own: Key | None = None) -> None:
-    """Refuse a name that another id than ``own`` has, or a new one that looks like an id.
-
-    Old entries can keep names that look like ids.
-    """
-    holder = holder_of(reader, collection, name)
-    if holder is not None:
-        if holder != own:
-            message = f'{_HOLDERS[collection].format(holder)} already has the name "{name}"'
-            raise Conflict(message, path=path, next_step=f"{collection} show {holder}" if type(holder) is int else "")
-    elif _NUMBER.fullmatch(name):
-        refuse([Problem("looks like an id; use a name with a letter", path)])
-    elif node_key(name) is not None:
-        refuse([Problem("looks like a node id, as it is base58 of 32 bytes", path)])
-    elif reader.document("node", name) is not None:
-        raise Conflict(f'"{name}" is already the id of a node', path=path)
-
-
-def name_node(transaction: Transaction, node_id: str, name: str, *, again: bool) -> None:
-    """Name a node. Only ``again`` allows changing an existing name."""
-    known = transaction.document("node_name", node_id)
-    if known is not None and not again:
-        if same_name(known.decode()) != same_name(name):
-            raise Conflict(f'node "{node_id}" already has the name "{known.decode()}"', path="name")
-        return
-    refuse(name_problems(name))
-    check_name(transaction, "node_name", name, "name", own=node_id)
-    transaction.put_document("node_name", node_id, name.encode(), unique={"name": same_name(name)})
-
-
-def nodes_beginning_with(reader: Reader, text: str) -> list[str]:
-    """Return up to two nodes whose ids begin with a text, which is not an id itself."""
-    if len(text) < SHORTEST_BEGINNING or len(text.encode(errors="replace")) > LONGEST_NODE_ID:
-        return []
-    following = (str(node_id) for node_id, _ in reader.documents("node", after=text))
-    return list(islice(takewhile(lambda node_id: node_id.startswith(text), following), 2))

@@ -10,23 +10,29 @@ from ..actors import Phonebook as AnyPhonebook
 from ..bcdb import Change, Key, Store, Transaction
 from ..errors import Conflict, InputError, NotFound
 from ..models.documents import FarmEntry, NodeEntry, Proof
-from ..rules import AcceptRule, Hardware, KnownEntries, node_key, with_fields
+from ..rules import AcceptRule, Hardware, KnownEntries, Settings, node_key, with_fields
 from ..schema import NOT_SET, Registry, brief
+from ._allowance import UNCLAIMED, add_unclaimed, check_farms, check_nodes
 from ._checks import (
-    SHORTEST_BEGINNING,
-    check_name,
     checked,
     errors_by_argument,
     farm_problems,
-    holder_of,
     identity_problems,
-    name_node,
-    nodes_beginning_with,
     refuse,
     value_problems,
 )
-from ._entries import AVAILABILITY, FARMS_LEFT, Entries, Facts, change_availability, facts_of, without_unset_values
-from ._terms import NO_TERMS, TERMS, FarmTerms, former_nodes, note_former_node, tariff_of
+from ._entries import (
+    AVAILABILITY,
+    FARMS_LEFT,
+    Entries,
+    Facts,
+    change_availability,
+    check_farm_name,
+    facts_of,
+    without_unset_values,
+)
+from ._names import SHORTEST_BEGINNING, holder_of, meant_by, name_node, nodes_beginning_with
+from ._terms import NO_TERMS, TERMS, FarmTerms, change_terms, former_nodes, last_farm, note_former_node, tariff_of
 
 _AMOUNTS = ("total_resources", "used_resources", "reserved_resources")
 _OWN = ("node_id_v1", "os_version", "address", "location", "uptime", *_AMOUNTS, "ifaces", "wg_ports")
@@ -38,7 +44,8 @@ _Documents = Mapping[str, Mapping[Key, bytes]]  # by collection and key
 class Directory:
     """The directory in the store: nodes and farms.
 
-    The methods that end in ``_change`` check their arguments, and return a change for the store to run.
+    The methods that end in ``_change`` check their arguments, and return a change for the store to run. Their
+    ``limits`` are the settings with the limits for one user, or None for no limits.
 
     Arguments:
         store: has the collections ``farm``, ``node``, and those that begin with ``farm_`` or ``node_``.
@@ -78,8 +85,11 @@ class Directory:
             farm = self.farms.new(name=name, threebot_id=farmer_tid)
             return self._store.write(self.farm_change(farm, again=False))
 
-    def farm_change(self, farm: FarmEntry, *, again: bool = True) -> Change[FarmEntry]:
-        """Add a farm. If the farmer has a farm of this name, replace it, or keep it if ``again`` is False."""
+    def farm_change(self, farm: FarmEntry, *, again: bool = True, limits: Settings | None = None) -> Change[FarmEntry]:
+        """Add a farm. If the farmer has a farm of this name, replace it, or keep it if ``again`` is False.
+
+        A price in a currency that the entry cannot name stays, unless the entry has prices.
+        """
         entry = without_unset_values(farm)
         refuse(farm_problems(entry))
         try:
@@ -94,11 +104,15 @@ class Directory:
                 there = f'farm {known.id} already has the name "{entry.name}"'
                 advice = f"to give it to this farmer: workloadmanager farm edit {known.id} --farmer {entry.threebot_id}"
                 raise Conflict(f"{there}; {advice}", path="farm.name")
-            if known is None:
-                check_name(transaction, "farm", entry.name, "farm.name")
-            elif not again:
+            if known is not None and not again:
                 return known
-            stored = with_fields(entry, id=transaction.next_number("farm") if known is None else known.id)
+            named = with_fields(entry, id=0 if known is None else known.id)
+            check_farm_name(transaction, self.farms, named, "farm.name", strict=limits is not None)
+            if known is None and limits:
+                check_farms(transaction, entry.threebot_id, limits.maximum_farms, "farm.threebot_id")
+            if known is not None and entry.resource_prices:
+                change_terms(transaction, known.id, price=None)
+            stored = with_fields(entry, id=named.id or transaction.next_number("farm"))
             return self.farms.put(transaction, stored.id, stored)
 
         return change
@@ -137,13 +151,20 @@ class Directory:
             return self._store.write(self.node_change(node, name=name or ""))
 
     def node_change(
-        self, node: NodeEntry, *, approved: bool = False, name: str = "", waits: bool = False
+        self,
+        node: NodeEntry,
+        *,
+        approved: bool = False,
+        name: str = "",
+        waits: bool = False,
+        limits: Settings | None = None,
+        unclaimed: bool = False,
     ) -> Change[NodeEntry]:
         """Add a node, or update its entry.
 
         Empty fields do not change, nor do those that a node does not decide itself. ``approved`` can approve the node,
         but not revoke an approval. ``name`` is for a node without one. With ``waits``, a new node gets no orders until
-        it is approved.
+        it is approved. ``unclaimed`` says that neither its farmer nor the operator adds it.
         """
         entry = without_unset_values(node)
         blank = self.nodes.new()
@@ -158,10 +179,7 @@ class Directory:
             if entry.farm_id not in left:  # a node keeps reporting the farm that it was moved from
                 self.farms.existing(transaction, entry.farm_id, "node.farm_id")
             if known is None:
-                holder = holder_of(transaction, "node_name", entry.node_id)
-                if holder is not None:
-                    message = f'node "{holder}" already has the name "{entry.node_id}"; rename it first'
-                    raise Conflict(message, path="node.node_id")
+                self._admit(transaction, entry, limits, unclaimed=unclaimed)
                 known = self.nodes.new(node_id=entry.node_id, farm_id=entry.farm_id, created=self._clock())
                 change_availability(transaction, entry.node_id, waits=waits)
             if known.farm_id != entry.farm_id and entry.farm_id not in left:
@@ -173,12 +191,33 @@ class Directory:
             if name:
                 name_node(transaction, entry.node_id, name, again=False)
             if approved:
+                self._claim(transaction, known, limits, "node.approved")
                 change_availability(transaction, entry.node_id, waits=False)
             others = {"public_key_hex": key or known.public_key_hex, "approved": approved or known.approved}
             stored = with_fields(known, **reported, **others, updated=self._clock())
             return self.nodes.put(transaction, known.node_id, stored)
 
         return change
+
+    def _admit(self, transaction: Transaction, node: NodeEntry, limits: Settings | None, *, unclaimed: bool) -> None:
+        """Refuse a new node whose id is a name, or whose farmer has too many."""
+        if (holder := holder_of(transaction, "node_name", node.node_id)) is not None:
+            message = f'node "{holder}" already has the name "{node.node_id}"; rename it first'
+            raise Conflict(message, path="node.node_id")
+        if limits:
+            farmer = self.farms.existing(transaction, node.farm_id, "node.farm_id").threebot_id
+            if unclaimed:
+                add_unclaimed(transaction, node.node_id, node.farm_id, farmer, limits.maximum_nodes)
+            else:
+                check_nodes(transaction, farmer, limits.maximum_nodes, "node.farm_id")
+
+    def _claim(self, transaction: Transaction, node: NodeEntry, limits: Settings | None, path: str) -> None:
+        """Count a node that added itself among those of its farmer."""
+        if transaction.document(UNCLAIMED, node.node_id) is not None:
+            if limits:
+                farmer = self.farms.existing(transaction, node.farm_id).threebot_id
+                check_nodes(transaction, farmer, limits.maximum_nodes, path)
+            transaction.delete_document(UNCLAIMED, node.node_id)
 
     def part_change(self, node_id: str, name: str, value: object, *, path: str) -> Change[NodeEntry]:
         """Set one field of a node. The argument ``path`` has the new value."""
@@ -199,10 +238,12 @@ class Directory:
         """Approve a node, or revoke the approval: it then gets no new orders. Raise `NotFound` if there is none."""
         return self._store.write(self.approval_change(node_id, approved=approved))
 
-    def approval_change(self, node_id: str, *, approved: bool) -> Change[NodeEntry]:
+    def approval_change(self, node_id: str, *, approved: bool, limits: Settings | None = None) -> Change[NodeEntry]:
         """Approve a node, or revoke the approval."""
 
         def change(transaction: Transaction) -> NodeEntry:
+            if approved:
+                self._claim(transaction, self.nodes.existing(transaction, node_id), limits, "node_id")
             change_availability(transaction, node_id, waits=not approved)
             return self.nodes.edit(transaction, node_id, approved=approved, updated=self._clock())
 
@@ -225,7 +266,7 @@ class Directory:
         """Return the id of a node, given its id, its name, or the beginning of its id.
 
         An exact id comes first, then a name, ignoring case, then the first 6 or more characters of one id. With
-        ``declared``, unknown texts are returned unchanged.
+        ``declared``, unknown texts are returned unchanged. So is the id of a lost node with open reservations.
 
         Raises:
             InputError: it is the beginning of several ids.
@@ -234,9 +275,9 @@ class Directory:
         with self._store.read() as reader:
             if reader.document("node", checked(text, str, "name")) is not None:
                 return text
-            if (named := holder_of(reader, "node_name", text)) is not None:
+            if (named := meant_by(reader, "node_name", text)) is not None:
                 return str(named)
-            if declared:
+            if declared or last_farm(reader, text):
                 return text
             fitting = nodes_beginning_with(reader, text)
         if len(fitting) > 1:

@@ -10,10 +10,11 @@ import msgspec
 from ..actors import Page
 from ..bcdb import Key, Reader, Store, Transaction
 from ..errors import NotFound
-from ..models.documents import Amount
+from ..models.documents import Amount, FarmEntry
 from ..rules import AVAILABLE, with_fields
 from ..schema import NOT_SET, Registry, brief, schema_of, shown
-from ._checks import checked, holder_of, same_name
+from ._checks import checked, plain_spaces, same_name
+from ._names import check_name, holder_of, meant_by, skeleton_indexes
 
 E = TypeVar("E")
 T = TypeVar("T")
@@ -88,7 +89,7 @@ class Entries(Generic[E]):
 
     def __post_init__(self) -> None:
         _, self._place, *kind, _ = self.url.split(".")
-        self._collection = "_".join(kind)
+        self.collection = "_".join(kind)
         self._schema = self.registry.get(self.url)
 
     def new(self, **fields: object) -> E:
@@ -103,40 +104,41 @@ class Entries(Generic[E]):
     def find(self, name: str) -> E:
         """Return the entry with a name, ignoring case; raise `NotFound` if there is none."""
         with self.store.read() as reader:
-            entry = self.named(reader, checked(name, str, "name"))
+            key = meant_by(reader, self.collection, checked(name, str, "name"))
+            entry = None if key is None else self.read(reader, key)
         if entry is None:
-            message = f'there is no {self._collection} "{brief(name)}" in the {self._place}; add it first'
-            raise NotFound(message, path="name", next_step=f"{self._collection} list")
+            message = f'there is no {self.collection} "{brief(name)}" in the {self._place}; add it first'
+            raise NotFound(message, path="name", next_step=f"{self.collection} list")
         return entry
 
     def read(self, reader: Reader, key: Key) -> E | None:
         """Return the entry with a key, or None if there is none."""
-        body = reader.document(self._collection, key)
+        body = reader.document(self.collection, key)
         return None if body is None else self.decode(body)
 
     def existing(self, reader: Reader, key: Key, path: str = "") -> E:
         """Return the entry with a key, or raise `NotFound`. ``path`` is the argument that has it."""
-        path = path or self.path or f"{self._collection}_id"
+        path = path or self.path or f"{self.collection}_id"
         entry = self.read(reader, checked(key, self.key, path))
         if entry is None:
             quoted = f'"{brief(key)}"' if isinstance(key, str) else shown(key)
-            message = f"there is no {self.title or self._collection} {quoted} in the {self._place}; add it first"
-            raise NotFound(message, path=path, next_step=f"{self._collection} list")
+            message = f"there is no {self.title or self.collection} {quoted} in the {self._place}; add it first"
+            raise NotFound(message, path=path, next_step=f"{self.collection} list")
         return entry
 
     def named(self, reader: Reader, name: str) -> E | None:
         """Return the entry with a name, ignoring case, or None if there is none."""
-        key = holder_of(reader, self._collection, name)
+        key = holder_of(reader, self.collection, name)
         return None if key is None else self.read(reader, key)
 
     def having(self, reader: Reader, index: str, value: Key) -> dict[Key, E]:
         """Return the entries with a value in an index, by key and in that order."""
-        keys = list(reader.lookup(self._collection, index, value))
+        keys = list(reader.lookup(self.collection, index, value))
         return {key: entry for key in keys if (entry := self.read(reader, key)) is not None}
 
     def each(self, reader: Reader) -> Iterator[E]:
         """Yield all entries in the order of their keys."""
-        return (self.decode(body) for _, body in reader.documents(self._collection))
+        return (self.decode(body) for _, body in reader.documents(self.collection))
 
     def list(
         self,
@@ -153,10 +155,10 @@ class Entries(Generic[E]):
         entries, page = [], page or Page(0, 0)
         with self.store.read() as reader:
             if where:
-                keys = reader.lookup(self._collection, *where, after=after)
-                bodies = (reader.document(self._collection, key) or b"" for key in keys)
+                keys = reader.lookup(self.collection, *where, after=after)
+                bodies = (reader.document(self.collection, key) or b"" for key in keys)
             else:
-                bodies = (body for _, body in reader.documents(self._collection, after=after))
+                bodies = (body for _, body in reader.documents(self.collection, after=after))
             found = ((self.decode(body), len(body)) for body in bodies if body)
             for entry, size in page.filled_from(each for each in found if fits(each[0])):
                 entries.append(entry)
@@ -168,10 +170,22 @@ class Entries(Generic[E]):
         name, value = getattr(entry, "name", ""), getattr(entry, self.index, None)
         if value:
             indexed[self.index] = same_name(value) if isinstance(value, str) else value
-        unique = {"name": same_name(name)} if name else {}
+        unique = {}
+        if name:
+            entry = with_fields(entry, name=plain_spaces(name))
+            unique["name"] = same_name(name)
+            indexed |= skeleton_indexes(name)
         body = self._schema.encode(cast("Any", entry))
-        transaction.put_document(self._collection, key, body, unique=unique, indexed=indexed)
+        transaction.put_document(self.collection, key, body, unique=unique, indexed=indexed)
         return entry
+
+    def name_of(self, reader: Reader, key: Key) -> str:
+        """Return the name of an entry; empty if there is none."""
+        return getattr(self.read(reader, key), "name", "")
+
+    def put_again(self, transaction: Transaction, key: Key) -> None:
+        """Store an entry as it is, with today's indexes."""
+        self.edit(transaction, key)
 
     def edit(self, transaction: Transaction, key: Key, /, **fields: object) -> E:
         """Change some fields of an entry, and return it. Raise `NotFound` if there is none."""
@@ -180,6 +194,17 @@ class Entries(Generic[E]):
     def decode(self, body: bytes) -> E:
         """Return a stored entry."""
         return cast("E", self._schema.decode(body))
+
+
+def check_farm_name(
+    transaction: Transaction, farms: Entries[FarmEntry], farm: FarmEntry, path: str, *, strict: bool
+) -> None:
+    """Check the name of a farm. ``strict`` guards the farms of other farmers against look-alikes in plain ASCII."""
+
+    def guards(other: Key) -> bool:
+        return strict and farms.existing(transaction, other).threebot_id != farm.threebot_id
+
+    check_name(transaction, farms, farm.name, path, own=farm.id, guards=guards)
 
 
 _UNSET: Mapping[str, object] = {"I": NOT_SET, "iprange": "::/128", "ipaddr": "0.0.0.0"}  # noqa: S104 - nothing listens on it

@@ -1,8 +1,9 @@
 """The calls about farms: their entries, their prices, and whose orders they accept."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from concurrent.futures import Future
 from itertools import chain
+from typing import Any, cast
 
 from msgspec.structs import asdict
 
@@ -11,10 +12,12 @@ from ..bcdb import Transaction
 from ..errors import Conflict, InputError, NotFound
 from ..models.documents import FarmEntry, Price
 from ..rules import AcceptRule, with_fields
+from ..schema import schema_of
 from ._calls import EntryCall, first_few, is_located
-from ._checks import MOST_IN_A_LIST, check_name, name_problems, refuse, value_problems
-from ._entries import without_unset_values
-from ._terms import NO_RULE, TERMS, change_terms, tariff_of
+from ._checks import MOST_IN_A_LIST, name_problems, refuse, value_problems
+from ._currencies import MODEL_CURRENCIES, digits_of
+from ._entries import check_farm_name, without_unset_values
+from ._terms import NO_RULE, TERMS, OtherPrice, change_terms, tariff_of
 
 _RULE = """\
 farm_id = (I)      # the farm
@@ -38,7 +41,8 @@ class FarmsRegister(EntryCall):
     """Add a farm, or update the farmer's farm of that name.
 
     Errors: ``input`` for mistakes in the farm, all at once; ``not_found`` if the phonebook does not know the farmer;
-    ``conflict`` if another farmer's farm has the name; ``permission`` for nodes, and for users who are not the farmer.
+    ``conflict`` if another farmer's farm has the name, and beyond ``maximum_farms``; ``permission`` for nodes, and for
+    users who are not the farmer.
 
     ```in
     farm = (O) !tfgrid.directory.farm.1   # the farm, with its name and threebot_id, the farmer
@@ -53,7 +57,8 @@ class FarmsRegister(EntryCall):
 
     def farms_register(self, *, farm: FarmEntry) -> Future[object]:
         self._check_owner(farm.threebot_id, "farm.threebot_id", guests=True)
-        return self._write(self._directory.farm_change(farm), lambda stored: self._output.type(farm_id=stored.id))
+        change = self._directory.farm_change(farm, limits=self._limits)
+        return self._write(change, lambda stored: self._output.type(farm_id=stored.id))
 
 
 class FarmsGet(EntryCall):
@@ -110,23 +115,36 @@ class FarmsEdit(EntryCall):
 
     Existing reservations keep their farmers and prices. A new farmer begins without a rule of `farms_accept`.
 
+    The entry of a farm can name only EUR, USD, TFT, AED and GBP. In any other ``currency``, a farm has one price, which
+    `farms_terms` returns, and its entry has none.
+
     Errors: ``input`` for mistakes in the new values, all at once; ``not_found`` if there is no such farm or farmer;
-    ``conflict`` if another farm has the name; ``permission`` for everyone except the operator and the farmer, and for a
-    farmer who gives the farm away.
+    ``conflict`` if another farm has the name or a look-alike; ``permission`` for everyone except the operator and the
+    farmer, and for a farmer who gives the farm away.
 
     ```in
     farm_id = (I)             # the farm
     name = (S)                # its new name
     farmer_tid = (I)          # its new farmer, which only the operator can set
-    # all its prices, for 30 days; orders cost the first one, and an empty list makes them free
+    # all its prices, for 30 days; orders cost the first one, and with an empty list, the price is agreed outside
     resource_prices = (LO) !tfgrid.directory.node.resource.price.1
     wallet_addresses = (LS)   # all its accounts, in the farmer's words; customers pay to the first one
+    currency = (S)            # the ISO 4217 code for the only one of resource_prices, as CHF, instead of its own
     ```
 
     ```out
     !tfgrid.directory.farm.1
     ```
     """
+
+    def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Take a currency that the model cannot name out of the price, where people write it."""
+        match message:
+            case {"resource_prices": [{"currency": str(code), **amounts}]} if not message.get("currency"):
+                if code.upper() not in MODEL_CURRENCIES and code.isalpha():
+                    digits_of(code.upper(), "resource_prices[0].currency")
+                    return {**message, "resource_prices": [amounts], "currency": code}
+        return message
 
     def farms_edit(
         self,
@@ -136,6 +154,7 @@ class FarmsEdit(EntryCall):
         farmer_tid: int | None = None,
         resource_prices: list[Price] | None = None,
         wallet_addresses: list[str] | None = None,
+        currency: str = "",
     ) -> Future[object]:
         self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id")
         if farmer_tid is not None:
@@ -145,17 +164,32 @@ class FarmsEdit(EntryCall):
         lists = {field: value for field, value in given.items() if value is not None}
         problems = (value_problems(field, value, field) for field, value in lists.items())
         refuse(chain(name_problems(name) if name else (), *problems))
+        other, strict = None, not self._is_operator
+        if currency:
+            lists["resource_prices"], other = self._in_currency(resource_prices or [], currency.strip().upper())
 
         def change(transaction: Transaction) -> FarmEntry:
             farm = self._directory.farms.existing(transaction, farm_id)
-            if name:
-                check_name(transaction, "farm", name, "name", own=farm_id)
             if farmer_tid not in (None, farm.threebot_id):
                 change_terms(transaction, farm_id, rule=NO_RULE)
+            if resource_prices is not None:
+                change_terms(transaction, farm_id, price=other)
             edited = with_fields(farm, name=name or farm.name, threebot_id=farmer_tid or farm.threebot_id, **lists)
+            if name:
+                check_farm_name(transaction, self._directory.farms, edited, "name", strict=strict)
             return self._directory.farms.put(transaction, farm_id, edited)
 
         return self._write(change)
+
+    def _in_currency(self, prices: list[Price], currency: str) -> tuple[list[Price], OtherPrice | None]:
+        """Return one price in a currency: as the prices of the entry, or else as what is stored beside it."""
+        digits = digits_of(currency, "currency")
+        if len(prices) != 1:
+            raise InputError(f"needs exactly one price in resource_prices, not {len(prices)}", path="currency")
+        (price,) = prices
+        if currency in MODEL_CURRENCIES:
+            return [cast("Price", schema_of(price).new(**{**asdict(price), "currency": currency}))], None
+        return [], OtherPrice(currency, digits, price.cru, price.mru, price.hru, price.sru)
 
 
 class FarmsRemove(EntryCall):

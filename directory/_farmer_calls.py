@@ -7,8 +7,9 @@ from ..actors import expire_due, give_up_node
 from ..bcdb import Transaction
 from ..models.documents import NodeEntry, PublicInterface
 from ..rules import with_fields
+from ._allowance import UNCLAIMED, move_unclaimed
 from ._calls import UPDATED, EntryCall, refuse_reserved, reservations_of_node
-from ._checks import name_node, node_key_problems, refuse, value_problems
+from ._checks import node_key_problems, refuse, value_problems
 from ._entries import AVAILABILITY, FARMS_LEFT, change_availability, without_unset_values
 from ._farm_calls import FarmsAccept as FarmsAccept
 from ._farm_calls import FarmsEdit as FarmsEdit
@@ -17,6 +18,8 @@ from ._farm_calls import FarmsList as FarmsList
 from ._farm_calls import FarmsRegister as FarmsRegister
 from ._farm_calls import FarmsRemove as FarmsRemove
 from ._farm_calls import FarmsTerms as FarmsTerms
+from ._names import name_node
+from ._terms import last_farm
 
 
 class NodesSetPublicIface(EntryCall):
@@ -114,6 +117,7 @@ class NodesEdit(EntryCall):
             if farm_id not in (None, node.farm_id):
                 directory.farms.existing(transaction, farm_id, "farm_id")
                 FARMS_LEFT.put(transaction, node_id, FARMS_LEFT.get(transaction, node_id) | {node.farm_id})
+                move_unclaimed(transaction, node_id, farm_id)
                 directory.note_former_node(transaction, node.farm_id, node_id)
             key = public_key.lower() or node.public_key_hex
             return directory.nodes.edit(transaction, node_id, farm_id=farm_id or node.farm_id, public_key_hex=key)
@@ -125,7 +129,8 @@ class NodesRemove(EntryCall):
     """Remove a node without open reservations. At its next start it adds itself again.
 
     With ``lost``, its machine is gone for good, and it may have reservations: those that wait for it become invalid,
-    and the status of the others names the payments to return. If it polls again before their end, it is not lost.
+    and the status of the others names what is owed for the time that does not run. If it polls with its login
+    or sends a signed report before their end, it is not lost any more, and can be marked as lost again.
 
     Errors: ``not_found`` if there is no such node; ``conflict`` if it has open reservations and is not ``lost``;
     ``permission`` for everyone except the operator and the farmer.
@@ -141,26 +146,37 @@ class NodesRemove(EntryCall):
     """
 
     def nodes_remove(self, *, node_id: str, lost: bool = False) -> Future[object]:
-        self._check_owner(self._farmer_of(node_id), "node_id")
-        context = self._context
+        context, nodes = self._context, self._directory.nodes
+        former = self._former(node_id) if lost else None
+        if former is None:
+            self._check_owner(self._farmer_of(node_id), "node_id")
+        elif not self._is_operator:  # who can do it even if the farm is gone
+            self._check_owner(self._directory.get_farm(former.farm_id).threebot_id, "node_id")
         expire_due(context)
         if lost:
             give_up_node(context, node_id, str(self._caller.tid or self._caller))
 
         def change(transaction: Transaction) -> NodeEntry:
-            node = self._directory.nodes.existing(transaction, node_id)
+            node = former or nodes.existing(transaction, node_id)
             if not lost:
                 way = f"; if its machine is gone for good: workloadmanager node remove {quote(node_id)} --lost"
                 refuse_reserved(f'node "{node_id}"', reservations_of_node(transaction, node_id), "node_id", way)
             for number in list(transaction.lookup("node_proof", "node_id", node_id)):
                 transaction.delete_document("node_proof", number)
-            for collection in (FARMS_LEFT.collection, "node_name", AVAILABILITY.collection, "node"):
+            for collection in (FARMS_LEFT.collection, "node_name", AVAILABILITY.collection, UNCLAIMED, "node"):
                 transaction.delete_document(collection, node_id)
             self._directory.note_former_node(transaction, node.farm_id, node_id)
             context.meters.polls.forget(node_id)
             return node
 
         return self._write(change)
+
+    def _former(self, node_id: str) -> NodeEntry | None:
+        """Return id and farm of a node that is not in the directory any more, but still has open reservations."""
+        nodes = self._directory.nodes
+        with self._context.store.read() as reader:
+            farm_id = None if nodes.read(reader, node_id) else last_farm(reader, node_id)
+        return None if farm_id is None else nodes.new(node_id=node_id, farm_id=farm_id)
 
 
 class NodesApprove(EntryCall):
@@ -169,7 +185,8 @@ class NodesApprove(EntryCall):
     A logged-in node that added itself waits for this. After a revocation, it gets no new orders; what was ordered
     before goes on.
 
-    Errors: ``not_found``; ``permission`` for nodes, and for users other than the farmer.
+    Errors: ``not_found``; ``conflict`` beyond ``maximum_nodes``; ``permission`` for nodes, and for users other than the
+    farmer.
 
     ```in
     node_id = (S)           # the node
@@ -183,7 +200,7 @@ class NodesApprove(EntryCall):
 
     def nodes_approve(self, *, node_id: str, approved: bool = True) -> Future[object]:
         self._check_owner(self._farmer_of(node_id), "node_id", guests=True)
-        return self._write(self._directory.approval_change(node_id, approved=approved))
+        return self._write(self._directory.approval_change(node_id, approved=approved, limits=self._limits))
 
 
 class NodesPause(EntryCall):

@@ -25,8 +25,8 @@ class NodesAdd(EntryCall):
     time of creation. A logged-in node that adds itself gets no orders until `nodes_approve`.
 
     Errors: ``input`` for mistakes in the node, all at once; ``not_found`` if there is no such farm; ``conflict`` for a
-    node that is in another farm or has another key or name, and for a name that is taken; ``permission`` for a node
-    that adds another one, and for users other than the farmer.
+    node that is in another farm or has another key or name, for a name that is taken, and beyond ``maximum_nodes``;
+    ``permission`` for a node that adds another one, and for users other than the farmer.
 
     ```in
     node = (O) !tfgrid.directory.node.2   # the node, with its id and farm, and its key unless that is the id
@@ -51,7 +51,10 @@ class NodesAdd(EntryCall):
             message = f"only the operator and the farmer can name a node; you are {self._caller}"
             raise PermissionDenied(message, path="name")
         approved = node.approved and decides
-        return self._write(self._directory.node_change(node, approved=approved, name=name, waits=role is Role.node))
+        change = self._directory.node_change(
+            node, approved=approved, name=name, waits=role is Role.node, limits=self._limits, unclaimed=not decides
+        )
+        return self._write(change)
 
     def _farmer_to_be(self, node: NodeEntry) -> int:
         """Return the farmer of a node that is in the directory, or of the farm that a new one joins."""

@@ -16,8 +16,9 @@ from ..errors import Conflict, InputError, PermissionDenied, Problem
 from ..models.documents import UserEntry
 from ..rules import user_bytes, verifies, with_fields
 from ..schema import Registry, brief, near_miss, shown
-from ._checks import check_name, key_problems, name_problems, number_problems, refuse, same_name, text_problems
+from ._checks import key_problems, name_problems, number_problems, refuse, same_name, text_problems
 from ._entries import Entries, Notes, facts_of
+from ._names import check_name
 
 UserChange: TypeAlias = Callable[[Transaction, UserEntry], UserEntry]
 """Changes the entry of an existing user, and returns it."""
@@ -114,13 +115,22 @@ class Phonebook:
             return _LAST_CHANGES.get(reader, tid).counter
 
     def put_new(
-        self, transaction: Transaction, fields: Mapping[str, str], path: str, tid: int | None = None
+        self,
+        transaction: Transaction,
+        fields: Mapping[str, str],
+        path: str,
+        tid: int | None = None,
+        *,
+        strict: bool = False,
     ) -> UserEntry:
-        """Add a user in a transaction, or return the same one if it exists. ``path`` is the argument with the name."""
+        """Add a user in a transaction, or return the same one if it exists. ``path`` is the argument with the name.
+
+        ``strict`` also refuses a name that looks like another one in plain ASCII, as ``rnary`` like ``mary``.
+        """
         namesake = self.users.named(transaction, fields["name"])
         if namesake is not None and namesake.pubkey == fields["pubkey"] and tid in (None, namesake.id):
             return namesake
-        check_name(transaction, "user", fields["name"], path)
+        check_name(transaction, self.users, fields["name"], path, guards=lambda _: strict)
         if tid is None:
             tid = transaction.next_number("user")
         elif (holder := self.users.read(transaction, tid)) is not None:
@@ -130,15 +140,15 @@ class Phonebook:
         transaction.raise_number("user", tid)
         return self.users.put(transaction, tid, self.users.new(id=tid, **fields))
 
-    def register(self, json: str, signature: str) -> Change[UserEntry]:
-        """Return the change that adds a user, after verifying the signature, if there is one."""
+    def register(self, json: str, signature: str, *, strict: bool = False) -> Change[UserEntry]:
+        """Return the change that adds a user, as `put_new`, after verifying the signature, if there is one."""
         fields = {**_read_entry(json), "signature": signature.lower()}
         if signature:
             _verify(fields["pubkey"], signature, user_bytes(json), "the key in the entry")
-        return lambda transaction: self.put_new(transaction, fields, "json.name")
+        return lambda transaction: self.put_new(transaction, fields, "json.name", strict=strict)
 
     def update(
-        self, tid: int, json: str, *, counter: int | None, signature: str, purpose: str = "update"
+        self, tid: int, json: str, *, counter: int | None, signature: str, purpose: str = "update", strict: bool = False
     ) -> Change[UserEntry]:
         """Return the change that replaces a user's entry, or with the purpose ``edit`` some of its fields."""
         whole = purpose == "update"
@@ -146,7 +156,7 @@ class Phonebook:
 
         def change(transaction: Transaction, user: UserEntry) -> UserEntry:
             if "name" in given:
-                check_name(transaction, "user", given["name"], "json.name", own=tid)
+                check_name(transaction, self.users, given["name"], "json.name", own=tid, guards=lambda _: strict)
             # a signature of some fields does not cover the whole entry
             edited = with_fields(user, **given, signature=signature.lower() if whole else "")
             return self.users.put(transaction, tid, edited)

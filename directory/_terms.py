@@ -5,9 +5,9 @@ from decimal import Decimal
 
 import msgspec
 
-from ..bcdb import Reader, Transaction
+from ..bcdb import Filter, Reader, Transaction
 from ..models.documents import FarmEntry
-from ..rules import AcceptRule, Tariff, with_fields
+from ..rules import OPEN, AcceptRule, Tariff, with_fields
 from ._entries import Notes
 
 NO_RULE = AcceptRule()
@@ -61,11 +61,22 @@ def tariff_of(farm: FarmEntry, terms: FarmTerms) -> Tariff | None:
 
 def note_former_node(transaction: Transaction, farm_id: int, node_id: str) -> None:
     """Store that a node has left a farm. Doing so again changes nothing."""
-    key = f"{farm_id} {hashlib.sha256(node_id.encode()).hexdigest()}"  # a node id can be as long as a whole key
-    transaction.put_document(_FORMER_NODES, key, node_id.encode(), indexed={"farm_id": farm_id})
+    transaction.put_document(_FORMER_NODES, _key(farm_id, node_id), node_id.encode(), indexed={"farm_id": farm_id})
+    transaction.put_document(_FORMER_NODES, _key("last", node_id), str(farm_id).encode())
+
+
+def last_farm(reader: Reader, node_id: str) -> int | None:
+    """Return the farm that a node has left last, if there are open reservations on the node."""
+    farm_id = reader.document(_FORMER_NODES, _key("last", node_id))
+    return int(farm_id) if farm_id and any(reader.find_ids(Filter(node_id=node_id, states=OPEN))) else None
 
 
 def former_nodes(reader: Reader, farm_id: int) -> list[str]:
     """Return the ids of the nodes that have left a farm, sorted."""
     found = reader.get_documents(_FORMER_NODES, list(reader.lookup(_FORMER_NODES, "farm_id", farm_id)))
     return sorted(node_id.decode() for node_id in found.values())
+
+
+def _key(prefix: object, node_id: str) -> str:
+    """Return the key of a document about a former node. The id itself can be as long as a whole key."""
+    return f"{prefix} {hashlib.sha256(node_id.encode(errors='replace')).hexdigest()}"

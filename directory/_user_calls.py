@@ -47,7 +47,7 @@ class UsersRegister(_UserCall):
     key again returns the same user.
 
     Errors: ``input`` for mistakes in the entry, all at once; ``permission`` for a signature that is missing or does not
-    verify, or if the operator lets nobody join; ``conflict`` if the name is taken.
+    verify, or if the operator lets nobody join; ``conflict`` if the name is taken, or looks like another one.
 
     ```in
     json = (S)        # the entry as JSON text: name and pubkey; optionally email, ipaddr and description
@@ -61,7 +61,7 @@ class UsersRegister(_UserCall):
         self._check_signed(signature)
         if not self._context.settings.newcomers and not self._is_operator:
             raise PermissionDenied("only the operator adds users here; ask for an entry")
-        return self._write(self._phonebook.register(json, signature))
+        return self._write(self._phonebook.register(json, signature, strict=not self._is_operator))
 
 
 class UsersGet(_UserCall):
@@ -120,7 +120,7 @@ class UsersUpdate(_UserCall):
 
     Errors: ``input`` for mistakes in the entry, all at once; ``not_found`` if there is no such user; ``permission`` for
     a signature that is missing or does not verify; ``conflict`` if the counter is not higher than that of the last
-    change, or the name is taken.
+    change, or the name is taken or looks like another one.
 
     ```in
     tid = (I)         # the threebot id of the user
@@ -134,7 +134,8 @@ class UsersUpdate(_UserCall):
 
     def users_update(self, *, tid: int, json: str, counter: int | None = None, signature: str = "") -> Future[object]:
         self._check_change(counter, signature)
-        return self._write(self._phonebook.update(tid, json, counter=counter, signature=signature))
+        strict = not self._is_operator
+        return self._write(self._phonebook.update(tid, json, counter=counter, signature=signature, strict=strict))
 
 
 class UsersEdit(_UserCall):
@@ -156,7 +157,9 @@ class UsersEdit(_UserCall):
 
     def users_edit(self, *, tid: int, json: str, counter: int | None = None, signature: str = "") -> Future[object]:
         self._check_change(counter, signature)
-        return self._write(self._phonebook.update(tid, json, counter=counter, signature=signature, purpose="edit"))
+        strict = not self._is_operator
+        change = self._phonebook.update(tid, json, counter=counter, signature=signature, purpose="edit", strict=strict)
+        return self._write(change)
 
 
 class UsersRemove(_UserCall):

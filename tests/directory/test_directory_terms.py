@@ -1,8 +1,9 @@
-"""What is stored beside a farm: whose orders it accepts, and which nodes have left it."""
+"""What is stored beside a farm: whose orders it accepts, a price in any currency, and which nodes have left it."""
 
 import pytest
 from world import GUEST, NOW, OPERATOR, World, node, user
 
+from workloadmanager.errors import NotFound
 from workloadmanager.rules import AcceptRule
 
 
@@ -128,3 +129,85 @@ def test_the_last_poll_is_known_only_of_nodes_that_polled(own):
     own.clock.now += 100
     own.call("nodes_uptime_update", node_id="second", uptime=200)
     assert directory.last_polls(node_ids) == {"second": NOW + 200}
+
+
+def test_a_lost_node_that_came_back_can_be_marked_as_lost_again(own):
+    node_id, reservation = own.north.node_id, own.bring("deploy")
+    own.call("nodes_remove", node_id=node_id, lost=True)
+    own.call("workloads_list", caller=node(own.north), node_id=node_id)
+
+    def statuses():
+        status = own.call("reservation_get", reservation_id=reservation.id, status=True).status
+        return {each.status for each in status.workloads}
+
+    assert "lost" not in statuses()
+    assert own.manager.directory.find_node(node_id) == node_id
+    assert own.refused("nodes_remove", caller=user(own.grace), node_id=node_id, lost=True).kind == "permission"
+    assert own.call("nodes_remove", caller=user(own.frank), node_id=node_id, lost=True).farm_id == 1
+    assert statuses() == {"lost"}
+
+
+def test_a_removed_node_without_reservations_is_unknown(own):
+    own.call("nodes_remove", node_id="second", lost=True)
+    assert own.refused("nodes_remove", node_id="second", lost=True).kind == "not_found"
+    with pytest.raises(NotFound):
+        own.manager.directory.find_node("second")
+
+
+def price_of(world):
+    """The currency, its digits and the price of a core, which callers and registrations see alike."""
+    terms = world.call("farms_terms", caller=GUEST, farm_id=1)
+    tariff = world.manager.directory.known_entries(["second"])[0].tariffs.get("second")
+    seen = (terms.currency, terms.digits, terms.cru)
+    assert seen == ((tariff.currency, tariff.digits, tariff.cru) if tariff else ("", 0, 0))
+    return seen
+
+
+@pytest.mark.parametrize(("currency", "digits"), [("CHF", 2), ("JPY", 0), ("kwd", 3)])
+def test_a_price_can_be_in_any_currency_and_the_entry_shows_no_wrong_one(own, currency, digits):
+    for given in (
+        {"resource_prices": [{"cru": 3}], "currency": currency},
+        {"resource_prices": [{"cru": 3, "currency": currency}]},
+    ):
+        own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "USD", "cru": 1}])
+        assert own.call("farms_edit", farm_id=1, **given).resource_prices == []
+        assert price_of(own) == (currency.upper(), digits, 3)
+
+
+def test_a_currency_that_the_entry_can_name_is_stored_in_it(own):
+    (price,) = own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="tft").resource_prices
+    assert (str(price.currency), price_of(own)) == ("TFT", ("TFT", 2, 3))
+
+
+def test_a_program_that_sends_back_the_entry_keeps_the_price_that_it_cannot_see(own):
+    farm = own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
+    own.call("farms_register", farm=farm)
+    own.call("farms_edit", farm_id=1, wallet_addresses=["CH93"], farmer_tid=own.grace.tid)
+    assert price_of(own) == ("CHF", 2, 3)
+
+
+def test_other_prices_replace_a_price_in_another_currency_for_good(own):
+    farm = {"name": "north farm", "threebot_id": own.frank.tid}
+    own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
+    own.call("farms_register", farm={**farm, "resource_prices": [{"currency": "USD", "cru": 4}]})
+    assert price_of(own) == ("USD", 2, 4)
+    own.call("farms_register", farm=farm)
+    assert price_of(own) == ("", 0, 0)
+    own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
+    own.call("farms_edit", farm_id=1, resource_prices=[])
+    assert price_of(own) == ("", 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("given", "path"),
+    [
+        ({"resource_prices": [{"cru": 3}], "currency": "EURO"}, "currency"),
+        ({"resource_prices": [{"cru": 3}], "currency": "XXX"}, "currency"),
+        ({"resource_prices": [{"cru": 3}, {"currency": "USD"}], "currency": "CHF"}, "currency"),
+        ({"currency": "CHF"}, "currency"),
+        ({"resource_prices": [{"cru": -3}], "currency": "CHF"}, "resource_prices[0].cru"),
+    ],
+)
+def test_a_wrong_currency_is_refused(world, given, path):
+    error = world.refused("farms_edit", farm_id=1, **given)
+    assert (error.kind, error.path) == ("input", path)
