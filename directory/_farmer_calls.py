@@ -11,13 +11,6 @@ from ._allowance import UNCLAIMED, move_unclaimed
 from ._calls import UPDATED, EntryCall, refuse_reserved, reservations_of_node
 from ._checks import node_key_problems, refuse, value_problems
 from ._entries import AVAILABILITY, FARMS_LEFT, change_availability, without_unset_values
-from ._farm_calls import FarmsAccept as FarmsAccept
-from ._farm_calls import FarmsEdit as FarmsEdit
-from ._farm_calls import FarmsGet as FarmsGet
-from ._farm_calls import FarmsList as FarmsList
-from ._farm_calls import FarmsRegister as FarmsRegister
-from ._farm_calls import FarmsRemove as FarmsRemove
-from ._farm_calls import FarmsTerms as FarmsTerms
 from ._names import name_node
 from ._terms import last_farm
 

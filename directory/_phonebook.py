@@ -19,6 +19,7 @@ from ..schema import Registry, brief, near_miss, shown
 from ._checks import key_problems, name_problems, number_problems, refuse, same_name, text_problems
 from ._entries import Entries, Notes, facts_of
 from ._names import check_name
+from ._wishes import follow_email
 
 UserChange: TypeAlias = Callable[[Transaction, UserEntry], UserEntry]
 """Changes the entry of an existing user, and returns it."""
@@ -159,6 +160,7 @@ class Phonebook:
                 check_name(transaction, self.users, given["name"], "json.name", own=tid, guards=lambda _: strict)
             # a signature of some fields does not cover the whole entry
             edited = with_fields(user, **given, signature=signature.lower() if whole else "")
+            follow_email(transaction, tid, user.email, edited.email, by_operator=not signature)
             return self.users.put(transaction, tid, edited)
 
         return self.signed(change, tid, json, counter=counter, signature=signature, purpose=purpose)
