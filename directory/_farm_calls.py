@@ -7,7 +7,7 @@ from typing import Any, cast
 
 from msgspec.structs import asdict
 
-from ..actors import Page, Role, check_numbers
+from ..actors import Page, Role, accept_waiting, check_numbers
 from ..bcdb import Transaction
 from ..errors import Conflict, InputError, NotFound
 from ..models.documents import FarmEntry, Price
@@ -277,7 +277,8 @@ class FarmsAccept(EntryCall):
             return change_terms(transaction, farm_id, rule=with_fields(before, customers=customers, **fields)).rule
 
         rule = self._context.store.write(change)
-        return self._output.new(farm_id=farm_id, **_rule_fields(rule, rule.customers), started=[])
+        started = accept_waiting(self._context, [node.node_id for node in self._directory.list_nodes(farm_id)])
+        return self._output.new(farm_id=farm_id, **_rule_fields(rule, rule.customers), started=started)
 
     def _check_customers(self, add: list[int], remove: list[int]) -> None:
         """Refuse to trust users who do not exist. Removed users can still be taken off the list."""

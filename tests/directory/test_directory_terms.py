@@ -44,6 +44,13 @@ def test_what_a_change_of_the_rule_leaves_out_stays(own):
     assert rules_of(own) == {}
 
 
+def test_a_new_rule_starts_the_orders_that_wait_and_lists_them(own):
+    waiting = own.bring("pay")
+    assert own.call("farms_accept", farm_id=1, add=[own.bob.tid]).started == []
+    assert own.call("farms_accept", farm_id=1, add=[own.alice.tid]).started == [waiting.id]
+    assert own.state(waiting) == "deploy"
+
+
 def test_only_the_farmer_and_the_operator_set_the_rule(own):
     for caller in (user(own.grace), user(own.alice), node(own.north), GUEST):
         assert own.refused("farms_accept", caller=caller, farm_id=1, everybody=True).kind == "permission"
