@@ -27,9 +27,10 @@ from ..schema import brief
 from ..words import date, span
 from ._health import health_page
 from ._nodes import node_page, nodes_page
+from ._notifications import confirm_page, notify_page
 from ._now import now_page, people_page
 from ._order import order_page
-from ._person import home_page, notify_page, person_page
+from ._person import home_page, person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import delete_page, extend_page, remind_page, retry_page, returned_page, sign_page
@@ -91,6 +92,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/health-checks", "health", health_page),
         pages.route("/account", "account", lambda _visit: {}),
         pages.route("/notifications", "notify", notify_page),
+        Route("/notifications/confirm", pages.confirm, methods=["GET", "POST"]),
         Route("/login", pages.log_in, methods=["GET", "POST"]),
         Route("/logout", lambda request: site.log_out(request, RedirectResponse("/", 303, _HEADERS)), methods=["POST"]),
         pages.route("/search", "nothing", find),
@@ -157,6 +159,14 @@ class _Pages:
             except WorkloadManagerError as error:
                 problem = error.message
         return self._login_page(after, problem)
+
+    async def confirm(self, request: Request) -> Response:
+        """Show the page on which an address agrees to messages, or confirm it."""
+        is_pressed = request.method == "POST"
+        link = await _form(request) if is_pressed else request.query_params
+        facts = await asyncio.to_thread(confirm_page, self._site, link, is_pressed=is_pressed)
+        text = self._environment.get_template("confirm.html").render(facts)
+        return HTMLResponse(text, 400 if facts["problem"] else 200, _HEADERS)
 
     def _login_page(self, after: str, problem: str, typed: Sequence[tuple[str, str]] = ()) -> Response:
         """Return the login page. After a login with a key, it sends the ``typed`` fields to the page ``after``."""

@@ -5,7 +5,6 @@ from collections import defaultdict
 from collections.abc import Sequence
 from itertools import islice
 from typing import Any, NamedTuple
-from urllib.parse import quote
 
 from ..actors import Happened
 from ..bcdb import Filter
@@ -13,7 +12,7 @@ from ..rules import PURPOSE_OF, SIGNING, NextAction
 from ..words import DAY, HOUR, count, span
 from ._history import Line, lines_of
 from ._reservation import items_of
-from ._site import EVERYBODY, Facts, Visit, sign_path
+from ._site import EVERYBODY, Facts, Visit, node_path, sign_path
 from ._words import ACTS, in_a_line, isolated, line_of, noun_of
 
 _FEW = 7
@@ -53,14 +52,16 @@ def now_page(visit: Visit) -> Facts:
     attention, counts = visit.attention, visit.attention.counts
     is_all = "all" in visit.request.query_params
     listed = visit.call("reservations_attention", limit=EVERYBODY).actors if is_all else attention.actors
-    actors = [each for each in listed if each.urgent or each.does in _DOES]
+    actors = [each for each in listed if each.urgent or each.nodes or each.does in _DOES]
     shown = actors[: _MOST_ROWS if is_all else _FEW]
     first = next((each for each in actors if each.until), None)
     return {
         "urgent": attention.urgent,
         "unsigned": counts.create + counts.sign + counts.pay,
         "first": first and _first(visit, first),
-        "is_empty": not any(getattr(counts, state.name) for state in NextAction),
+        "offline": sum(each.number for each in actors if each.nodes and each.urgent),
+        "unapproved": sum(each.number for each in actors if each.nodes and not each.urgent),
+        "is_empty": not actors and not any(getattr(counts, state.name) for state in NextAction),
         "states": [_state(visit, name) for name in ACTS],
         "counts": counts,
         "actors": [_actor(visit, each) for each in shown],
@@ -95,17 +96,23 @@ _DOES = {
     "end": ("should extend what ends soon, or copy its data", "should extend {} that end soon, or copy their data"),
 }
 """What people have to do, for one and for several reservations. All other tasks are those of nodes."""
+_FOR_NODES = {
+    "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
+    "node_offline": ("has an offline node with running orders", "has {} offline nodes with running orders"),
+}
 
 
 def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
     """Return a row of the list of people and nodes that have to act."""
+    if actor.nodes:
+        return _farmer(visit, actor)
     if actor.does not in _DOES:
         place, waits = visit.place(actor.who), "wait for" if actor.number > 1 else "waits for"
         farmer = f" Farmer: {visit.person(place.farmer_tid)}." if place.farmer_tid else ""
         note = f"{', '.join(filter(None, place[:2]))}.{farmer}"
         silence = f"silent for {span(seconds)}" if (seconds := visit.silence(actor.who)) else "late"
         does = f"has not reported; {count(actor.number, 'reservation')} {waits} it"
-        name, link = f"node {visit.node(actor.who)}", f"/nodes/{quote(actor.who, safe='')}"
+        name, link = f"node {visit.node(actor.who)}", node_path(actor.who)
         return Actor("node", name, does, (), note, silence, is_urgent=True, link=link)
     cases, name = visit.cases(actor.reservations[:_MOST_TITLES]), visit.person(int(actor.who))
     one, several = _DOES[actor.does]
@@ -129,6 +136,22 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
         is_urgent=actor.urgent,
         link=link,
         button=button,
+    )
+
+
+def _farmer(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
+    """Return the row of a farmer whose nodes wait for her."""
+    one, several = _FOR_NODES[actor.does]
+    names = [f"node {visit.node(each)}" for each in actor.nodes[:_MOST_TITLES]]
+    return Actor(
+        icon="node",
+        who=visit.person(int(actor.who)),
+        does=one if actor.number == 1 else several.format(actor.number),
+        reservations=(),
+        note=" · ".join(names),
+        due=f"silent for {span(actor.silent)}" if actor.silent else "",
+        is_urgent=actor.urgent,
+        link=node_path(actor.nodes[0]) if actor.number == 1 else f"/people/{actor.who}",
     )
 
 

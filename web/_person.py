@@ -5,14 +5,15 @@ from operator import itemgetter
 from typing import Any
 
 from ..bcdb import Filter
-from ..directory import KINDS, rooms_of_nodes
-from ..errors import InputError, NotFound, PermissionDenied
+from ..directory import rooms_of_nodes
+from ..errors import NotFound
 from ..rules import OPEN, PURPOSE_OF, SIGNING, next_deadline, refunds_of, unpaid
 from ..schema import brief
+from ..words import span
 from ._nodes import farms_of
 from ._now import now_page
 from ._reservations import list_rows
-from ._site import PAYMENTS, Facts, Redirect, Visit, sign_path
+from ._site import PAYMENTS, Facts, Redirect, Visit, node_path, sign_path
 from ._words import line_of, sum_of
 
 _MOST = 20
@@ -30,6 +31,10 @@ TASK_WORDS = {
     "payment_returned": ("coin", "Get your payment back", "View…"),
 }
 """The icon, the words and the button for each task."""
+_NODE_TASKS = {
+    "nodes_approve": ("Approve the node, if it is yours", "Approve…"),
+    "node_offline": ("Look after an offline node that has running orders", "View…"),
+}
 
 
 def home_page(visit: Visit) -> Facts:
@@ -48,7 +53,7 @@ def person_page(visit: Visit) -> Facts:
     if not visit.key(tid := visit.path_id):
         raise NotFound(f"there is no user {brief(visit.request.path_params['id'])}")
     actors = visit.call("reservations_attention", who=str(tid)).actors
-    things = [each for actor in actors for each in _todo_of(visit, actor, tid)]
+    things = [each for actor in actors for each in (_nodes_of if actor.nodes else _todo_of)(visit, actor, tid)]
     todo = sorted(things, key=itemgetter("until", "id"))[:_MOST]
     orders, older = list_rows(visit, Filter(customer_tid=tid, states=OPEN, newest=True))
     listed = {each["id"] for each in todo}
@@ -71,6 +76,26 @@ def person_page(visit: Visit) -> Facts:
     }
 
 
+def _nodes_of(visit: Visit, actor: Any, _tid: int) -> Iterator[Facts]:  # noqa: ANN401 - an object of a schema
+    """Yield the nodes that wait for one task of their farmer."""
+    does, button = _NODE_TASKS[actor.does]
+    for node_id in actor.nodes[:_MOST]:
+        path, silence = node_path(node_id), visit.silence(node_id) if actor.urgent else 0
+        yield {
+            "until": 0,
+            "id": 0,
+            "title": f"node {visit.node(node_id)}, {visit.place(node_id).farm}",
+            "link": path,
+            "is_urgent": actor.urgent,
+            "icon": "node",
+            "does": does,
+            "price": "",
+            "due": f"silent for {span(silence)}" if silence else "",
+            "path": path,
+            "button": button,
+        }
+
+
 def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: ANN401 - an object of a schema
     """Yield the reservations that wait for one task of a person."""
     icon, does, button = TASK_WORDS[actor.does]
@@ -88,6 +113,8 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: AN
             "until": until,  # 0 for at once
             "id": number,
             "title": line_of(case),
+            "link": f"/reservations/{number}",
+            "is_urgent": number in visit.urgent,
             "icon": icon,
             "does": does.format(**names),
             "price": sum_of(prices) if until else " and ".join(filter(None, returned)),
@@ -95,27 +122,3 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: AN
             "path": path,
             "button": button,
         }
-
-
-def notify_page(visit: Visit) -> Facts:
-    """Return the data of the page on which users choose their messages (``docs/notifications.md``), or store it.
-
-    Raises:
-        PermissionDenied: only users have messages.
-        Redirect: this page, after it was stored.
-    """
-    tid, form, problem = visit.caller.tid, visit.form, ""
-    if not tid:
-        raise PermissionDenied("messages are for users; log in as one")
-    wishes = visit.call("users_get_notifications", tid=tid)
-    if form is not None:
-        about = [kind for kind in KINDS if kind in form]
-        chosen = {"service": form.get("service", "") if about else "", "address": form.get("address", "").strip()}
-        try:
-            visit.call("users_set_notifications", tid=tid, about=about, **chosen)
-        except InputError as error:
-            wishes = {**chosen, "about": about, "services": wishes.services}
-            problem = f"The address {error.message}."
-        else:
-            raise Redirect("/notifications")
-    return {"wishes": wishes, "problem": problem}

@@ -61,6 +61,11 @@ def sign_path(reservation_id: int, purpose: str, tid: int | str) -> str:
     return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}"
 
 
+def node_path(node_id: str) -> str:
+    """Return the path of the page of a node."""
+    return f"/nodes/{quote(node_id, safe='')}"
+
+
 def path_of(request: HttpRequest) -> str:
     """Return the path of a request as it was sent, as the id of a node can have an encoded slash or question mark."""
     return quote(request.scope.get("raw_path") or request.scope["path"], safe="/%")
@@ -112,7 +117,7 @@ class Visit:
     def path_id(self) -> int:
         """The id of a reservation or a person in the path; 0 if there is none."""
         text = self.request.path_params["id"]
-        return int(text) if _is_number(text) else 0
+        return int(text) if is_number(text) else 0
 
     @cached_property
     def case(self) -> Case:
@@ -242,11 +247,11 @@ class Visit:
     def number(self, name: str, fields: QueryParams | None = None) -> int:
         """Return a parameter, or one of some fields; 0 without it. Raise `InputError` if it is not a whole number."""
         text = (self.request.query_params if fields is None else fields).get(name) or "0"
-        if not _is_number(text):
+        if not is_number(text):
             raise InputError("must be a whole number", path=name)
         return int(text)
 
 
-def _is_number(text: str) -> bool:
+def is_number(text: str) -> bool:
     """Return whether a text is a whole number that the store can hold."""
     return text.isascii() and text.isdecimal() and len(text) < 19
