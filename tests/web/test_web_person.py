@@ -109,3 +109,25 @@ def test_a_person_has_orders_and_nodes(own, look_alone):
 def test_nobody_is_at_the_address_of_nobody(look):
     assert "there is no user" in look("/people/99", status=404)
     assert "there is no user" in look("/people/alice", status=404)
+
+
+def test_a_node_that_waits_for_approval_waits_for_its_farmer(own, look_alone):
+    """Also on a grid without any order."""
+    own.call("nodes_approve", node_id=own.south.node_id, approved=False)
+    page = look_alone(f"/people/{own.grace.tid}")
+    assert "1 thing waits for grace.3bot" in page
+    assert "Approve the node, if it is yours" in page
+    now = look_alone("/now")
+    assert ("1 node waits for approval." in now, "grace.3bot has to approve a node" in now) == (True, True)
+    assert f"/nodes/{own.south.node_id}" in set(page.links) & set(now.links)
+
+
+def test_an_offline_node_with_running_orders_waits_for_its_farmer(own, look_alone):
+    made = own.bring("deploy", own.order(expiration_reservation=own.clock.now + 30 * 86400))
+    own.polled(own.north, made)
+    own.report(f"{made.id}-1", own.north)
+    own.manager._runtime.context.meters.polls.forget(own.north.node_id)  # it goes by the real time
+    own.clock.now += 20 * 86400
+    assert "Look after an offline node that has running orders" in look_alone(f"/people/{own.frank.tid}")
+    now = look_alone("/now")
+    assert ("frank.3bot has an offline node with running orders" in now, "Nothing is stuck" in now) == (True, False)
