@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from itertools import islice
 from typing import TypeVar, cast
 
-from ..actors import Access, CallActor, Documents, Role, takes_part
+from ..actors import Access, CallActor, Caller, Documents, Role, takes_part
 from ..bcdb import Change, Filter, Reader
 from ..errors import Conflict, PermissionDenied
 from ..models.documents import Location, NodeEntry
@@ -28,6 +28,13 @@ node_id = (S)   # the node
 updated = (T)   # when its entry changed, seconds since 1970"""
 }
 """The reply of the calls that change a part of a node."""
+
+
+class Relay(Caller, frozen=True):
+    """A server that passes on what a user asks for, without a signature that the call can verify.
+
+    It has the rights of its role, but what it enters is not the operator's choice.
+    """
 
 
 class EntryCall(CallActor):

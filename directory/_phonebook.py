@@ -151,7 +151,10 @@ class Phonebook:
     def update(
         self, tid: int, json: str, *, counter: int | None, signature: str, purpose: str = "update", strict: bool = False
     ) -> Change[UserEntry]:
-        """Return the change that replaces a user's entry, or with the purpose ``edit`` some of its fields."""
+        """Return the change that replaces a user's entry, or with the purpose ``edit`` some of its fields.
+
+        ``strict`` is for changes that the operator did not choose, as in `put_new`.
+        """
         whole = purpose == "update"
         given = _read_entry(json, None if whole else self.get(tid))
 
@@ -160,7 +163,7 @@ class Phonebook:
                 check_name(transaction, self.users, given["name"], "json.name", own=tid, guards=lambda _: strict)
             # a signature of some fields does not cover the whole entry
             edited = with_fields(user, **given, signature=signature.lower() if whole else "")
-            follow_email(transaction, tid, user.email, edited.email, by_operator=not signature)
+            follow_email(transaction, tid, user.email, edited.email, by_operator=not (signature or strict))
             return self.users.put(transaction, tid, edited)
 
         return self.signed(change, tid, json, counter=counter, signature=signature, purpose=purpose)

@@ -7,7 +7,7 @@ from ..bcdb import Transaction
 from ..errors import Conflict, InputError, PermissionDenied
 from ..models.documents import FarmEntry, UserEntry
 from ..rules import with_fields
-from ._calls import EntryCall, first_few, refuse_reserved, reservations_of_user
+from ._calls import EntryCall, Relay, first_few, refuse_reserved, reservations_of_user
 from ._entries import Entries
 from ._wishes import WISHES
 
@@ -20,6 +20,11 @@ class _UserCall(EntryCall):
     """The base of the calls that users sign, or that show users. Most answer with the user."""
 
     _blocks = {"out": "!tfgrid.phonebook.user.1"}  # noqa: RUF012 - as the base has it
+
+    @property
+    def _is_strict(self) -> bool:
+        """Whether somebody else than the operator chose what is entered."""
+        return not self._is_operator or isinstance(self._caller, Relay)
 
     def _check_signed(self, signature: str) -> None:
         if not signature and not self._is_operator:
@@ -61,7 +66,7 @@ class UsersRegister(_UserCall):
         self._check_signed(signature)
         if not self._context.settings.newcomers and not self._is_operator:
             raise PermissionDenied("only the operator adds users here; ask for an entry")
-        return self._write(self._phonebook.register(json, signature, strict=not self._is_operator))
+        return self._write(self._phonebook.register(json, signature, strict=self._is_strict))
 
 
 class UsersGet(_UserCall):
@@ -134,8 +139,8 @@ class UsersUpdate(_UserCall):
 
     def users_update(self, *, tid: int, json: str, counter: int | None = None, signature: str = "") -> Future[object]:
         self._check_change(counter, signature)
-        strict = not self._is_operator
-        return self._write(self._phonebook.update(tid, json, counter=counter, signature=signature, strict=strict))
+        change = self._phonebook.update(tid, json, counter=counter, signature=signature, strict=self._is_strict)
+        return self._write(change)
 
 
 class UsersEdit(_UserCall):
@@ -157,8 +162,9 @@ class UsersEdit(_UserCall):
 
     def users_edit(self, *, tid: int, json: str, counter: int | None = None, signature: str = "") -> Future[object]:
         self._check_change(counter, signature)
-        strict = not self._is_operator
-        change = self._phonebook.update(tid, json, counter=counter, signature=signature, purpose="edit", strict=strict)
+        change = self._phonebook.update(
+            tid, json, counter=counter, signature=signature, purpose="edit", strict=self._is_strict
+        )
         return self._write(change)
 
 
