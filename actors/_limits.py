@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from ..bcdb import Filter
 from ..errors import Conflict
-from ..rules import SIGNING, Reservation, next_deadline
+from ..rules import SIGNING, Reservation, next_deadline, next_due
 from ._context import Context
 
 _UNPAID = tuple(map(int, SIGNING))
@@ -59,7 +59,8 @@ class UnpaidLimits:
         with context.store.read() as reader:
             cases = map(context.documents.readable, reader.find(Filter(states=_UNPAID, customer_tid=tid)))
             unpaid = [case for case in cases if case and next_deadline(case) > now]
-        return _Unpaid(len(unpaid), sum(_ports_of(case.reservation) for case in unpaid if case.holds))
+        holding = [case for case in unpaid if case.holds and next_due(case) > now]
+        return _Unpaid(len(unpaid), sum(_ports_of(case.reservation) for case in holding))
 
 
 def _ports_of(reservation: Reservation) -> int:

@@ -2,6 +2,8 @@
 
 import pytest
 
+import workloadmanager
+from workloadmanager.bcdb import open_store
 from workloadmanager.errors import Conflict, InputError, PermissionDenied
 
 DAY = 86400
@@ -313,18 +315,24 @@ def test_a_new_request_ends_nothing_that_still_waits_for_its_payment(own, runnin
     assert deleting(own, running) == [True, True]
 
 
-def test_an_order_of_an_earlier_version_ends_on_nodes_that_were_sold_since(own, running):
-    """Such an order does not say whose each node was. It is found out with the first request."""
-    context = own.context()
-
-    def forget(transaction):
-        case = context.documents.case(transaction.get(running.id))
-        transaction.replace(context.documents.record(case.agreed_on(owners={})))
-
-    own.manager.store.write(forget)
+def test_an_order_of_an_earlier_version_ends_on_nodes_that_were_sold_since(own, running, tmp_path):
+    """Such an order does not say whose each node was. That is found out at the first start."""
     farm = own.manager.directory.add_farm(name="buyer", farmer_tid=own.mallory.tid)
     own.call("nodes_edit", node_id=own.south.node_id, farm_id=farm.id)
-    until = end_of(running) + DAY
-    own.extend(running, until, own.frank)
-    own.clock.now = end_of(running) + 3 * DAY
-    assert deleting(own, running) == [True, True]
+    documents = own.context().documents
+
+    def copy(transaction):
+        with own.manager.store.read() as reader:
+            transaction.insert(documents.record(documents.case(reader.get(running.id)).agreed_on(owners={})))
+
+    with open_store(tmp_path / "store") as store:
+        store.write(copy)
+    parties = {"phonebook": own.manager.phonebook, "directory": own.manager.directory}
+    with (
+        own.manager,
+        workloadmanager.start(tmp_path / "store", clock=own.clock, packages=None, **parties) as own.manager,
+    ):
+        own.extend(running, end_of(running) + DAY, own.frank)
+        own.clock.now = end_of(running) + 3 * DAY
+        polled = [own.polled(each, running, cursor=0) for each in (own.north, own.south)]
+        assert [workload.to_delete for (workload,) in polled] == [True, True]
