@@ -37,9 +37,9 @@ def _metrics_of(checked: Any) -> object:  # noqa: ANN401
     return next((address for address in checked.http.addresses if address.path), None)
 
 
-def _is_cut_short(case: Any, farmer: int, end: int, place: int = -1) -> bool:  # noqa: ANN401
-    until, lost = min(end, case.terms.stopped.get(farmer, end)), case.terms.lost
-    return any(lost[node_id][0] < until and place < lost[node_id][1] for node_id in case.nodes_of(farmer) & lost.keys())
+def _is_cut_short(self: Any, farmer: int, end: int, place: int = -1) -> bool:  # noqa: ANN401
+    until, lost = min(end, self.terms.stopped.get(farmer, end)), self.terms.lost
+    return any(lost[node_id][0] < until and place < lost[node_id][1] for node_id in self.nodes_of(farmer) & lost.keys())
 
 
 _NO_COUNTS = property(lambda _: SimpleNamespace(keys=0, documents=0))

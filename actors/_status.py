@@ -90,8 +90,9 @@ class Statuses:
         self._accounts = _Accounts(context)
         self._is_offline = cache(lambda node_id: bool(offline_nodes(context, (node_id,))))
 
-    def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = ()) -> object:
-        """Return the status of a reservation, with the price of a later end: by default, of what was asked for last."""
+    def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = (), deleted_by: str = "") -> object:
+        """Return the status of a reservation. ``until`` and ``deleted_by`` are as `reservation_get` takes them."""
+        settled = rules.as_deleted(case, self._now, by_operator=deleted_by == "operator") if deleted_by else case
         statuses = rules.statuses_of(case)
         workloads = [msgspec.convert(each, self._new_workload, from_attributes=True) for each in statuses]
         tasks = [
@@ -99,18 +100,19 @@ class Statuses:
             for each in rules.tasks_of(case, now=self._now)
         ]
         requests, offline = case.terms.requests, sum(map(self._is_offline, _running_nodes(case)))
-        payments = [self._accounts.added_to(case, each) for each in rules.payments_of(case, self._now)]
+        payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
         return self._new(
             summary=rules.summary_of(case, statuses, self._now, self._name, offline=offline),
             workloads=workloads,
             tasks=tasks,
             ends=case.ends,
             asked=requests[-1].until if requests else 0,
+            asked_ends=[each.until for each in requests],
             requests=len(requests),
             prices=self._prices(case, case.terms.prices, 0),
             added=self._prices(case, rules.added_prices(case, until), _number_of_request(case, until)),
             warnings=list(warnings),
-            refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(case)],
+            refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
             payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
         )
 

@@ -34,13 +34,14 @@ class ReservationGet(CallActor):
     For logged-in nodes, and users who are not a party of the reservation, private fields are empty: ``json``,
     ``metadata``, environments, secrets and signatures. They do not read why a container failed, as that can quote logs.
 
-    Errors: ``not_found`` if there is no such reservation.
+    Errors: ``input`` for an unknown ``deleted_by``; ``not_found`` if there is no such reservation.
 
     ```in
     reservation_id = (I)   # the id that reservation_register returned
     history = (B)          # true: include its history
     status = (B)           # true: include the status of its workloads
     until = (T)            # a later end; the status says what it would cost
+    deleted_by = (S)       # signers or operator: the status has the money as their deletion would leave it
     ```
 
     ```out
@@ -51,8 +52,10 @@ class ReservationGet(CallActor):
     _access = Access.session
 
     def reservation_get(
-        self, *, reservation_id: int, history: bool = False, status: bool = False, until: int = 0
+        self, *, reservation_id: int, history: bool = False, status: bool = False, until: int = 0, deleted_by: str = ""
     ) -> object:
+        if deleted_by not in ("", "signers", "operator"):
+            raise InputError(f"must be signers or operator, not {deleted_by[:40]!r}", path="deleted_by")
         context = self._context
         with reading(context) as reader:
             record = record_of(reader, reservation_id)
@@ -67,7 +70,7 @@ class ReservationGet(CallActor):
             more["metadata"] = notes.decode() if notes and visible is case else ""
         if status:
             readable = with_visible_results(self._caller, case)
-            more["status"] = Statuses(context).of(readable, until, warnings_for(context, readable))
+            more["status"] = Statuses(context).of(readable, until, warnings_for(context, readable), deleted_by)
         if not more:
             return visible.reservation
         schema = context.registry.get(larger_reply(self._call.name, {"history": history, "status": status}))

@@ -43,7 +43,7 @@ from ._case import (
     workloads_of,
 )
 from ._case import with_fields as with_fields  # for the directory alone
-from ._engine import apply, can_sign, open_case, still_needed, with_signature
+from ._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
 from ._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ._events import (
     Accepted,
@@ -161,7 +161,7 @@ __all__ += ["warnings_of", "workloads_of"]
 # Money:
 __all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
 __all__ += ["acceptance_of", "awaited_farmers", "first_terms", "is_free", "next_due", "payments_of", "recovered_rates"]
-__all__ += ["can_extend", "reference_of", "with_acceptance"]
+__all__ += ["as_deleted", "can_extend", "reference_of", "with_acceptance"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]

@@ -1,6 +1,7 @@
 """Applies events to a reservation by the table of states, also to show what a signature would change."""
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import cache
 from typing import Any
 
@@ -211,6 +212,16 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
     answer = Answer(tid, number, signature, now)
     event = _SIGNED[purpose](tid, answer) if purpose in _SIGNED else events.Answered(purpose, answer, until)
     return apply(case, event, now).case
+
+
+def as_deleted(case: Case, now: int, *, by_operator: bool) -> Case:
+    """Return a reservation as it would be if its signers or the operator deleted it; the same if they cannot."""
+    with suppress(Conflict):
+        if by_operator:
+            return apply(case, events.OperatorDeleted(), now).case
+        while missing := quorum(case, Purpose.delete).missing:
+            case = with_signature(case, Purpose.delete, missing[0], now)
+    return case
 
 
 def can_sign(case: Case, purpose: Purpose, now: int) -> tuple[int, ...]:

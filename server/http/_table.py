@@ -75,7 +75,12 @@ TABLE = (
     Endpoint("GET", "/attention", "reservations_attention"),
     Endpoint("POST", "/clock/confirm", "clock_confirm"),
     Endpoint(
-        "GET", _RESERVATION, "reservation_get", query=_same("history", "until"), merged="reservation", fixed=_STATUS
+        "GET",
+        _RESERVATION,
+        "reservation_get",
+        query=_same("history", "until", "deleted_by"),
+        merged="reservation",
+        fixed=_STATUS,
     ),
     Endpoint("DELETE", _RESERVATION, "sign_delete", name="reservation_delete"),
     Endpoint("PUT", f"{_SIGNATURES}/customer/{{tid}}", "sign_customer"),

@@ -63,6 +63,13 @@ def test_the_rest_is_owed_if_the_operator_deletes(own, running, west):
     assert own.call("reservations_attention").actors == []
 
 
+@pytest.mark.parametrize(("who", "parts"), [("operator", ("0.00", "18.00")), ("signers", ("18.00", "0.00"))])
+def test_the_status_can_say_what_a_deletion_would_do_to_the_money(own, running, who, parts):
+    after(own, 12)
+    (payment,) = own.call("reservation_get", reservation_id=running.id, status=True, deleted_by=who).status.payments
+    assert ((payment.forfeited, payment.owed), own.state(running)) == (parts, "deploy")
+
+
 def test_one_signature_for_the_deletion_does_not_make_it_the_customers(own, running):
     own.sign(running, "delete", own.bob)
     delete_as_operator(own, running)
