@@ -14,7 +14,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo demo-gedis demo-web shell test slow trials long crash failover soak fuzz mutants coverage
-.PHONY: lint types lowest newest format states stubs bench clean
+.PHONY: lint types lowest newest format states stubs released bench clean
 
 help:  ## this list
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */  make \1\t/' | expand -t 20
@@ -110,6 +110,9 @@ states: $(BIN)/python  ## update the state diagram in docs/states.md
 
 stubs: install  ## write the types of documents for type checkers, after a change of the models
 	$(BIN)/python docs/write_stubs.py
+
+released: install  ## add what this version offers to tests/released.txt, at a release
+	$(BIN)/python tests/surface.py
 
 bench: $(BIN)/python  ## run the benchmark; ONLY=calls for one part, ARGUMENTS=--docs to write the page
 	@$(call install,$(TESTS)$(comma)bench)

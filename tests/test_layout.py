@@ -162,14 +162,6 @@ def test_the_package_list_names_every_folder_with_modules():
     assert listed == package_folders()
 
 
-def test_the_manifest_and_the_metadata_give_one_version():
-    """package.toml and setup.cfg both carry the version; they are changed together."""
-    configuration = configparser.ConfigParser()
-    configuration.read(REPOSITORY / "setup.cfg")
-    manifest = tomllib.loads((REPOSITORY / "package.toml").read_text(encoding="utf-8"))
-    assert manifest["source"]["version"] == configuration["metadata"]["version"]
-
-
 def test_the_manifest_and_the_metadata_require_the_same():
     """A 3Bot host reads package.toml, pip reads setup.cfg; both learn of the same libraries."""
     configuration = configparser.ConfigParser()

@@ -1,86 +1,47 @@
-"""What the released version offered is still there: names, arguments, commands with their options, calls over gedis.
+"""What any release offered is still there: names, arguments, commands with their options, calls and routes.
 
-``released.txt`` has a line for each, with its arguments; a ``!`` marks those that have to be given. It is never written
-again. For a new release, add what is new: ``python tests/test_released.py`` prints what the installed package offers.
+``released.txt`` has a line for each, with its arguments; a ``!`` marks those that have to be given. It only grows:
+``make released`` adds what a new release offers.
 """
 
+import configparser
 import importlib
-import inspect
-import io
-import json
 import re
-from contextlib import redirect_stdout
+import tomllib
+from datetime import date
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-import redis
+from surface import calls, commands, extended, names, released, routes
 from world import EXPIRED
 
-import workloadmanager
 from workloadmanager import actors, bcdb, rules
-from workloadmanager.cli import main
 from workloadmanager.threebot.service import Configuration, check
 
-RELEASED = Path(__file__).with_name("released.txt")
-MODULES = (
-    *("", ".actors", ".bcdb", ".errors", ".rules", ".schema", ".signing", ".threebot", ".threebot.client"),
-    *(".threebot.directory", ".threebot.gedis", ".threebot.phonebook", ".threebot.service"),
-)
+REPOSITORY = Path(__file__).parent.parent
 
 
-def arguments_of(thing):
-    """Return the arguments of a function or a class, as ``name! other``."""
-    try:
-        parameters = inspect.signature(thing).parameters.values()
-    except (TypeError, ValueError):
-        return ""
-    marks = {inspect.Parameter.VAR_KEYWORD: "**", inspect.Parameter.VAR_POSITIONAL: "*"}
-    named = [each for each in parameters if each.name not in ("self", "cls")]
-    return " ".join(marks.get(each.kind) or each.name + "!" * (each.default is each.empty) for each in named)
+def test_the_package_its_manifest_and_the_changelog_have_one_version():
+    configuration = configparser.ConfigParser()
+    configuration.read(REPOSITORY / "setup.cfg")
+    manifest = tomllib.loads((REPOSITORY / "package.toml").read_text(encoding="utf-8"))
+    changelog = (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8")
+    headings = [each for each in re.findall(r"(?m)^## (.*)", changelog) if each != "Unreleased"]
+    sections = [re.fullmatch(r"([0-9]+\.[0-9]+\.[0-9]+) \((.*)\)", each).groups() for each in headings]
+    assert configuration["metadata"]["version"] == manifest["source"]["version"] == sections[0][0]
+    versions, days = (
+        [[*map(int, name.split("."))] for name, _ in sections],
+        [date.fromisoformat(d) for _, d in sections],
+    )
+    assert (versions, days) == (sorted(versions, reverse=True), sorted(days, reverse=True))
+    assert len(dict(sections)) == len(sections)
 
 
-def names():
-    """Yield the public names of all modules, and the public members of their classes."""
-    for part in MODULES:
-        module = importlib.import_module(f"workloadmanager{part}")
-        for name in module.__all__:
-            thing = getattr(module, name)
-            yield f"{module.__name__}.{name}", arguments_of(thing) if callable(thing) else ""
-            if inspect.isclass(thing):
-                yield from ((f"{module.__name__}.{name}.{member}", given) for member, given in members_of(thing))
-
-
-def members_of(kind):
-    """Yield the public members of a class, without those that every error, text or tuple has."""
-    fields = (*getattr(kind, "__struct_fields__", ()), *getattr(kind, "__dataclass_fields__", ()))
-    for name in {*dir(kind), *fields} - {*dir(Exception), *dir(str), *dir(tuple)}:
-        if not name.startswith("_"):
-            member = inspect.getattr_static(kind, name, None)
-            member = getattr(member, "__func__", member)
-            yield name, arguments_of(member) if inspect.isfunction(member) else ""
-
-
-def commands(*path):
-    """Yield the commands below a command, with the options that its help names."""
-    with redirect_stdout(io.StringIO()) as output:
-        main([*path, "--help"])
-    text = re.sub(r"\x1b\[[0-9;]*m", "", output.getvalue()).split(" Example")[0]
-    options = sorted(set(re.findall(r"^\W* (--[a-z-]+)", text, re.MULTILINE)))
-    yield " ".join(("$ workloadmanager", *path)), " ".join(options)
-    listed = re.search(r"─ Commands ─(.*?)╰", text, re.DOTALL)
-    for command in re.findall(r"^│ ([a-z][a-z-]*) ", listed[1] if listed else "", re.MULTILINE):
-        yield from commands(*path, command)
-
-
-def calls():
-    """Yield the calls over gedis."""
-    with workloadmanager.start(":memory:", gedis="tcp://127.0.0.1:0") as manager:
-        host, _, port = manager.addresses[0].removeprefix("tcp://").rpartition(":")
-        with redis.Redis(host, int(port)) as client:
-            described = json.loads(client.execute_command("system.api_meta"))
-    for call in described["calls"]:
-        yield call["command"], " ".join(each["name"] + "!" * each["required"] for each in call["arguments"])
+def test_a_release_adds_to_the_list_and_takes_nothing_from_it():
+    known = {"gone": "a", "call": "a! b c"}
+    offered = [("call", "a b! d"), ("new", "a!")]
+    assert extended(known, offered) == {"gone": "a", "call": "b c a d", "new": "a!"}
 
 
 @pytest.mark.parametrize(
@@ -89,22 +50,22 @@ def calls():
         (names, "workloadmanager"),
         pytest.param(commands, "$", marks=pytest.mark.slow),
         (calls, ("tfgrid", "auth", "system")),
+        (routes, ("GET", "POST", "PUT", "PATCH", "DELETE")),
     ],
-    ids=["names", "commands", "calls"],
+    ids=["names", "commands", "calls", "routes"],
 )
 def test_everything_that_was_released_is_still_there(offered, prefix):
     today, gone = dict(offered()), []
-    for line in RELEASED.read_text().splitlines():
-        name, _, arguments = line.partition(": ")
+    for name, arguments in released().items():
         if not name.startswith(prefix):
             continue
         if name not in today:
             gone.append(name)
             continue
-        released, accepted = set(arguments.split()), set(today[name].split())
+        offered_then, accepted = set(arguments.split()), set(today[name].split())
         if arguments and "**" not in accepted:
-            gone += [f"{name}: {each}" for each in released if not {each, each.rstrip("!")} & accepted]
-            gone += [f"{name}: {each} is needed now" for each in accepted - released if each.endswith("!")]
+            gone += [f"{name}: {each}" for each in offered_then if not {each, each.rstrip("!")} & accepted]
+            gone += [f"{name}: {each} is needed now" for each in accepted - offered_then if each.endswith("!")]
     assert not gone
 
 
@@ -189,8 +150,3 @@ def test_the_actor_of_each_call_is_found_by_its_class_and_by_the_module_of_its_n
         title = name.title().replace("_", "")
         module = importlib.import_module(f"workloadmanager.actors.{name}")
         assert getattr(actors, title) is getattr(module, title) is actors.CALLS[name]
-
-
-if __name__ == "__main__":
-    for name, arguments in sorted([*names(), *commands(), *calls()]):
-        print(f"{name}: {arguments}".removesuffix(": "))  # noqa: T201
