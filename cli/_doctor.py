@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import typer
+from packaging.version import InvalidVersion, Version
 
 from .. import bcdb
 from ..actors import History
@@ -45,6 +46,8 @@ UNUSED_BYTES = 64 * 1024**2
 """The unused bytes that make compacting worthwhile, if they are half of the file."""
 OLD_STATE = 1_000  # how many commits a reader may be behind
 WAITS = 24 * 3600  # seconds that a workload may wait for its node
+FIRST_RELEASES = {"sign_extend": "0.2.0", "reservations_attention": "0.1.0.post1"}
+"""The releases after 0.1.0 that give its version, the newest first, by a call that they added."""
 AS_SERVICE = "run this as the user of the service"
 MENTIONED = 10  # how many nodes or problems are listed
 
@@ -90,13 +93,7 @@ def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
     up = duration(numbers.get("uptime_in_seconds", 0))
     yield Check("server", OK, f"{address} answers in {after - before:.3f} s, up for {up}")
     yield Check("login", OK, f"your role is {role}")
-    theirs, ours = info.get("workloadmanager_version", "unknown"), version("workloadmanager")
-    if theirs == ours:
-        yield Check("version", OK, f"both sides are version {ours}")
-    else:
-        sentence = f"the server has version {theirs}, and this command version {ours}"
-        advice = "use the same version on both sides; calls that only one of them knows are refused"
-        yield Check("version", WARNING, sentence, advice)
+    yield _version(_release_of(remote, info.get("workloadmanager_version", "")), version("workloadmanager"))
     if microseconds := numbers.get("server_time_usec"):
         apart = abs(int((before + after) / 2) - microseconds // 1_000_000)
         if apart <= APART:
@@ -110,6 +107,26 @@ def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
         advice = "see its log, and raise maximum_connections if it needs more clients"
         yield Check("connections", WARNING, sentence, advice)
     yield from _health(remote)
+
+
+def _release_of(remote: client.Client, told: str) -> str:
+    """Return the release of a server. The first three call themselves 0.1.0, but each has more calls."""
+    if told == "0.1.0":
+        with suppress(WorkloadManagerError, KeyError, TypeError):
+            calls = {call["command"].rpartition(".")[2] for call in remote.call("system.api_meta")["calls"]}
+            return next((release for call, release in FIRST_RELEASES.items() if call in calls), told)
+    return told
+
+
+def _version(theirs: str, ours: str) -> Check:
+    """Compare the versions of the server and of this command, and say which side is behind."""
+    if theirs == ours:
+        return Check("version", OK, f"both sides are version {ours}")
+    advice = "use the same version on both sides"
+    with suppress(InvalidVersion):
+        advice = "ask its operator to upgrade the server" if Version(theirs) < Version(ours) else "upgrade this command"
+    sentence = f"the server has version {theirs or 'unknown'}, and this command version {ours}"
+    return Check("version", WARNING, sentence, f"{advice}; calls that only one side knows are refused")
 
 
 def _health(remote: client.Client) -> Iterator[Check]:

@@ -19,6 +19,7 @@ import workloadmanager
 from workloadmanager.actors import History
 from workloadmanager.bcdb import LAYOUT, Record, open_store
 from workloadmanager.cli._doctor import filesystem_of  # no doorway: the doctor is the command line's own
+from workloadmanager.client import Client
 from workloadmanager.schema import Registry
 from workloadmanager.server import Gedis, Limits
 
@@ -274,6 +275,33 @@ def test_a_server_is_looked_at(examine, nobody):
             if not trouble:
                 manager.actors["reservation_get"].stop()
                 assert {each.about for each in examine("--connect", address)} == {"actors"}
+
+
+@pytest.mark.parametrize(
+    ("told", "lacks", "release", "advice"),
+    [
+        ("0.1.0", "sign_extend reservations_attention", "0.1.0", "ask its operator"),
+        ("0.1.0", "sign_extend", "0.1.0.post1", "ask its operator"),
+        ("0.1.0", "", "0.2.0", "ask its operator"),
+        ("99.0.0", "", "99.0.0", "upgrade this command"),
+    ],
+)
+def test_releases_are_told_apart_even_if_they_give_one_version(examine, monkeypatch, told, lacks, release, advice):
+    """The server of this version stands in for the others: it tells their version, and hides what they lack."""
+    call, info, hidden = Client.call, Client.info, tuple(lacks.split())
+
+    def answer(client, name, /, **arguments):
+        reply = call(client, name, **arguments)
+        if name == "system.api_meta":
+            reply["calls"] = [each for each in reply["calls"] if not each["command"].endswith(hidden)]
+        return reply
+
+    monkeypatch.setattr(Client, "call", answer)
+    monkeypatch.setattr(Client, "info", property(lambda own: info.fget(own) | {"workloadmanager_version": told}))
+    with workloadmanager.start(":memory:", gedis=Gedis(listen="tcp://127.0.0.1:0")) as manager:
+        (found,) = examine("--connect", manager.addresses[0])
+    assert (found.about, f"the server has version {release}," in found.sentence) == ("version", True)
+    assert found.next.startswith(advice)
 
 
 @pytest.mark.usefixtures("grid")
