@@ -12,7 +12,7 @@ from typing import Any
 from ..amounts import duration_in, millicores_in, moment_in, number_in, size_in, truth_in
 from ..errors import InputError, NotFound, PermissionDenied, Problem, printable
 from ..models import UNITS
-from ..rules import WorkloadOptions
+from ..rules import WorkloadOptions, is_open_secret
 from ..schema import SECRET_FIELDS, Property, Schema, closest
 from ._filling import DATA
 from ._names import node_of, user_of
@@ -44,7 +44,6 @@ _INDEX = re.compile(r"\[[0-9]+\]")
 _PARTS = re.compile(r"\[[0-9]+\]|\.?[^.\[]+|.")
 _SEALED = SECRET_FIELDS - {"environment"}
 """The fields with texts that only a node can read."""
-_SMALLEST_BOX = 48  # bytes that sealing adds to a text
 
 
 class OrderFile:
@@ -192,8 +191,7 @@ class OrderFile:
         if unit == "MiB" and not self._text.is_json and re.fullmatch("[1-9][0-9]?", str(value)):
             return size_in(str(value), unit)  # refuses it, because 4 probably means 4 GiB
         if field.name in _SEALED:
-            # Programs send short texts in JSON for secrets that nobody uses, but a password counts.
-            _refuse_open_secret(value, 0 if self._text.is_json and field.name != "password" else _SMALLEST_BOX)
+            _refuse_open_secret(field.name, value, takes_filler=self._text.is_json)  # people write no fillers
         if value is None or not field.kind.name.startswith("L"):
             return self._one(schema, field, value, place)
         items = value if isinstance(value, list) else [value]
@@ -326,14 +324,10 @@ def _explanation(path: str) -> str:
     return f"workloadmanager explain {_INDEX.sub('', path.removeprefix(DATA).lstrip('.'))}".rstrip()
 
 
-def _refuse_open_secret(value: object, smallest: int) -> None:
-    """Refuse a secret, or one of several, that is neither a variable nor a sealed box of so many bytes in hex."""
+def _refuse_open_secret(field: str, value: object, *, takes_filler: bool) -> None:
+    """Refuse an open secret, or one of several, before it leaves this computer. Variables are sealed later."""
     for secret in value.values() if isinstance(value, Mapping) else (value,):
-        if (
-            secret
-            and not variables_in(str(secret))
-            and not re.fullmatch(f"([0-9a-fA-F]{{2}}){{{smallest},}}", str(secret))
-        ):
+        if secret and not variables_in(str(secret)) and is_open_secret(field, str(secret), takes_filler=takes_filler):
             message = "is not sealed: others could read it, and the node could not"
             raise InputError(f"{message}; write ${{NAME}}, which reads a variable of yours and seals it")
 
