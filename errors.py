@@ -14,7 +14,7 @@ _LONGEST = 600  # characters of a message, which can quote what was sent
 def printable(text: str) -> str:
     """Return a text with escapes for all characters that cannot be printed, or sent as UTF-8.
 
-    The joiners inside of words stay, as Persian and Sinhala are spelled with them.
+    The joiners inside of words stay, as Persian, Sinhala and emoji are spelled with them.
     """
     if text.isprintable():
         return text
@@ -25,10 +25,8 @@ def printable(text: str) -> str:
 
 
 def _joins_letters(text: str, at: int) -> bool:
-    """Tell whether a character is a zero-width joiner or non-joiner between letters of a script that uses them."""
-    if text[at] not in "\u200c\u200d" or not 0 < at < len(text) - 1:
-        return False
-    return all("\u0600" <= each <= "\u0dff" and each.isprintable() for each in (text[at - 1], text[at + 1]))
+    """Tell whether a character is a zero-width joiner or non-joiner after a letter or a symbol that is not ASCII."""
+    return text[at] in "\u200c\u200d" and at > 0 and not text[at - 1].isascii() and text[at - 1].isprintable()
 
 
 def in_words(error: BaseException) -> str:

@@ -99,7 +99,7 @@ TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": 
 NO_JSON = ("store", "settings", "keys", *REMOTE)
 NO_SETTINGS = ("store", "keys", "as_json", *REMOTE)
 
-LISTS = frozenset({"list", "find", "attention"})
+LISTS = frozenset({"list", "find", "attention", "earnings"})
 """The verbs of commands that take ``--csv``."""
 
 

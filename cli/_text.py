@@ -138,7 +138,8 @@ def _width(text: str) -> int:
     """Return the width of a text on a terminal, where some characters take two columns or none."""
     if text.isascii():
         return len(text)
-    return sum((unicodedata.east_asian_width(each) in "WF") + (not unicodedata.combining(each)) for each in text)
+    shown = (each for each in text if unicodedata.category(each) not in ("Mn", "Me", "Cf"))
+    return sum(1 + (unicodedata.east_asian_width(each) in "WF") for each in shown)
 
 
 def time_text(seconds: int) -> str:
