@@ -4,6 +4,7 @@ import base64
 import os
 import re
 import socket
+from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from itertools import chain, count
@@ -88,17 +89,25 @@ def is_connected(data: Record) -> bool:
     return any(address in each for address in own for each in ranges)
 
 
+def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
+    """Yield the files for wg-quick beside the keys: the path, the text, and the public half of the key."""
+    for path in sorted(session.keyring().folder.glob(f"*{ENDING}")):
+        from nacl.public import PrivateKey
+
+        try:
+            text = read_private(path).decode()
+            private_key = PrivateKey(base64.b64decode(re.findall(r"(?m)^PrivateKey *= *(\S+)", text)[0]))
+        except (WorkloadManagerError, ValueError, TypeError, IndexError):  # one bad file hides no other
+            continue
+        yield path, text, base64.b64encode(bytes(private_key.public_key)).decode()
+
+
 def way_into(session: Session, data: Record) -> str:
     """Return what connects this computer to the network of a reservation; empty if it is no peer."""
-    from nacl.public import PrivateKey
-
     guests = {guest.public_key for guest in rules.guests_of(data)}
-    for path in sorted(session.keyring().folder.glob(f"*{ENDING}")):
-        with suppress(WorkloadManagerError, OSError, ValueError, TypeError):  # one bad file hides no other
-            if found := re.search(rb"^PrivateKey *= *(\S+)", read_private(path), re.MULTILINE):
-                public_key = PrivateKey(base64.b64decode(found[1])).public_key
-                if base64.b64encode(bytes(public_key)).decode() in guests:
-                    return connect_command(path)
+    for path, _, public_key in access_files(session):
+        if public_key in guests:
+            return connect_command(path)
     return "sudo wg-quick up FILE, with the file that you got when you ordered" if guests else ""
 
 

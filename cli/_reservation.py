@@ -15,6 +15,7 @@ from ..errors import InputError, WorkloadManagerError, printable
 from . import _reservation_new  # noqa: F401 - it declares a command
 from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command, naming_option
+from ._ended_access import marked, remove_ended_access
 from ._entries import counted_signatures, sign_reservation, signer_of, silences, when
 from ._lazy import drafts, rules, schema, signing
 from ._options import say_options
@@ -90,8 +91,10 @@ def register(
         session.note("Nothing is stored.")
     else:
         if is_new and order.access:
+            remove_ended_access(session)
             network = registered.data_reservation.networks[0].name
-            remarks.append(write_access_file(session, access, network, order.access))
+            text = order.access if access else marked(order.access, registered)
+            remarks.append(write_access_file(session, access, network, text))
         registered, reply = _show_and_sign(session, registered, remarks, None if dry_run else key)
     if earlier:
         reason = "--once avoids a second order" if is_new else "nothing new is registered"
@@ -146,6 +149,7 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
     say_costs(session, reply, Purpose.customer)
     say_costs(session, reply, Purpose.extend)
     say_how_to_pay(session, reply)
+    remove_ended_access(session, reply.reservation)
     session.next_step(_next_signature(session, reply))
 
 
@@ -190,6 +194,7 @@ def list_reservations(
     session.rows(document, found, empty=empty, next_step=then, columns=columns)
     if limit and len(found) == limit:
         session.note(f"There may be more: --cursor {found[-1].id + 1}")
+    remove_ended_access(session)
 
 
 @command("reservation sign", "provision 12 --key alice", "farmer 12 --key bob --tid bob")

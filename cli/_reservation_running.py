@@ -12,6 +12,7 @@ from ..errors import Conflict, InputError, Unavailable, printable
 from ..words import as_sentence
 from ._access import say_how_to_reach
 from ._command import Key, ReservationId, Signer, Timeout, command
+from ._ended_access import remove_ended_access
 from ._entries import counted_signatures, sign_reservation, signer_of
 from ._lazy import drafts, rules
 from ._session import Session
@@ -171,6 +172,7 @@ def watch(
         session.result(reply.reservation)
     elif str(reply.reservation.next_action) not in wanted:
         _say_that_it_runs(session, reply)
+    remove_ended_access(session, reply.reservation)
 
 
 def wait_until_running(session: Session, reservation_id: int, timeout: float) -> None:

@@ -1,5 +1,7 @@
 """How a customer reaches what runs: the tunnel, the addresses and the logs."""
 
+import shutil
+
 import pytest
 
 from workloadmanager.signing import Key
@@ -63,3 +65,55 @@ def test_who_is_no_peer_is_told_so(cli, shop):
     shop("--no-access")
     assert "wg-quick" not in cli("reservation", "get", "1").out
     assert "this computer is no peer" in cli("workload", "logs", "1-1").err
+
+
+SHOP = "expiration_reservation: 30 days\ncontainers: [{flist: 'https://hub.example/shop.flist'}]\n"
+REGISTER = ("reservation", "register", "-", "--sign-with", "alice", "--node", PUBLIC.node_id)
+
+
+@pytest.fixture
+def files(cli, grid, served):
+    """Register an order that gets a network, and return what lists the files for wg-quick."""
+    served.directory.add_node(node_id=PUBLIC.node_id, farm_id=1)
+    served.nodes_add(node={"node_id": PUBLIC.node_id, "farm_id": 1, "address": "192.0.2.11"})
+    assert cli(*REGISTER, stdin=SHOP).status == 0
+    return lambda: sorted(path.name for path in grid.rglob("*.conf"))
+
+
+@pytest.mark.parametrize("command", ["list", "get 1", "watch 1"])
+def test_the_file_that_register_made_goes_when_its_order_is_over(cli, grid, files, command):
+    assert cli(*REGISTER, "--access", "laptop.conf", stdin=SHOP).status == 0
+    assert (cli("reservation", "list").status, files()) == (0, ["laptop.conf", "network.conf"])
+    for number in "12":
+        assert cli("reservation", "delete", number, "--yes").status == 0
+    assert f"Removed {grid / 'keys' / 'network.conf'}" in cli("reservation", *command.split()).out
+    assert files() == ["laptop.conf"]
+
+
+def test_it_stays_while_another_order_or_the_interface_needs_it(cli, files, monkeypatch):
+    same = cli("reservation", "get", "1", "--json").out
+    assert cli("reservation", "delete", "1", "--yes", "--json").status == 0
+    assert cli(*REGISTER[:5], stdin=same).status == 0
+    assert (cli("reservation", "get", "1").status, files()) == (0, ["network.conf"])
+    monkeypatch.setattr("socket.if_nameindex", lambda: [(7, "network")])
+    assert cli("reservation", "delete", "2", "--yes").status == 0
+    assert ("wg-quick down" in cli("reservation", "list").out, files()) == (True, ["network.conf"])
+
+
+def test_it_stays_if_the_reservation_with_its_id_is_that_of_another_grid(cli, files, deployed_elsewhere):
+    for line in ("delete 1 --yes", "list", "get 1"):
+        assert cli("reservation", *line.split(), "--store", deployed_elsewhere).status == 0
+    assert files() == ["network.conf"]
+
+
+@pytest.fixture
+def deployed_elsewhere(stores, folder):
+    return str(shutil.copytree(stores / "registered", folder / "elsewhere"))
+
+
+def test_the_file_of_an_order_file_is_only_named_as_that_can_be_registered_again(cli, grid, shop):
+    shop()
+    for line in ("reservation delete 1 --yes", "workload deleted 1-1", "workload deleted 1-2"):
+        assert cli(*line.split()).status == 0
+    assert f"rm {grid / 'keys' / 'shop.conf'}" in cli("reservation", "get", "1").out
+    assert (grid / "keys" / "shop.conf").exists()
