@@ -2,12 +2,15 @@
 
 from ..actors import calls_in
 from ..models.documents import FarmEntry, NodeEntry, Proof, UserEntry
-from . import _farm_calls, _farmer_calls, _find_calls, _node_calls, _notification_calls, _user_calls
+from . import _earnings_calls, _farm_calls, _farmer_calls, _find_calls, _node_calls, _notification_calls, _user_calls
+from ._calls import Relay as Relay
 from ._checks import LONGEST_NAME as LONGEST_NAME  # "as" marks what is for the server alone
 from ._checks import LONGEST_NODE_ID as LONGEST_NODE_ID
 from ._checks import LONGEST_TEXT as LONGEST_TEXT
 from ._checks import MOST_IN_A_LIST as MOST_IN_A_LIST
 from ._checks import errors_by_argument, same_name
+from ._currencies import MODEL_CURRENCIES as MODEL_CURRENCIES
+from ._currencies import digits_of as digits_of
 from ._directory import Directory
 from ._find_calls import ENTRY_SILENCE as ENTRY_SILENCE
 from ._find_calls import NodeRoom, rooms_of_nodes, rooms_together
@@ -27,13 +30,15 @@ __all__ = ["CALLS", "DIRECTORY_CALLS", "PHONEBOOK_CALLS", "Directory", "FarmEntr
 __all__ += ["Phonebook", "Proof", "UserEntry", "errors_by_argument", "renamed", "rooms_of_nodes", "rooms_together"]
 __all__ += ["same_name"]
 
-DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _find_calls)
+DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls)
 """The actor of each call of the directory, by its name."""
 
 PHONEBOOK_CALLS = calls_in(_user_calls, _notification_calls)
 """The actor of each call of the phonebook, by its name."""
 
-CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _find_calls, _user_calls, _notification_calls)
+CALLS = calls_in(
+    _node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls, _user_calls, _notification_calls
+)
 """The actors of all these calls."""
 
 renamed = errors_by_argument  # its released name, which goes on working

@@ -15,6 +15,7 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount
 
 from ...actors import Caller, Role
+from ...directory import Relay
 from ...errors import Conflict, InputError, PermissionDenied
 from ...rules import signature_bytes, verifies
 from .._front import Front
@@ -25,7 +26,7 @@ from ._requests import EXPECTED, Handler, read_body, reply_with, routes, status_
 _BASES = ("/explorer", "/api/v1")
 _GUEST = Caller(Role.guest)
 """The caller of these requests at all addresses, as they carry no login."""
-_OPERATOR = Caller(Role.operator)
+_OPERATOR = Relay(Role.operator)
 """The caller for changes of users, as these clients do not sign them in the phonebook's format."""
 _BATCH = 100  # entries of a list that are read at once
 _AMOUNT = re.compile(r"[0-9]{1,15}")
