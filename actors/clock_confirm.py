@@ -17,7 +17,7 @@ class ClockConfirm(CallActor):
     ```
 
     ```out
-    gap = (I)   # by how many seconds deadlines were behind the clock; negative if they were ahead
+    gap = (I)   # by how many seconds deadlines were behind the clock; negative if the clock was set back
     ```
     """
 
@@ -29,14 +29,16 @@ class ClockConfirm(CallActor):
 
 
 def clock_warning(context: Context) -> str:
-    """Return a sentence with both times and the number of reservations if deadlines do not follow the clock, or ""."""
+    """Return a sentence with both times and the number of reservations after a jump of the clock, or ""."""
     now, gap = context.timekeeper.look() if context.timekeeper else (0, 0)
     if not gap:
         return ""
     with context.store.read() as reader:
         totals = reader.totals()
     affected = sum(totals.get(state, 0) for state in LIVE)
-    return (
-        f"the clock shows {date(now)}, but deadlines follow {date(now - gap)}, as it jumped or the manager was off; "
-        f"reservations that end {abs(gap) // 3600} hours {'later' if gap > 0 else 'earlier'}: {affected}"
-    )
+    late = f"reservations that end {abs(gap) // 3600} hours later"
+    if gap < 0:
+        back = f"the clock was set back from {date(now - gap)} to {date(now)}, but deadlines follow it"
+        return f"{back}, as it may be right now; {late} if it is not: {affected}"
+    waiting = f"the clock shows {date(now)}, but deadlines follow {date(now - gap)}"
+    return f"{waiting}, as it jumped or the manager was off; {late}: {affected}"

@@ -50,7 +50,7 @@ class ReservationsAttention(CallActor):
     waiting = (LO) !tfgrid.workloads.attention.reservation.1   # the reservations that wait; the first 1000
     urgent = (I)   # how many reservations are urgent
     silence_since = (T)   # when the server began to record which nodes poll
-    clock = (S)   # a warning if deadlines do not follow the clock; else empty
+    clock = (S)   # a warning if the clock jumped; else empty
     ```
     """
 

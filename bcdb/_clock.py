@@ -7,6 +7,7 @@ from threading import Lock
 from time import monotonic
 
 import msgspec
+from msgspec.structs import replace
 
 from ..errors import Overloaded, Unavailable
 from ._reader import Reader
@@ -23,18 +24,31 @@ class StoredClock(msgspec.Struct, frozen=True, array_like=True):
     """What the store knows about the clock."""
 
     time: int = 0  # when nodes polled last, in seconds since 1970; 0 for never
-    gap: int = 0  # the sum of the gaps, in seconds
+    gap: int = 0  # the seconds by which deadlines wait; earlier versions stored `back` as a negative gap
     confirmed: int = 0  # how often the operator confirmed the clock
     since: int = 0  # when it was first stored, which version 0.1.0 did not do
+    back: int = 0  # the seconds by which the clock was set back beyond that. Deadlines followed it.
 
-    def gap_at(self, now: int) -> int:
-        """Return the sum of the gaps if the clock shows ``now`` after a pause of unknown length."""
-        return self.gap_after(now - self.time) if self.time else 0
+    @property
+    def difference(self) -> int:
+        """The gap; without one, a negative number if the clock was set back."""
+        return self.gap or -self.back
 
-    def gap_after(self, jump: int) -> int:
-        """Return the sum of the gaps after a jump; 0 if the clock is right again."""
-        gap = self.gap + jump * (abs(jump) > _SMALLEST)
-        return gap if abs(gap) > _SMALLEST else 0
+    def at(self, now: int) -> "StoredClock":
+        """Return what is known if the clock shows ``now`` after a pause of unknown length."""
+        return self.after(now - self.time if self.time else 0)
+
+    def after(self, jump: int) -> "StoredClock":
+        """Return what is known after a jump.
+
+        Deadlines never run ahead of the clock, as a clock that goes back may have been set right. If it comes forward
+        again by as much, it was not, and that is no gap.
+        """
+        gap, back, jump = max(self.gap, 0), self.back + max(-self.gap, 0), jump * (abs(jump) > _SMALLEST)
+        if jump > 0 and jump + _SMALLEST >= back:
+            jump, back = max(jump - back, 0), 0
+        gap, back = max(gap + jump, 0), back + max(-gap - jump, 0)
+        return replace(self, gap=gap * (gap > _SMALLEST), back=back * (back > _SMALLEST))
 
 
 def stored_clock(reader: Reader) -> StoredClock:
@@ -43,16 +57,17 @@ def stored_clock(reader: Reader) -> StoredClock:
     return StoredClock() if stored is None else msgspec.msgpack.decode(stored, type=StoredClock)
 
 
-def _write_clock(transaction: Transaction, now: int, gap: int, confirmed: int) -> None:
-    clock = StoredClock(now, gap, confirmed, stored_clock(transaction).since or now)
+def _write_clock(transaction: Transaction, clock: StoredClock) -> None:
+    clock = replace(clock, since=stored_clock(transaction).since or clock.time)
     transaction.put_document(_COLLECTION, _KEY, msgspec.msgpack.encode(clock))
 
 
 class Timekeeper:
     """Returns the time that deadlines follow: the clock minus its gaps.
 
-    A gap is more than an hour for which the manager was off, or by which its clock jumped: nobody can tell which. It
-    counts until the clock is set right, or `confirm` is called. Servers that share a database use its clock.
+    A gap is more than an hour for which the manager was off, or by which its clock jumped forwards: nobody can tell
+    which. It counts until the clock is set back, or `confirm` is called. The time of deadlines is never later than the
+    clock, so a clock that is right ends nothing early. Servers that share a database use its clock.
     """
 
     def __init__(
@@ -66,38 +81,42 @@ class Timekeeper:
         self._store, self._clock, self._steady, self._found = store, clock, steady, found
         self._lock = Lock()
         self._known: StoredClock | None = None
-        self._last = 0, 0.0  # the clock and the steady seconds of the last look
+        self._looked_at = 0.0  # the steady seconds of the last look
         self._read_at = self._stored_at = float("-inf")
         self._shared: int | None = None  # the clock of the database when it was read
 
     def deadline_time(self) -> int:
         """Return the time that deadlines follow, in seconds since 1970."""
         now, gap = self.look()
-        return now - gap
+        return now - max(gap, 0)
 
     def look(self) -> tuple[int, int]:
-        """Return the current time, and the sum of the gaps."""
+        """Return the current time, and the sum of the gaps; a negative number if the clock was set back instead."""
+        known = self._current()
+        return known.time, known.difference
+
+    def _current(self) -> StoredClock:
         with self._lock:
-            before = self._known.gap if self._known else 0
-            now, gap = self._look()
-        if gap not in (0, before):
-            self._found(gap)
-        return now, gap
+            before = self._known.difference if self._known else 0
+            known = self._look()
+        if known.difference not in (0, before):
+            self._found(known.difference)
+        return known
 
     def note_poll(self) -> None:
         """Store the time, with the first poll and then every ten minutes."""
         if self._steady() - self._stored_at >= _STORED_EVERY:
             self._stored_at = self._steady()
-            now, gap = self.look()
+            known = self._current()
             with suppress(Overloaded, Unavailable):
-                self._store.submit(lambda transaction: self._keep(transaction, now, gap))
+                self._store.submit(lambda transaction: _keep(transaction, known))
 
     def confirm(self, answer: Callable[[int], T]) -> Future[T]:
         """Take the clock as right. The future has the answer for the sum of the gaps that counted before."""
         now, gap = self.look()
 
         def change(transaction: Transaction) -> T:
-            _write_clock(transaction, now, 0, stored_clock(transaction).confirmed + 1)
+            _write_clock(transaction, StoredClock(now, confirmed=stored_clock(transaction).confirmed + 1))
             return answer(gap)
 
         confirmed = self._store.submit(change)
@@ -108,7 +127,7 @@ class Timekeeper:
         """Read the store at the next look."""
         self._read_at = float("-inf")
 
-    def _look(self) -> tuple[int, int]:
+    def _look(self) -> StoredClock:
         steady, known = self._steady(), self._known
         if known is None or steady - self._read_at >= _READ_EVERY:
             self._shared = self._store.clock()
@@ -119,17 +138,18 @@ class Timekeeper:
             stored = known
         now = self._clock() if self._shared is None else int(self._shared + steady - self._read_at)
         if known is None or stored.confirmed != known.confirmed:
-            gap = stored.gap_at(now)
+            found = stored.at(now)
         else:
-            clock, then = self._last
-            gap = known.gap_after(int(now - clock - (steady - then)))
-        if gap and (known is None or gap != known.gap):
+            jump = int(now - known.time - (steady - self._looked_at))
+            found = known if abs(jump) <= _SMALLEST else known.after(jump)
+        if found.difference and (known is None or found.difference != known.difference):
             with self._store.read() as reader:
-                gap = gap if reader.next_deadline() else 0  # without deadlines, nothing can end too early
-        self._known, self._last = StoredClock(now, gap, stored.confirmed), (now, steady)
-        return now, gap
+                if not reader.next_deadline():  # nothing can end too early
+                    found = replace(found, gap=0, back=0)
+        self._known, self._looked_at = replace(found, time=now), steady
+        return self._known
 
-    def _keep(self, transaction: Transaction, now: int, gap: int) -> None:
-        confirmed = self._known.confirmed if self._known else 0
-        if stored_clock(transaction).confirmed == confirmed:  # else the operator just confirmed the clock
-            _write_clock(transaction, now, gap, confirmed)
+
+def _keep(transaction: Transaction, known: StoredClock) -> None:
+    if stored_clock(transaction).confirmed == known.confirmed:  # else the operator just confirmed the clock
+        _write_clock(transaction, known)

@@ -153,7 +153,7 @@ def _examined(
     else:
         looked_at, problems = check_sample(view, reader, _SAMPLE, Random())  # noqa: S311 - not for secrets
     now = int(time.time()) if now is None else now
-    gap = stored_clock(reader).gap_at(now) if reader.next_deadline() else 0
+    gap = stored_clock(reader).at(now).gap if reader.next_deadline() else 0
     overdue = sum(1 for _ in reader.due(now - gap))
     return {
         "problems": tuple(problems),

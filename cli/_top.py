@@ -96,8 +96,11 @@ def confirm(session: Session) -> None:
     From then on, deadlines follow the clock again, so reservations can end at once.
     """
     reply = session.manager.clock_confirm()
-    hours = f"{abs(reply.gap) // 3600:,} hours {'behind' if reply.gap > 0 else 'ahead of'} it"
-    session.said(reply, f"Deadlines follow the clock again; they were {hours}." if reply.gap else "The clock is right.")
+    hours = f"{abs(reply.gap) // 3600:,} hours"
+    if reply.gap > 0:
+        session.said(reply, f"Deadlines follow the clock again; they were {hours} behind it.")
+    else:
+        session.said(reply, f"The clock is right{f'; it was set back by {hours}' if reply.gap else ''}.")
 
 
 @command("demo", "", "--simulate", "--web", shared=())

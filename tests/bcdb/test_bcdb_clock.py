@@ -1,5 +1,8 @@
 """Which time deadlines follow if the clock jumps, on stores of each kind."""
 
+from itertools import product
+
+import msgspec
 import pytest
 
 from workloadmanager.bcdb import Timekeeper
@@ -59,7 +62,7 @@ def test_a_jump_counts_until_the_clock_is_set_right(keep, times):
         times.pass_(20)
         times.now += jump
         assert keeper.look() == (times.now, gap)
-        assert keeper.deadline_time() == times.now - gap
+        assert keeper.deadline_time() == times.now - max(gap, 0)
     assert found == [900 * HOUR, -2 * HOUR]
 
 
@@ -84,3 +87,35 @@ def test_without_reservations_that_can_end_there_is_nothing_to_protect(keep, tim
     times.pass_(11)
     times.now += 50 * HOUR
     assert keeper.look() == (times.now, 0)
+
+
+@pytest.mark.parametrize("kind", ["memory"])
+@pytest.mark.parametrize("is_off", [False, True])
+def test_whatever_the_clock_showed_before_deadlines_are_never_early_once_it_is_right(keep, times, store, is_off):
+    """It is wrong from the first poll on, and is set twice more, while the server runs or is off."""
+    for errors in product((-50, -2, 0, 3, 48), repeat=3):
+        store.write(lambda transaction: transaction.delete_document("deadline_clock", 0))
+        keeper, before = keep(), 0
+        for error in (*errors, 0):
+            times.pass_(600)
+            times.now, before = times.now + (error - before) * HOUR, error
+            keeper = keep() if is_off else keeper
+            keeper.note_poll()
+            store.write(lambda _: None)  # after the time is stored
+        assert keeper.deadline_time() <= times.now, errors
+
+
+def test_a_clock_that_was_set_back_still_protects_from_the_next_jump(keep, times):
+    """Unless that only takes it back."""
+    keeper = keep()
+    keeper.note_poll()
+    for hours, gap in ((-48, -48), (48, 0), (-48, -48), (10, 10)):
+        times.pass_(20)
+        times.now += hours * HOUR
+        assert keeper.look() == (times.now, gap * HOUR)
+
+
+def test_a_clock_that_an_earlier_version_saw_go_back_ends_nothing_early(keep, times, store):
+    stored = msgspec.msgpack.encode([times.now, -48 * HOUR, 0, times.now])
+    store.write(lambda transaction: transaction.put_document("deadline_clock", 0, stored))
+    assert (keep().look(), keep().deadline_time()) == ((times.now, -48 * HOUR), times.now)

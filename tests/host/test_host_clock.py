@@ -1,6 +1,7 @@
 """The system's clock jumps, or the manager was off: nobody loses paid data by it, and the operator learns of it."""
 
 import time
+from contextlib import ExitStack
 from datetime import UTC, datetime
 
 import pytest
@@ -117,3 +118,23 @@ def test_an_order_that_ran_before_the_manager_kept_the_time_ends_at_old_nodes_by
         f"a node of 2019 or 2020 deletes it at {end:%Y-%m-%d %H:%M:%S} UTC, even if it is extended"
     ]
     assert silent.warnings == []
+
+
+@pytest.mark.parametrize("is_off", [False, True])
+def test_setting_a_clock_right_that_was_ahead_from_the_start_ends_nothing_early(tmp_path, monkeypatch, is_off):
+    right, path, errors = time.time, str(tmp_path / "store"), [2 * DAY]
+    monkeypatch.setattr(time, "time", lambda: right() + sum(errors))
+    with World(path=path, clock=Clock(int(time.time()))) as world:
+        made = world.bring("deploy")
+    with ExitStack() as stack:
+        manager = stack.enter_context(workloadmanager.start(path, packages=None))
+        manager.workloads_list(node_id=world.north.node_id)
+        if is_off:
+            stack.close()
+        errors.clear()
+        if is_off:
+            manager = stack.enter_context(workloadmanager.start(path, packages=None))
+        assert "was set back" in manager.reservations_attention().clock
+        assert manager._runtime.context.deadline_time() <= right()
+        assert manager.reservation_get(reservation_id=made.id).next_action == "deploy"
+        assert (manager.clock_confirm().gap < 0, manager.reservations_attention().clock) == (True, "")
