@@ -127,7 +127,7 @@ class RateLimit:
 
 
 ELSEWHERE = 0
-"""The reservation id of a change by another process, as the feed does not know which reservation it was."""
+"""The reservation id that stands for changes whose events are not known, such as those that are in no history."""
 
 
 class Happened(NamedTuple):
@@ -139,37 +139,54 @@ class Happened(NamedTuple):
 
 
 class Feed:
-    """The latest events of all reservations, in order, since it began to `follow` a store.
+    """The latest events of all reservations, by any process and in order, since it began to `follow` a store.
+
+    It reads them from the store when it is asked.
 
     Attributes:
-        number: the number of the latest event.
+        number: the number of the latest event that it has read.
     """
 
     def __init__(self, most: int = 10_000) -> None:
         self.number = 0
+        self._most = most
         self._latest: deque[Happened] = deque(maxlen=most)
-        self._one_adds = Lock()
+        self._one_adds, self._one_reads = Lock(), Lock()
         self._store: Store | None = None
-        self._elsewhere = 0
+        self._commit = self._elsewhere = 0
         self._wakes: list[Callable[[], object]] = []
 
     def follow(self, store: Store) -> None:
         """Follow the commits of a store from now on."""
         self._store, self._elsewhere = store, store.changes_elsewhere()
-        store.listen(self.add)
+        with store.read() as reader:
+            self._commit = reader.appended_since(None).commit
+        store.listen(lambda _: self._wake_all())
 
     def wake(self, listener: Callable[[], object]) -> None:
-        """Call a function after each commit with events. It runs in the store's thread, so it must return at once."""
+        """Call a function after each commit of this process with events.
+
+        It runs in the store's thread, so it must return at once.
+        """
         self._wakes.append(listener)
+
+    def catch_up(self) -> int:
+        """Read the new events, and return the number of the latest."""
+        if self._store is not None:
+            with self._one_reads:
+                elsewhere = self._store.changes_elsewhere()
+                with self._store.read() as reader:
+                    self._commit, entries = reader.appended_since(self._commit, self._most)
+                is_unknown = entries is None or (not entries and elsewhere != self._elsewhere)
+                self._elsewhere = elsewhere
+                self._append(entries or [(ELSEWHERE, b"")] * is_unknown)
+        return self.number
 
     def after(self, number: int) -> list[Happened] | None:
         """Return the events after a number, the oldest first; None if the feed no longer has them."""
         if self._store is None:
             return None
-        elsewhere = self._store.changes_elsewhere()
-        if elsewhere != self._elsewhere:
-            self._elsewhere = elsewhere
-            self.add([(ELSEWHERE, b"")])
+        self.catch_up()
         with self._one_adds:
             new = self.number - number
             if not 0 <= new <= len(self._latest):
@@ -177,10 +194,16 @@ class Feed:
             return list(islice(reversed(self._latest), new))[::-1]
 
     def add(self, entries: Sequence[tuple[int, bytes]]) -> None:
-        """Add events: reservation ids, each with a history entry."""
+        """Add events that are in no history: reservation ids, each with an entry."""
+        self._append(entries)
+        self._wake_all()
+
+    def _append(self, entries: Sequence[tuple[int, bytes]]) -> None:
         with self._one_adds:
             for reservation_id, entry in entries:
                 self.number += 1
                 self._latest.append(Happened(self.number, reservation_id, entry))
+
+    def _wake_all(self) -> None:
         for wake in self._wakes:
             wake()

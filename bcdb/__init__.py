@@ -10,7 +10,7 @@ from ._files import is_database, is_folder, processes_of, store_exists, without_
 from ._lmdb_open import LAYOUT, MAP_SIZE
 from ._open import open_store
 from ._reader import Reader
-from ._recent import Changed
+from ._recent import Appended, Changed
 from ._records import (
     EVERYTHING,
     Expected,
@@ -33,7 +33,7 @@ from ._transaction import Transaction
 from ._writer import Change, Hear, next_origin, origin_name
 
 if TYPE_CHECKING:
-    from ._backup import Backup, Contents
+    from ._backup import Backup, Contents, Pruned, newest_backup, prune_backups
     from ._examine import (
         DatabaseExamination,
         Examination,
@@ -51,12 +51,13 @@ if TYPE_CHECKING:
 __all__ = ["MAP_SIZE", "Histogram", "Room", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]
 __all__ += ["is_database", "is_folder", "open_store", "processes_of", "store_exists", "without_password"]
 # Reading and writing:
-__all__ += ["EVERYTHING", "Change", "Changed", "Expected", "Filter", "Hear", "Key", "Reader", "Record"]
+__all__ += ["EVERYTHING", "Appended", "Change", "Changed", "Expected", "Filter", "Hear", "Key", "Reader", "Record"]
 __all__ += ["SignatureUse", "Transaction", "next_origin", "origin_name", "stored_clock"]
 # Maintenance:
 __all__ += ["LAYOUT", "Backup", "Compacted", "Contents", "Copy", "DatabaseExamination", "Examination", "Examined"]
 __all__ += ["OldReader", "OldWork", "Progress", "Promise", "Recognised", "Upgraded", "compact_store", "copy_store"]
 __all__ += ["examine_database", "examine_store", "recognise_store", "restore_store", "upgrade_store"]
+__all__ += ["Pruned", "newest_backup", "prune_backups"]
 # Without effect, for programs that were written for version 0.1.0:
 __all__ += ["Counts", "Together", "once_together"]
 

@@ -3,10 +3,11 @@
 import hashlib
 import os
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 from lmdb.verify import VerifyError, verify
@@ -15,7 +16,7 @@ from ..errors import Conflict, InputError, Unavailable
 from ..private_files import new_private_file
 from . import _keys as keys
 from ._check import check_tables
-from ._files import DATA_FILE, made_beside
+from ._files import DATA_FILE, LOCK_FILE, made_beside
 from ._lmdb import LmdbTables, LmdbView, translated
 from ._lmdb_open import LAYOUT, opened, read_layout
 from ._reader import TablesReader
@@ -23,6 +24,7 @@ from ._records import Progress
 from ._tables import DOCUMENTS, RESERVATIONS, TABLES
 
 _DESCRIPTION = "backup.json"  # the file that describes a backup
+_FILES = (DATA_FILE, LOCK_FILE, _DESCRIPTION)  # in the order in which they are deleted
 _FORMAT = "workloadmanager.backup"
 _VERSION = 1
 _CHUNK = 1024 * 1024
@@ -39,6 +41,7 @@ class Backup(msgspec.Struct, frozen=True, kw_only=True):
     last_id: int  # the highest reservation id; 0 if there is none
     documents: int  # how many documents of collections it has
     verified: bool  # whether the copy was checked
+    store_id: str = ""  # the same for all backups of one store in one folder; earlier versions left it out
     format: str = _FORMAT  # identifies the file
     version: int = _VERSION  # the version of this description
 
@@ -52,11 +55,28 @@ class Contents:
     last_id: int
 
 
+class Pruned(NamedTuple):
+    """What `prune_backups` did."""
+
+    deleted: list[Path]
+    unnamed: list[Path]  # backups of earlier versions. They stay, as they do not say of which store they are.
+
+
 @contextmanager
 def backed_up(
-    tables: LmdbTables, target: Path, *, compact: bool = False, verify: bool = True, progress: Progress | None = None
+    tables: LmdbTables,
+    target: Path,
+    *,
+    compact: bool = False,
+    verify: bool = True,
+    progress: Progress | None = None,
+    number: int = 0,
 ) -> Iterator[Backup]:
-    """Copy the file of a store into a new folder, as `Store.backup` does. The folder gets its name after the block."""
+    """Copy the file of a store into a new folder, as `Store.backup` does. The folder gets its name after the block.
+
+    The store is named by its ``number`` and its folder, as a restored copy has the same number.
+    """
+    place = os.fsencode(Path(tables.environment.path()).resolve())
     with made_beside(target) as folder:
         data = folder / DATA_FILE
         with new_private_file(data) as output:
@@ -68,6 +88,7 @@ def backed_up(
             size=data.stat().st_size,
             sha256=_copy_file(data, lambda _: None, progress),
             verified=verify,
+            store_id=hashlib.sha256(keys.ID.pack(number) + place).hexdigest()[:32] if number else "",
             **asdict(contents),
         )
         with new_private_file(folder / _DESCRIPTION) as output:
@@ -126,8 +147,8 @@ def _more(problems: list[str]) -> str:
     return f", and {len(problems) - 1} more" if len(problems) > 1 else ""
 
 
-def copy_backup(source: Path, folder: Path, progress: Progress | None) -> None:
-    """Copy the file of a backup, and verify its SHA-256 and its pages."""
+def read_backup(source: Path) -> Backup:
+    """Return the description of the backup in a folder. Raise `InputError` if this version knows no such backup."""
     try:
         backup = msgspec.json.decode((source / _DESCRIPTION).read_bytes(), type=Backup)
     except (OSError, msgspec.MsgspecError, UnicodeDecodeError) as error:
@@ -135,6 +156,45 @@ def copy_backup(source: Path, folder: Path, progress: Progress | None) -> None:
         raise InputError(f"{message}; make a backup of a store with `bcdb backup`") from error
     if backup.format != _FORMAT or backup.version != _VERSION:
         raise InputError(f"{source} is a backup of another version; restore it with the version that made it")
+    return backup
+
+
+def prune_backups(newest: Path, others: Iterable[Path], keep: int) -> Pruned:
+    """Delete backups of the same store as the ``newest``, until only so many are left with it.
+
+    ``others`` are the folders that may be deleted, the newest first. One with anything else in it stays.
+    """
+    store, own, unnamed = read_backup(newest).store_id, [], []
+    for folder in others:
+        with suppress(InputError, OSError):
+            named = read_backup(folder).store_id
+            if not named:
+                unnamed.append(folder)
+            elif named == store and not folder.is_symlink() and {each.name for each in folder.iterdir()} <= {*_FILES}:
+                own.append(folder)
+    for folder in own[keep - 1 :]:
+        try:
+            for name in _FILES:
+                (folder / name).unlink(missing_ok=True)
+            folder.rmdir()
+        except OSError as error:
+            raise Unavailable(f"{newest} is made, but {folder} cannot be deleted: {error.strerror}") from error
+    return Pruned(own[keep - 1 :], unnamed)
+
+
+def newest_backup(folders: Sequence[Path]) -> Path:
+    """Return the backup that was made last. Raise `InputError` unless all are backups, and of one store."""
+    backups = {folder: read_backup(folder) for folder in folders}
+    stores = {each.store_id: folder for folder, each in backups.items() if each.store_id}
+    if len(stores) > 1:
+        one, other, *_ = stores.values()
+        raise InputError(f"{one} and {other} are backups of different stores; name the one to restore")
+    return max(backups, key=lambda folder: (backups[folder].made, folder.name))
+
+
+def copy_backup(source: Path, folder: Path, progress: Progress | None) -> None:
+    """Copy the file of a backup, and verify its SHA-256 and its pages."""
+    backup = read_backup(source)
     if backup.layout > LAYOUT:
         message = f"the backup {source} has layout {backup.layout}, and this version reads layouts up to {LAYOUT}"
         raise InputError(f"{message}; install the version that made it")

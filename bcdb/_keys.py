@@ -21,6 +21,7 @@ OWN = b"\xff"  # the first byte of the store's own counters, which no UTF-8 text
 BACKED_UP = OWN + OWN  # the key of the counter with the time of the last backup
 BACKUP_FAILED = OWN * 3  # the same for the last one that failed
 LAST_COMMIT = OWN + b"\xfe"  # the same for the number of the last commit that changed reservations
+BACKUP_NAME = OWN + b"\xfd"  # the same for a random number, by which the store knows its backups
 RING = OWN * 4  # the prefix of the rows with the ids that recent commits changed; it sorts after all counters
 
 BY_STATE, BY_NODE, BY_CUSTOMER, BY_EPOCH, BY_DEADLINE, BY_VALUE = (letter.encode() for letter in "sncedv")

@@ -8,7 +8,7 @@ from itertools import islice
 from ..errors import InputError, Internal
 from ..released import with_released
 from . import _keys as keys
-from ._recent import Changed, changed_since
+from ._recent import Appended, Changed, appended_since, changed_since
 from ._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Key, Record, SignatureUse, T, decode
 from ._tables import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
 
@@ -166,6 +166,13 @@ class Reader:
         Begin with None. The store knows the last 4,096 commits, and none before a `Store.load` or `Store.rebuild`.
         """
         return changed_since(self._view, commit)
+
+    def appended_since(self, commit: int | None, most: int = 10_000) -> Appended:
+        """Return the history entries that any process appended after a commit, unless they are more than ``most``.
+
+        It knows the same commits as `changed_since`, but not those that earlier versions made.
+        """
+        return appended_since(self._view, commit, most)
 
     def last_backup(self) -> int:
         """Return the time of the last `Store.backup`, in seconds since 1970; 0 for never. It is not exported."""

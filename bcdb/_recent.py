@@ -1,6 +1,8 @@
 """Which reservations the latest commits changed, so that a process can follow what others do.
 
-Each commit that appends to histories gets a number, and writes its reservation ids into a ring of counter rows.
+Each commit that appends to histories gets a number, and writes a row into a ring of counter rows. For each entry, the
+row has the reservation id, and then the place in its history plus `_PLACE`. Earlier versions wrote only the ids; they
+take the places for ids of reservations that do not exist.
 """
 
 from collections.abc import Iterable, Iterator
@@ -8,10 +10,12 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from . import _keys as keys
-from ._tables import COUNTERS, View, WritableView
+from ._records import MAXIMUM_NUMBER
+from ._tables import COUNTERS, HISTORY, View, WritableView
 
 KEPT = 4096
 """The number of commits in the ring."""
+_PLACE = MAXIMUM_NUMBER + 1
 
 
 class Changed(NamedTuple):
@@ -21,9 +25,16 @@ class Changed(NamedTuple):
     ids: frozenset[int] | None  # None if the store does not know them any more: any reservation may have changed
 
 
-def note_commit(view: WritableView, reservation_ids: Iterable[int]) -> None:
-    """Store which reservations this commit changes, if any."""
-    if packed := b"".join(map(keys.ID.pack, reservation_ids)):
+class Appended(NamedTuple):
+    """The history entries since a commit."""
+
+    commit: int  # the number of the last commit, to ask with next time
+    entries: list[tuple[int, bytes]] | None  # ``(reservation id, entry)``, in order; None if they are not known
+
+
+def note_commit(view: WritableView, places: Iterable[tuple[int, int]]) -> None:
+    """Store which history entries this commit appends, if any: each as its reservation id and its place."""
+    if packed := b"".join([keys.PAIR.pack(reservation_id, _PLACE + place) for reservation_id, place in places]):
         number = _last(view) + 1
         view.put(COUNTERS, keys.LAST_COMMIT, keys.ID.pack(number))
         view.put(COUNTERS, _slot(number), packed)
@@ -39,11 +50,26 @@ def changing_all(view: WritableView) -> Iterator[None]:
 
 def changed_since(view: View, commit: int | None) -> Changed:
     """Return what `Reader.changed_since` does."""
+    last, numbers = _numbers_since(view, commit)
+    return Changed(last, None if numbers is None else frozenset(each for each in numbers if each < _PLACE))
+
+
+def appended_since(view: View, commit: int | None, most: int) -> Appended:
+    """Return what `Reader.appended_since` does."""
+    last, numbers = _numbers_since(view, commit)
+    if numbers is None or len(numbers) > 2 * most or 2 * sum(each >= _PLACE for each in numbers) != len(numbers):
+        return Appended(last, None)
+    places = (keys.PAIR.pack(number, place - _PLACE) for number, place in zip(numbers[::2], numbers[1::2], strict=True))
+    return Appended(last, [(keys.pair(key)[0], entry) for key, entry in view.fetch(HISTORY, places) if entry])
+
+
+def _numbers_since(view: View, commit: int | None) -> tuple[int, list[int] | None]:
+    """Return the last commit, and what the rows of those after one have; None if the ring no longer has them all."""
     last = _last(view)
     if commit is None or not 0 <= last - commit <= KEPT:
-        return Changed(last, None)
+        return last, None
     rows = view.fetch(COUNTERS, map(_slot, range(commit + 1, last + 1)))
-    return Changed(last, frozenset(each for _, packed in rows for (each,) in keys.ID.iter_unpack(packed or b"")))
+    return last, [each for _, packed in rows for (each,) in keys.ID.iter_unpack(packed or b"")]
 
 
 def _last(view: View) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import secrets
 import time
 import weakref
 from abc import ABC, abstractmethod
@@ -153,8 +154,12 @@ class Store(AbstractContextManager["Store"], ABC):
         self._refuse_deadlock()
         if self._on_disk is None:
             raise InputError("only a store on disk has a file to copy; export an archive instead")
+        number = secrets.randbits(63)  # stays, if a full disk cannot store it: no store claims that backup later
+        with suppress(Unavailable):
+            number = self.write(lambda transaction: transaction.name_backups(number))
+        options = {"compact": compact, "verify": verify}
         try:
-            with backed_up(self._on_disk, Path(folder), compact=compact, verify=verify, progress=progress) as backup:
+            with backed_up(self._on_disk, Path(folder), **options, progress=progress, number=number) as backup:
                 made = backup
         except (Conflict, InputError, Unavailable):
             with suppress(Unavailable):

@@ -19,6 +19,7 @@ class Transaction(Reader):
     """
 
     appended: list[tuple[int, bytes]]  # the history entries that it appended: ``(reservation id, entry)``
+    places: list[tuple[int, int]]  # the same with their places in the history: ``(reservation id, place)``
     _raised: set[str]  # the collections whose version was increased
     _view: WritableView
 
@@ -85,6 +86,7 @@ class Transaction(Reader):
         sequence = 1 if last is None else keys.number(last) + 1
         self._view.put(HISTORY, keys.PAIR.pack(reservation_id, sequence), entry)
         self.appended.append((reservation_id, entry))
+        self.places.append((reservation_id, sequence))
 
     def put_document(
         self,
@@ -130,6 +132,12 @@ class Transaction(Reader):
     def note_backup(self, made: int, *, has_failed: bool = False) -> None:
         """Store the time of a backup, or of an attempt that failed."""
         self._view.put(COUNTERS, keys.BACKUP_FAILED if has_failed else keys.BACKED_UP, keys.ID.pack(made))
+
+    def name_backups(self, number: int) -> int:
+        """Store a number by which the store knows its backups, unless it has one. Return the one that counts."""
+        if not self._counter(keys.BACKUP_NAME):
+            self._view.put(COUNTERS, keys.BACKUP_NAME, keys.ID.pack(number))
+        return self._counter(keys.BACKUP_NAME)
 
     def count(self, state: int, more: int) -> None:
         """Change the number of reservations in a state."""
@@ -189,7 +197,7 @@ class TablesTransaction(TablesReader, Transaction):
 
     def __init__(self, view: WritableView) -> None:
         super().__init__(view)
-        self.appended = []
+        self.appended, self.places = [], []
         self._raised = set()
 
     def index(self, stored: Record | Document | None, rows: dict[bytes, bytes]) -> None:  # noqa: ARG002 - a database needs it

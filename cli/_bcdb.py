@@ -1,6 +1,5 @@
 """``workloadmanager bcdb``: maintenance of the store."""
 
-import shutil
 import sys
 import time
 from dataclasses import asdict
@@ -24,10 +23,12 @@ Target = Annotated[str, Argument(metavar="TO", help="The target; it is created i
 Replace = Annotated[bool, Option("--replace", help="Replace another grid's reservations in TO.")]
 Folder = Annotated[str, Argument(metavar="FOLDER", help="A new folder.")]
 Compact = Annotated[bool, Option("--compact", help="Leave out unused space.")]
-LAST = "Make it in a new folder inside FOLDER, and keep only so many there."
+LAST = "Make it in a new folder inside FOLDER, and keep only so many backups of this store there."
 Last = Annotated[int | None, Option("--keep", min=1, help=LAST)]
 NoVerify = Annotated[bool, Option("--no-verify", help="Do not check the copy.")]
-Backup = Annotated[str, Argument(metavar="BACKUP", help="A backup, or an archive.")]
+Backups = Annotated[
+    list[str], Argument(metavar="BACKUP...", help="An archive, or backups, of which the newest counts.")
+]
 Keep = Annotated[str | None, Option(metavar="FOLDER", help="Keep the old version in this new folder.")]
 
 
@@ -117,8 +118,7 @@ def backup(
         made = store.backup(Path(folder).expanduser(), compact=compact, verify=not no_verify, progress=progress)
     # The new one stays, even if a wrong clock gave others a later name.
     others = sorted(set(place.glob("????-??-??T??????Z")) - {Path(folder)}, reverse=True)
-    for old in others[keep - 1 :] if keep else ():
-        shutil.rmtree(old)
+    unnamed = bcdb.prune_backups(Path(folder), others, keep).unnamed if keep else []
     document = {name: getattr(made, name) for name in made.__struct_fields__ if name not in ("format", "version")}
     verified = "verified" if made.verified else "not verified"
     session.said(
@@ -126,20 +126,25 @@ def backup(
         f"Backed up {made.size:,} bytes to {folder}, {verified}: reservations {made.reservations:,}, "
         f"last id {made.last_id}, documents {made.documents:,}.",
     )
+    if unnamed:
+        left = f"{counted(len(unnamed), 'backup')} of an earlier version, such as {unnamed[-1]}"
+        session.note(f"--keep leaves {left}: they do not name their store. Delete them when you need them no more.")
 
 
-@command("bcdb restore", "backups/monday --store restored", "all.bcdb --store restored")
-def restore(session: Session, file: Backup) -> None:
+@command("bcdb restore", "backups/monday --store restored", "backups/20* --store restored", "all.bcdb --store restored")
+def restore(session: Session, file: Backups) -> None:
     """Make a new store from a backup or an archive, and check it. After an error, there is no new store.
 
     An existing store is never overwritten: restore into a new folder, stop the server, and swap the folders.
     """
-    target = session.folder()
+    target, sources = session.folder(), [Path(each).expanduser() for each in file]
+    source = sources[0] if len(sources) == 1 else bcdb.newest_backup(sources)
     with session.progress("Restoring") as progress:
-        made = bcdb.restore_store(Path(file).expanduser(), target, progress)
+        made = bcdb.restore_store(source, target, progress)
+    chosen = f" from {source}, the newest of {len(sources)} backups" if len(sources) > 1 else ""
     session.said(
-        {"store": str(target), **asdict(made)},
-        f"Restored {target}, verified: reservations {made.reservations:,}, last id {made.last_id}, "
+        {"store": str(target), "backup": str(source), **asdict(made)},
+        f"Restored {target}{chosen}, verified: reservations {made.reservations:,}, last id {made.last_id}, "
         f"documents {made.documents:,}.",
     )
 

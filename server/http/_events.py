@@ -76,8 +76,8 @@ class EventLog:
         with suppress(TimeoutError):
             await asyncio.wait_for(self._published.wait(), seconds)
 
-    async def run(self) -> None:
-        """Publish events until the server stops."""
+    async def run(self, position: int) -> None:
+        """Publish the events after a number of the store's feed, until the server stops."""
         feed, loop, woken = self._context.feed, asyncio.get_running_loop(), asyncio.Event()
 
         def wake() -> None:
@@ -87,7 +87,8 @@ class EventLog:
         feed.wake(wake)
         stopping = loop.create_task(self._stopping.wait())
         stopping.add_done_callback(lambda _: wake())
-        self._position = feed.number
+        self._position = position
+        woken.set()
         while not self._stopping.is_set():
             with suppress(TimeoutError):
                 await asyncio.wait_for(woken.wait(), _INTERVAL)
@@ -109,9 +110,9 @@ class EventLog:
     def _make(self) -> Sequence[Event]:
         """Return the events since the last call."""
         feed = self._context.feed
-        number, changes = feed.number, feed.after(self._position)
+        changes = feed.after(self._position)
         if changes is None:
-            self._position = number
+            self._position = feed.number
             return [REFRESH]
         events = list(self._silences())
         if changes:
@@ -213,7 +214,8 @@ class Streams:
         if request.method == "HEAD":
             return StreamingResponse((), 200, headers, "text/event-stream")
         if self._task is None:  # not needed before the first stream
-            self._task = asyncio.create_task(self._log.run())
+            position = await asyncio.to_thread(self._front.context.feed.catch_up)
+            self._task = self._task or asyncio.create_task(self._log.run(position))
         return StreamingResponse(self._stream(request, subscription, host), 200, headers, "text/event-stream")
 
     async def _stream(self, request: Request, subscription: Subscription, host: str) -> AsyncIterator[bytes]:

@@ -76,6 +76,7 @@ def test_a_backup_says_what_it_is(tmp_path, filled):
         "last_id": 40,
         "documents": 3,
         "verified": True,
+        "store_id": backup.store_id,
     }
     assert told == [(44, 44), (backup.size, backup.size)]
     modes = {path.name: path.stat().st_mode & 0o777 for path in (folder, *folder.iterdir())}

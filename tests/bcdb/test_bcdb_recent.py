@@ -75,3 +75,19 @@ def test_anything_may_have_changed_in_a_store_that_was_written_anew(store):
     again = io.BytesIO()
     store.export(again)
     assert again.getvalue() == archive.getvalue()
+
+
+def test_the_entries_since_a_commit_come_in_their_order(store):
+    """Unless they are too many."""
+    store.write(register)
+    store.write(register)
+    before, entries = since(store).commit, [(2, b"first"), (1, b"second"), (2, b"third")]
+    store.write(lambda transaction: [transaction.append_history(*each) for each in entries[:2]])
+    store.write(lambda transaction: transaction.append_history(*entries[2]))
+    with store.read() as reader:
+        assert reader.appended_since(before) == (before + 2, entries)
+        assert [reader.appended_since(*each).entries for each in ((before + 2,), (before, 2), (None,))] == [
+            [],
+            None,
+            None,
+        ]

@@ -1,6 +1,7 @@
 """``workloadmanager bcdb``: the store is checked, made sound again, moved and counted."""
 
 import lzma
+import re
 import subprocess
 
 import lmdb
@@ -21,7 +22,7 @@ def test_a_store_that_is_not_sound_is_found_and_made_so(cli, deployed):
     finished = cli("bcdb", "check")
     assert (finished.status, len(finished.out.splitlines()) >= 4) == (1, True)
     assert cli("bcdb", "check", "--json").document["sound"] is False
-    assert cli("bcdb", "rebuild", "--json").document == {"documents": 7}
+    assert cli("bcdb", "rebuild", "--json").document == {"documents": 9}
     assert cli("bcdb", "check", "--json").document == {"sound": True, "problems": []}
 
 
@@ -31,7 +32,7 @@ def test_an_archive_makes_the_same_store_again(cli, deployed):
     assert (deployed / "all.bcdb").stat().st_mode & 0o777 == 0o600
     assert cli("bcdb", "import", "all.bcdb", "--store", "new", "--json").document == {"entries": count}
     finished = cli("bcdb", "restore", "all.bcdb", "--store", "restored")
-    assert finished.out == "Restored restored, verified: reservations 1, last id 1, documents 6.\n"
+    assert finished.out == "Restored restored, verified: reservations 1, last id 1, documents 8.\n"
     assert cli("bcdb", "copy", "new", "copied", "--json").document["problems"] == []
     for store in ("new", "restored", "copied"):
         assert cli("--store", store, "reservation", "get", "1", "--history", "--json").out == before
@@ -48,31 +49,66 @@ def test_an_archive_goes_through_a_pipe(cli, deployed):
 def test_a_backup_is_made_and_restored(cli, deployed):
     said = cli("bcdb", "backup", "saved").out
     assert said.startswith("Backed up ")
-    assert said.endswith(" bytes to saved, verified: reservations 1, last id 1, documents 6.\n")
+    assert said.endswith(" bytes to saved, verified: reservations 1, last id 1, documents 8.\n")
     document = cli("bcdb", "backup", "small", "--compact", "--no-verify", "--json").document
     assert (document["folder"], document["verified"], document["last_id"]) == ("small", False, 1)
     assert "use bcdb restore for a backup" in cli("bcdb", "import", "small", "--store", "new").err
     restored = cli("bcdb", "restore", "small", "--store", "new", "--json").document
-    assert restored == {"store": "new", "reservations": 1, "last_id": 1, "documents": 6}
+    assert restored == {"store": "new", "reservations": 1, "last_id": 1, "documents": 8}
     assert (deployed / "new" / "data.mdb").stat().st_mode & 0o777 == 0o600
 
 
+def backup_of(cli, name, *more):
+    """Make a backup with the name of a time."""
+    assert cli("bcdb", "backup", f"backups/{name}", *more).status == 0
+    return name
+
+
+def keeping(cli, deployed, number):
+    """Make a backup with --keep, and return the names of the others that are left."""
+    made = cli("bcdb", "backup", "backups", "--keep", str(number), "--json").document["folder"]
+    return {path.name for path in (deployed / "backups").iterdir() if path != deployed / made}
+
+
 def test_only_the_last_backups_are_kept(cli, deployed):
-    """Other folders beside them stay."""
-    for name in ("2026-01-02T030405Z", "2026-01-01T030405Z", "by hand"):
-        (deployed / "backups" / name).mkdir(parents=True)
-    made = cli("bcdb", "backup", "backups", "--keep", "2", "--json").document["folder"]
-    kept = sorted(str(path.relative_to(deployed)) for path in (deployed / "backups").iterdir())
-    assert kept == ["backups/2026-01-02T030405Z", made, "backups/by hand"]
-    assert cli("bcdb", "restore", made, "--store", "new").status == 0
+    """Those with other names stay."""
+    (deployed / "backups").mkdir()
+    _, *kept = (backup_of(cli, name) for name in ("2026-01-01T030405Z", "2026-01-02T030405Z", "by hand"))
+    assert keeping(cli, deployed, 2) == set(kept)
     assert "--keep" in cli("bcdb", "backup", "other", "--keep", "0").err
     assert not (deployed / "other").exists()
 
 
 def test_the_new_backup_is_kept_after_a_clock_was_ahead(cli, deployed):
-    (deployed / "backups" / "2999-01-01T030405Z").mkdir(parents=True)
-    made = cli("bcdb", "backup", "backups", "--keep", "1", "--json").document["folder"]
-    assert list((deployed / "backups").iterdir()) == [deployed / made]
+    (deployed / "backups").mkdir()
+    backup_of(cli, "2999-01-01T030405Z")
+    assert keeping(cli, deployed, 1) == set()
+
+
+def test_keeping_backups_deletes_nothing_but_backups_of_this_store(cli, deployed):
+    """Not those of a restored copy or of an earlier version, no other folder or link, and no file that was added."""
+    backups = deployed / "backups"
+    (backups / "2026-01-01T030405Z").mkdir(parents=True)
+    (backups / "2026-01-02T030405Z").symlink_to(backup_of(cli, "by hand"))
+    (backups / backup_of(cli, "2026-01-03T030405Z") / "notes.txt").touch()
+    earlier = backups / backup_of(cli, "2026-01-04T030405Z") / "backup.json"
+    earlier.write_text(re.sub(r'"store_id": "\w+",', "", earlier.read_text()))
+    cli("bcdb", "restore", "backups/by hand", "--store", "trial")
+    backup_of(cli, "2026-01-05T030405Z", "--store", "trial")
+    before = set(backups.rglob("*"))
+    assert "1 backup of an earlier version" in cli("bcdb", "backup", "backups", "--keep", "1").out
+    assert before < set(backups.rglob("*"))
+
+
+def test_of_several_backups_the_newest_is_restored(cli, deployed):
+    """Unless they are of different stores."""
+    (deployed / "backups").mkdir()
+    old, new = (f"backups/{backup_of(cli, name)}" for name in ("2026-01-01T030405Z", "2026-01-02T030405Z"))
+    assert cli("bcdb", "restore", new, old, "--store", "again", "--json").document["backup"] == new
+    other = f"backups/{backup_of(cli, '2026-01-03T030405Z', '--store', 'again')}"
+    for wrong in (other, "typo"):
+        assert cli("bcdb", "restore", old, wrong, "--store", "third", "--json").error["kind"] == "input"
+    assert not (deployed / "third").exists()
 
 
 def test_what_is_there_is_never_written_over(cli, deployed):
@@ -115,7 +151,7 @@ def test_the_figures_of_a_store(cli):
         "layout": LAYOUT,
         "reservations": {"deploy": 1},
         "pending": 1,
-        "collections": {"farm": 1, "node": 1, "user": 4},
+        "collections": {"farm": 1, "name_skeleton": 2, "node": 1, "user": 4},
     }
     assert "total   1" in cli("bcdb", "stats").out
 

@@ -1,8 +1,11 @@
 """What happens in the grid, as server-sent events, from a server that listens."""
 
 import json
+import subprocess
+import sys
 import time
 from contextlib import ExitStack, contextmanager
+from itertools import islice
 
 import httpx
 import pytest
@@ -11,6 +14,12 @@ from world import World
 from workloadmanager.server import Gedis
 
 SECRET = "user-1-0123456789-abcdef"  # noqa: S105 - of this test
+DELETE = """
+import sys, workloadmanager
+from workloadmanager.actors import Caller, Request, Role
+with workloadmanager.start(sys.argv[1], packages=None, clock=lambda: 1_800_000_000) as manager:
+    manager.actors["sign_delete"].ask(Request({"reservation_id": int(sys.argv[2])}, Caller(Role.operator)))
+"""
 
 
 class Stream:
@@ -172,3 +181,20 @@ def test_a_stop_ends_the_streams(own):
         assert dict(stream._fields()).keys() == {":", "id"}
         own.manager.stop()
         assert list(stream.lines) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["folder", "database"])
+def test_the_changes_of_another_process_are_told_as_its_own_are(kind, tmp_path, request):
+    """Each once, and in order with its own."""
+    path = str(tmp_path / "store") if kind == "folder" else request.getfixturevalue("new_database")()
+    with World({"http": "127.0.0.1:0"}, path=path) as world:
+        one = world.bring("deploy")
+        with httpx.stream("GET", f"{world.manager.addresses[0]}/api/v2/events", timeout=30) as response:
+            stream = Stream(response)
+            assert dict(stream._fields()).keys() == {":", "id"}
+            subprocess.run([sys.executable, "-c", DELETE, path, str(one.id)], check=True)
+            world.gone(f"{one.id}-1", world.north)
+            events = (data for name, data in iter(stream.next, None) if name == "reservation")
+            told = [(data["id"], data["call"], data["to"]) for data in islice(events, 2)]
+    assert told == [(one.id, "sign_delete", "delete"), (one.id, "workload_deleted", "deleted")]
