@@ -2,6 +2,7 @@
 
 from ._app import NameRoute as NameRoute
 from ._app import dashboard_routes, missing_page
+from ._person import FREE_TASK_WORDS as FREE_TASK_WORDS
 from ._person import TASK_WORDS as TASK_WORDS  # for the server alone
 from ._site import Site
 from ._site import sign_path as sign_path

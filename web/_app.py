@@ -25,6 +25,7 @@ from ..directory import Phonebook
 from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
 from ..words import date, span
+from ._decide import delete_page, retry_page, returned_page
 from ._health import health_page
 from ._nodes import node_page, nodes_page
 from ._notifications import confirm_page, notify_page
@@ -33,7 +34,7 @@ from ._order import order_page
 from ._person import home_page, person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
-from ._sign import delete_page, extend_page, remind_page, retry_page, returned_page, sign_page
+from ._sign import extend_page, remind_page, sign_page
 from ._site import Facts, Redirect, Site, Visit, path_of
 from ._words import noun_of
 

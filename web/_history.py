@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from ..actors import ASSUMED
-from ..rules import Case, Purpose, Result, ResultState, WorkloadKind, label_of, parse_gwid, quorum
+from ..actors import ASSUMED, HOLD_RELEASED
+from ..rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, label_of, parse_gwid, quorum
 from ..words import count
+from ._money import state_word
 from ._site import Visit
 from ._words import noun_of
 
@@ -26,6 +27,7 @@ _DID = {
     "payment_returned": "has a payment back",
     "nodes_remove": "gave up a node",
     "workloads_list": "came back after it was given up",
+    HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
     ASSUMED: "had a day to remove a part, and never reports that",
 }
 _PASSED = {
@@ -58,7 +60,7 @@ def lines_of(visit: Visit, case: Case, entries: Sequence[Any]) -> list[Line]:
         signed[entry.call] += 1
         reported = results[entry.who].pop(0) if entry.call == _REPORT and results[entry.who] else None
         what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
-        moved = entry.to_state if entry.to_state != entry.from_state else ""
+        moved = state_word(case, entry.to_state) if entry.to_state != entry.from_state else ""
         lines.append(Line(entry.epoch, _who(visit, entry), what, moved, is_bad, alike))
     return lines
 
@@ -81,13 +83,13 @@ def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tup
         return "asked for another end", False, ""
     if entry.call == "sign_decline":
         return _declined(case, entry), True, ""
-    if entry.call in _DID:
-        return _DID[entry.call], False, ""
+    if words := _without_payment(case, entry) or _DID.get(entry.call):
+        return words, False, ""
     if entry.call in _SIGNED:
         purpose, what = _SIGNED[entry.call]
         if not entry.who.isdecimal():
             return "deleted it", False, ""
-        return f"{what}, {number} of {quorum(case, purpose).needed}", False, ""
+        return f"{what}, {number} of {max(quorum(case, purpose).needed, number)}", False, ""
     if entry.call == "deadline":
         return _PASSED[entry.to_state], False, ""
     if entry.call == "workload_deleted" or entry.from_state == "delete":
@@ -97,6 +99,16 @@ def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tup
     if int(result.state) == ResultState.error:
         return f"reports that {_workload(case, result)} failed", True, ""
     return f"runs {_workload(case, result)}", False, "ok"
+
+
+def _without_payment(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
+    """Return how a farmer accepted the order or a later end, by a rule or for free; empty for other entries."""
+    what = "the later end" if entry.from_state == "deploy" else "the order"
+    if entry.call in ACCEPTED:
+        return f"accepted {what} by a rule: {ACCEPTED[entry.call]}"
+    if entry.call in ("sign_farmer", "sign_extend_paid") and entry.who.isdecimal() and is_free(case, int(entry.who)):
+        return f"accepted {'the order' if entry.call == 'sign_farmer' else 'the later end'}, which is free"
+    return ""
 
 
 def _declined(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
@@ -114,7 +126,7 @@ def _workload(case: Case, result: Result) -> str:
 
 
 def _who(visit: Visit, entry: Any) -> str:  # noqa: ANN401 - an object of a model
-    if entry.call == "deadline":
+    if entry.call in ("deadline", HOLD_RELEASED):
         return "A deadline"
     if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
         return f"node {visit.node(entry.who)}"

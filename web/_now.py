@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from ..actors import Happened
 from ..bcdb import Filter
-from ..rules import PURPOSE_OF, SIGNING, NextAction
+from ..rules import PURPOSE_OF, SIGNING, NextAction, is_free
 from ..words import DAY, HOUR, count, span
 from ._history import Line, lines_of
 from ._reservation import items_of
@@ -96,6 +96,15 @@ _DOES = {
     "end": ("should extend what ends soon, or copy its data", "should extend {} that end soon, or copy their data"),
 }
 """What people have to do, for one and for several reservations. All other tasks are those of nodes."""
+_FREE = {
+    "sign_farmer": ("has to accept a free order", "has to accept {} free orders", "has to answer {} orders"),
+    "sign_extend_paid": (
+        "has to accept a free later end",
+        "has to accept {} free later ends",
+        "has to answer {} later ends",
+    ),
+}
+"""The same for farmers if nothing is paid, and for several of which only some may be free."""
 _FOR_NODES = {
     "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
     "node_offline": ("has an offline node with running orders", "has {} offline nodes with running orders"),
@@ -116,6 +125,10 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
         return Actor("node", name, does, (), note, silence, is_urgent=True, link=link)
     cases, name = visit.cases(actor.reservations[:_MOST_TITLES]), visit.person(int(actor.who))
     one, several = _DOES[actor.does]
+    free = [is_free(case, int(actor.who)) for case in cases] if actor.does in _FREE else []
+    if any(free):
+        one, several, mixed = _FREE[actor.does]
+        several = several if all(free) and actor.number == len(free) else mixed
     if actor.does == "look":
         failures = ((each.kind, each.message) for each in items_of(visit, cases[0]) if each.look == "error")
         kind, message = next(failures, ("container", "it no longer exists"))
@@ -127,7 +140,9 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
     if purpose and actor.who == str(visit.caller.tid):
         link, button = sign_path(first, purpose, actor.who), "Sign…"
     return Actor(
-        icon="person" if actor.does in ("sign_customer", "sign_provision", "sign_extend", "end") else "coin",
+        icon="person"
+        if actor.does in ("sign_customer", "sign_provision", "sign_extend", "end") or any(free)
+        else "coin",
         who=name,
         does=one if actor.number == 1 else several.format(actor.number),
         reservations=[(case.reservation.id, line_of(case)) for case in cases],

@@ -5,9 +5,10 @@ draft, and stores nothing before the customer agrees.
 """
 
 from collections import Counter
+from collections.abc import Sequence
 from contextlib import suppress
 from decimal import Decimal
-from functools import partial
+from functools import partial, reduce
 from math import ceil
 from secrets import token_urlsafe
 from types import SimpleNamespace
@@ -20,6 +21,10 @@ from ..directory import nodes_with_room
 from ..drafts import DATA, PAYING, Container, Wish, complete, default_image, draft_of, farms_with_room
 from ..errors import InputError, WorkloadManagerError
 from ..rules import (
+    AcceptRule,
+    Case,
+    KnownEntries,
+    PaymentState,
     Price,
     Purpose,
     Room,
@@ -34,7 +39,8 @@ from ..rules import (
 )
 from ._order_again import Earlier
 from ._order_form import PARTS, OrderForm, person_of
-from ._sign import afterwards, keep_in_mind, signing, words_of
+from ._sign import signing
+from ._sign_words import afterwards, keep_in_mind, terms_of_order, words_of
 from ._site import Facts, Redirect, Visit, sign_path
 from ._words import title_of
 
@@ -52,7 +58,8 @@ class Offer(NamedTuple):
     name: str
     town: str
     country: str
-    price: str
+    price: str  # empty if there is nothing to pay, or the price is agreed elsewhere
+    is_free: bool
 
 
 def order_page(visit: Visit) -> Facts:
@@ -143,24 +150,38 @@ def _nodes_find(
 
 
 def _places(visit: Visit, wish: Wish, seconds: int) -> list[Offer]:
-    """Return the farms that can run an order, the cheapest first, and those without a price last.
+    """Return the farms that can run an order, the free and the cheapest first, and those without a price last.
 
     Prices in different currencies cannot be compared, so the currency of most farms comes first.
     """
     farms = farms_with_room(_calls(visit), wish) if wish.parts() else {}
-    tariffs = visit.site.context.parties((), {node.node_id for rooms in farms.values() for node, _ in rooms}).tariffs
+    known = visit.site.context.parties((), {node.node_id for rooms in farms.values() for node, _ in rooms})
+    tariffs = known.tariffs
     currencies = Counter(each.currency for each in {each.farm_id: each for each in tariffs.values()}.values())
     found = []
     for farm_id, rooms in farms.items():
         prices = prices_of([(node.node_id, room) for node, room in rooms], tariffs, seconds)  # one for each farm
         price, text = next(iter(prices), None), " and ".join(f"{each.amount} {each.currency}" for each in prices)
         rank = (-currencies[price.currency], price.currency, Decimal(price.amount)) if price else (1, "", Decimal(0))
+        if is_free := not prices and _is_free(known, rooms, visit.caller.tid, seconds):
+            rank = (-currencies.total() - 1, "", Decimal(0))
         names = {node.farm_id: visit.place(node.node_id).farm for node, _ in rooms}
         name = " and ".join(names[each] for each in sorted(names))
         towns = {(node.location.city, node.location.country) for node, _ in rooms}
         town, country = min(towns) if farm_id or len(towns) == 1 else ("", "")
-        found.append((rank, Offer(str(farm_id), name, town, country, text)))
+        found.append((rank, Offer(str(farm_id), name, town, country, text, is_free)))
     return [place for _, place in sorted(found)]
+
+
+def _is_free(known: KnownEntries, rooms: Sequence[tuple[Any, Room]], tid: int, seconds: int) -> bool:
+    """Return whether room that has no price costs nothing, rather than what is agreed with its farmer."""
+    whole = reduce(Room.plus, (room for _, room in rooms))
+    rules = [
+        known.accept_rules.get(node.node_id, AcceptRule())
+        for node, _ in rooms
+        if node.node_id not in known.tariffs and node.node_id not in known.free_nodes
+    ]
+    return all(tid in rule.customers or rule.allows(whole, seconds) for rule in rules)
 
 
 def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place: Offer, seconds: int) -> Facts:
@@ -180,15 +201,7 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
     order = complete(context.registry, {"customer_tid": tid, DATA: data | signers}, now)
     unlike = form.earlier.copy(order[DATA], form.copies, tid) if form.earlier else []
     checked = visit.call("reservation_register", reservation=order, dry_run=True, status=True)
-    made = checked.reservation
-    made.id = 0
-    placements = placements_of(made.data_reservation)
-    farmers = sorted({visit.place(each.node_id).farmer_tid for each in placements})
-    prices = [Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in checked.status.prices]
-    terms, options = Terms(prices=tuple(prices)), options_of(made.json)
-    case = open_case(
-        made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
-    ).case
+    made, case = checked.reservation, _case_of(visit, checked)
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     return {
@@ -197,7 +210,8 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
         "title": title_of(case),
         "question": "Order this?",
         "words": [
-            *words_of(visit, case, Purpose.customer, is_whole=True),
+            *words_of(visit, case, is_whole=True),
+            *terms_of_order(visit, case),
             *keep_in_mind(checked.status.warnings, [*draft.remarks, *unlike]),
             ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
         ],
@@ -208,6 +222,21 @@ def _review(visit: Visit, given: QueryParams, form: OrderForm, wish: Wish, place
         "access": draft.access,
         "typed": [(name, value) for name, value in given.multi_items() if name not in ("do", "json", "token", "tid")],
     }
+
+
+def _case_of(visit: Visit, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
+    """Return the reservation of a dry run, with the terms that its status tells."""
+    made, status = checked.reservation, checked.status
+    made.id = 0
+    placements = placements_of(made.data_reservation)
+    owners = {each.node_id: visit.place(each.node_id).farmer_tid for each in placements}
+    prices = [Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in status.prices]
+    free = {each.farmer_tid for each in status.payments if each.state == PaymentState.free}
+    terms = Terms(owners=owners, prices=tuple(prices), priced=visit.deadline_time, free=tuple(free))
+    farmers, options = sorted(set(owners.values())), options_of(made.json)
+    return open_case(
+        made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
+    ).case
 
 
 def _register(visit: Visit, given: QueryParams) -> str:

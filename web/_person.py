@@ -1,23 +1,27 @@
 """The pages of a person: what waits for them, their orders and nodes, and their messages. Users begin here."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
 from operator import itemgetter
 from typing import Any
 
+from .. import rules
 from ..bcdb import Filter
 from ..directory import rooms_of_nodes
 from ..errors import NotFound
-from ..rules import OPEN, PURPOSE_OF, SIGNING, next_deadline, refunds_of, unpaid
+from ..rules import OPEN, PURPOSE_OF, SIGNING, PaymentState, next_deadline
 from ..schema import brief
 from ..words import span
+from ._money import costs_nothing, payments_in, sum_of
 from ._nodes import farms_of
 from ._now import now_page
-from ._reservations import list_rows
+from ._reservations import can_extend, list_rows
 from ._site import PAYMENTS, Facts, Redirect, Visit, node_path, sign_path
-from ._words import line_of, sum_of
+from ._words import isolated, line_of
 
 _MOST = 20
 """The things that are listed, the most urgent first."""
+_MOST_FARMS = 5
 TASK_WORDS = {
     "sign_customer": ("person", "Sign the order", "Sign…"),
     "sign_provision": ("person", "Agree to the order of {customer}", "Agree…"),
@@ -31,6 +35,12 @@ TASK_WORDS = {
     "payment_returned": ("coin", "Get your payment back", "View…"),
 }
 """The icon, the words and the button for each task."""
+FREE_TASK_WORDS = {
+    "sign_farmer": ("person", "Accept the order of {customer}", "Accept…"),
+    "sign_extend_paid": ("person", "Accept that {customer} uses it longer", "Accept…"),
+}
+"""The same for the tasks of farmers about what costs nothing."""
+_CANNOT_EXTEND = ("Copy your data, as it cannot be extended", "View…")
 _NODE_TASKS = {
     "nodes_approve": ("Approve the node, if it is yours", "Approve…"),
     "node_offline": ("Look after an offline node that has running orders", "View…"),
@@ -57,7 +67,7 @@ def person_page(visit: Visit) -> Facts:
     todo = sorted(things, key=itemgetter("until", "id"))[:_MOST]
     orders, older = list_rows(visit, Filter(customer_tid=tid, states=OPEN, newest=True))
     listed = {each["id"] for each in todo}
-    farms = {farm.id for farm in visit.call("farms_list").farms if farm.threebot_id == tid}
+    farms = {farm.id: farm.name for farm in visit.call("farms_list").farms if farm.threebot_id == tid}
     nodes = [each for each in rooms_of_nodes(visit.site.context) if each.farm_id in farms] if farms else []
     is_signer = not (orders or todo or farms)  # then the page shows what they sign
     if is_signer:
@@ -73,7 +83,22 @@ def person_page(visit: Visit) -> Facts:
         "orders": [each for each in orders if each["ends"] or each["id"] not in listed],
         "older": older,
         "farms": farms_of(visit, nodes),
+        "earnings": list(_earnings(visit, tid, farms)),
     }
+
+
+def _earnings(visit: Visit, tid: int, farms: Mapping[int, str]) -> Iterator[Facts]:
+    """Yield what the first farms of a farmer earned this month. Only she sees it."""
+    first = datetime.fromtimestamp(visit.now, UTC).replace(day=1, hour=0, minute=0, second=0)
+    for farm_id in list(farms)[:_MOST_FARMS] if tid == visit.caller.tid else ():
+        if currency := visit.call("farms_terms", farm_id=farm_id).currency:
+            months = visit.call("farms_earnings", farm_id=farm_id, since=int(first.timestamp()), limit=1).months
+            this = [each for each in months if each.month == f"{first:%Y-%m}"]
+            yield {
+                "farm": isolated(farms[farm_id]),
+                "earned": " and ".join(f"{each.earned} {each.currency}" for each in this) or f"0 {currency}",
+                "command": visit.farmers_command(f"farm earnings {farm_id}", tid),
+            }
 
 
 def _nodes_of(visit: Visit, actor: Any, _tid: int) -> Iterator[Facts]:  # noqa: ANN401 - an object of a schema
@@ -98,17 +123,19 @@ def _nodes_of(visit: Visit, actor: Any, _tid: int) -> Iterator[Facts]:  # noqa: 
 
 def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: ANN401 - an object of a schema
     """Yield the reservations that wait for one task of a person."""
-    icon, does, button = TASK_WORDS[actor.does]
     for case in visit.cases(actor.reservations[:_MOST]):
-        number, customer, (farmers, prices) = case.reservation.id, case.reservation.customer_tid, unpaid(case)
+        number, customer = case.reservation.id, case.reservation.customer_tid
         purpose, until = PURPOSE_OF.get(actor.does), actor.until and next_deadline(case)
-        if purpose in PAYMENTS:
-            prices = tuple(each for each in prices if each.farmer_tid == tid)
-        returned = [each.amount for each in refunds_of(case) if tid in (customer, each.farmer_tid)]
-        path = f"/reservations/{number}{'/extend' if actor.does == 'end' else ''}"
-        if purpose:
-            path = sign_path(number, purpose, tid)
-        names = {"customer": visit.person(customer), "farmers": " and ".join(map(visit.person, farmers))}
+        is_free = purpose in PAYMENTS and rules.is_free(case, tid)
+        icon, does, button = (FREE_TASK_WORDS if is_free else TASK_WORDS)[actor.does]
+        payments = payments_in(visit, case, farmer=tid if purpose in PAYMENTS or actor.does == "refund" else 0)
+        due = [each for each in payments if each.state is PaymentState.due]
+        price = sum_of(payments, "owed") if actor.does in ("refund", "payment_returned") else sum_of(due)
+        path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"
+        if actor.does == "end":
+            path, does, button = (f"{path}/extend", does, button) if can_extend(case) else (path, *_CANNOT_EXTEND)
+        farmers = dict.fromkeys(visit.person(each.farmer_tid) for each in due)
+        names = {"customer": visit.person(customer), "farmers": " and ".join(farmers)}
         yield {
             "until": until,  # 0 for at once
             "id": number,
@@ -117,7 +144,7 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: AN
             "is_urgent": number in visit.urgent,
             "icon": icon,
             "does": does.format(**names),
-            "price": sum_of(prices) if until else " and ".join(filter(None, returned)),
+            "price": "free" if purpose and (is_free or costs_nothing(case)) else price if actor.does != "look" else "",
             "due": f"{'invalid' if case.state in SIGNING else 'ends'} in {visit.left(until)}" if until else "",
             "path": path,
             "button": button,

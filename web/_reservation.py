@@ -5,15 +5,17 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from .. import rules
-from ..actors import payments_of, sees_secrets
-from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Price, Purpose, WorkloadKind, WorkloadStatus
+from ..actors import sees_secrets
+from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Purpose, WorkloadKind, WorkloadStatus
 from ..schema import NOT_SET
 from ..words import as_sentence, count, date, span
 from ._history import lines_of, together
+from ._money import costs_nothing, foreseen, state_word
 from ._output import framed, outputs_of
-from ._reservations import Standing, standing_of
-from ._site import LATER, Facts, Visit, sign_path
-from ._words import ACTS, STATES, contents_of, kinds_of, noun_of, sum_of, title_of
+from ._payments import payment_facts
+from ._reservations import Standing, can_extend, standing_of
+from ._site import LATER, PAYMENTS, Facts, Visit, sign_path
+from ._words import ACTS, STATES, contents_of, kinds_of, noun_of, title_of
 
 _MOST_ARCS = 3
 """With more nodes, the lines between them would be confusing."""
@@ -40,6 +42,7 @@ _TITLES = {
     Purpose.extend_paid: "Payment of the later end",
     Purpose.delete: "Deletion",
 }
+_FREE_TITLES = {Purpose.farmer: "Farmers who accept", Purpose.extend_paid: "Farmers who accept the later end"}
 
 
 class Item(NamedTuple):
@@ -75,14 +78,6 @@ class Item(NamedTuple):
         return f"{self.id} ({self.name})" if self.name else self.id
 
 
-class Payment(NamedTuple):
-    """What a farmer is paid, and where. Unknown is empty."""
-
-    farmer: str
-    amount: str
-    account: str
-
-
 class Host(NamedTuple):
     """A node with the workloads of a reservation."""
 
@@ -97,7 +92,7 @@ def reservation_page(visit: Visit) -> Facts:
     reply = visit.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
     ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
     never_ran = bool(ended_from & {state.name for state in SIGNING})
-    data = case.reservation.data_reservation
+    data, ahead = case.reservation.data_reservation, case if rules.awaited_farmers(case) else foreseen(visit, case)
     lines, items = lines_of(visit, case, reply.history), items_of(visit, case, never_ran=never_ran)
     standing, hosts = standing_of(visit, case), _hosts(items)
     headline, note = _waits(visit, case, standing, items)
@@ -110,7 +105,7 @@ def reservation_page(visit: Visit) -> Facts:
         "customer": (case.reservation.customer_tid, visit.person(case.reservation.customer_tid)),
         "kinds": f"{kinds_of(case)} on {count(len(hosts), 'node')}",
         "state": case.state.name,
-        "steps": _steps(visit, case, reply.history),
+        "steps": _steps(visit, ahead, reply.history),
         "is_urgent": reservation_id in visit.urgent or standing.is_stuck,
         "headline": headline,
         "note": note,
@@ -118,7 +113,7 @@ def reservation_page(visit: Visit) -> Facts:
         "late": next((each for each in items if each.mark == "wait"), None),
         **_asked(visit, case),
         "case": case,
-        "refunds": rules.refunds_of(case),
+        **payment_facts(visit, case, ahead),
         "networks": [each.iprange for each in data.networks],
         "answers_at": rules.answers_at(data, reply.status.workloads),
         "warnings": [as_sentence(each) for each in reply.status.warnings],
@@ -131,7 +126,9 @@ def reservation_page(visit: Visit) -> Facts:
         "items": items,
         "same": items[0].word if len(looks) == 1 else "",
         "standing": standing,
-        "signings": [_signing(visit, case, purpose, reply.history) for purpose in _TITLES if purpose not in hidden],
+        "signings": [
+            _signing(visit, case, ahead, purpose, reply.history) for purpose in _TITLES if purpose not in hidden
+        ],
         "lines": together(lines)[::-1],
         "never_ran": never_ran,
     }
@@ -161,7 +158,15 @@ def _steps(visit: Visit, case: Case, history: Sequence[Any]) -> list[Facts]:
             note, look, at = "not needed", "done", 0
         else:
             note, look, at = ACTS[name] if now < len(STATES) else "skipped", "later", 0
-        steps.append({"name": name, "look": look, "note": note, "at": at})
+        if name == NextAction.pay.name and look == "later" and now < len(STATES):
+            note = (
+                "by a rule"
+                if not rules.quorum(case, Purpose.farmer).needed
+                else "farmers accept"
+                if costs_nothing(case)
+                else note
+            )
+        steps.append({"name": state_word(case, name), "look": look, "note": note, "at": at})
     return steps
 
 
@@ -191,7 +196,8 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
     )
     if case.ends > visit.deadline_time:
         return headline, f"{note}Ends in {visit.left(case.ends)}, on {date(case.ends)}."
-    return headline, f"{note}Its end has passed. Without the payment, it is deleted in {left}."
+    awaited = "an answer" if costs_nothing(case) else "the payment"
+    return headline, f"{note}Its end has passed. Without {awaited}, it is deleted in {left}."
 
 
 def _what_is_left(visit: Visit, items: Sequence[Item]) -> str:
@@ -199,17 +205,6 @@ def _what_is_left(visit: Visit, items: Sequence[Item]) -> str:
     if lost := dict.fromkeys(visit.node(each.node_id) for each in items if each.look == "lost"):
         return f"Its data may still be on what was given up, and never confirmed the removal: node {', '.join(lost)}."
     return "Nothing of it is left on any node."
-
-
-def payments_to(visit: Visit, case: Case, farmers: Iterable[int], prices: Sequence[Price]) -> list[Payment]:
-    """Return the payments to some farmers."""
-    accounts = {place.farmer_tid: place.account for place in [visit.place(each.node_id) for each in case.placements]}
-    payments = []
-    for farmer in dict.fromkeys(farmers):
-        name, own = visit.person(farmer), [each for each in prices if each.farmer_tid == farmer]
-        known = [Payment(name, f"{each.amount} {each.currency}", each.account) for each in own]
-        payments += known or [Payment(name, "", accounts.get(farmer, ""))]
-    return payments
 
 
 def signatures_wanted(case: Case) -> list[tuple[int, Purpose]]:
@@ -222,8 +217,6 @@ def _asked(visit: Visit, case: Case) -> Facts:
     tid, number, asked = visit.caller.tid, case.reservation.id, signatures_wanted(case)
     signers = rules.can_sign(case, Purpose.delete, visit.deadline_time)
     own = [each for each in asked if tid in (0, each[0])]  # the browsers of others may have several keys
-    farmers, prices = rules.unpaid(case)
-    is_due = payments_of(rules.tasks_of(case), case.reservation.customer_tid)
     delete = ""
     if signers and visit.may_delete:
         delete = f"/reservations/{number}/delete"
@@ -234,8 +227,7 @@ def _asked(visit: Visit, case: Case) -> Facts:
         "own": [(visit.person(each), visit.key(each), sign_path(number, purpose, each)) for each, purpose in own],
         "remind": any(each != tid for each, _ in asked),
         "answers": rules.who_signs(case, visit.person) if case.state is NextAction.deploy else "",
-        "payments": payments_to(visit, case, farmers, prices) if is_due else [],
-        "price": sum_of(prices) if case.state in SIGNING and not is_due else "",
+        "can_extend": can_extend(case),
         "delete": delete,
     }
 
@@ -298,9 +290,9 @@ def _arcs(hosts: Sequence[Host]) -> list[tuple[float, float]]:
     return list(combinations(places, 2)) if len(hosts) <= _MOST_ARCS else []
 
 
-def _signing(visit: Visit, case: Case, purpose: Purpose, history: Sequence[Any]) -> Facts:
-    """Return the signers for a purpose, and who of them has signed."""
-    counted, asked = rules.quorum(case, purpose), signatures_wanted(case)
+def _signing(visit: Visit, case: Case, ahead: Case, purpose: Purpose, history: Sequence[Any]) -> Facts:
+    """Return the signers for a purpose, and who of them has signed. ``ahead`` has what rules will accept."""
+    counted, asked = rules.quorum(ahead if purpose in PAYMENTS else case, purpose), signatures_wanted(case)
     reservation, terms = case.reservation, case.terms
     if purpose in LATER:
         answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
@@ -309,13 +301,17 @@ def _signing(visit: Visit, case: Case, purpose: Purpose, history: Sequence[Any])
         when = {reservation.customer_tid: next((each.epoch for each in history if each.call == "sign_customer"), 0)}
     else:
         when = {each.tid: each.epoch for each in getattr(reservation, f"signatures_{purpose}")}
+    number = len(terms.requests) if purpose is Purpose.extend_paid else 0
+    by_rule = {each.tid for each in ahead.terms.accepted if purpose in PAYMENTS and each.number == number}
     signers = [
         {
             "name": visit.person(tid),
             "mark": "ok" if tid in counted.signed else "wait" if (tid, purpose) in asked else "open",
+            "by_rule": tid in by_rule and tid not in counted.signed,
             "at": when.get(tid, 0) if tid in counted.signed else 0,
         }
         for tid in rules.signers_of(case, purpose)
     ]
     done = f"{min(len(counted.signed), counted.needed)} of {counted.needed}"
-    return {"title": _TITLES[purpose], "counted": done, "signers": signers}
+    title = _FREE_TITLES.get(purpose, _TITLES[purpose]) if costs_nothing(ahead) else _TITLES[purpose]
+    return {"title": title, "counted": done if counted.needed or not by_rule else "", "signers": signers}

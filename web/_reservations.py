@@ -11,6 +11,7 @@ from ..bcdb import Filter
 from ..errors import InputError, NotFound
 from ..rules import SIGNING, Case, NextAction, Purpose
 from ..words import count, span
+from ._money import state_word
 from ._site import Facts, Redirect, Visit
 from ._words import STATES, kinds_of, title_of
 
@@ -59,6 +60,12 @@ def standing_of(visit: Visit, case: Case) -> Standing:
     return Standing(part, f"node {first}{others} to report", is_stuck=case.reservation.id in visit.urgent)
 
 
+def can_extend(case: Case) -> bool:
+    """Return whether a reservation runs, and somebody could confirm a later end."""
+    farmers = case.running_farmers() if case.state is NextAction.deploy else ()
+    return any(rules.can_extend(case, farmer, case.end_of(farmer) + 1) for farmer in farmers)
+
+
 def row_of(visit: Visit, case: Case) -> Facts:
     """Return the data of a reservation for a list."""
     reservation, state = case.reservation, case.state.name
@@ -68,6 +75,7 @@ def row_of(visit: Visit, case: Case) -> Facts:
         "customer": visit.person(reservation.customer_tid),
         "kinds": kinds_of(case),
         "state": state,
+        "state_word": state_word(case, state),
         "step": STATES.index(state) if state in STATES else -1,  # the index of its state; -1 if it has ended
         "standing": standing_of(visit, case),
         "is_urgent": reservation.id in visit.urgent,

@@ -10,7 +10,7 @@ from starlette.datastructures import QueryParams
 from starlette.requests import Request as HttpRequest
 from starlette.responses import Response
 
-from ..actors import POLL_SILENCE, Caller, Context, Request, Role, sees_queues, with_visible_results
+from ..actors import POLL_SILENCE, Caller, Context, Request, Role, offline_nodes, sees_queues, with_visible_results
 from ..address import parse_address
 from ..directory import ENTRY_SILENCE
 from ..errors import InputError, NotFound
@@ -76,12 +76,11 @@ class Redirect(Exception):
 
 
 class Place(NamedTuple):
-    """The farm, town and farmer's threebot id of a node, and where the farmer is paid. Unknown is empty or 0."""
+    """The farm, town and farmer's threebot id of a node. Unknown is empty or 0."""
 
     farm: str = ""
     town: str = ""
     farmer_tid: int = 0
-    account: str = ""
 
 
 class Visit:
@@ -94,6 +93,7 @@ class Visit:
         self.caller = site.who(request)
         self.now = site.context.clock()
         self.person, self.place, self._age = cache(self._person), cache(self._place), cache(self._age_of)
+        self._offline = cache(self._offline_for)
         self._names: dict[str, str] = {}
 
     @cached_property
@@ -207,8 +207,7 @@ class Visit:
             return Place()
         location = getattr(farm, "location", None)  # the host's own directory may have no locations
         town = ", ".join(filter(None, (location.city, location.country))) if location else ""
-        name, account = getattr(farm, "name", ""), next(iter(getattr(farm, "wallet_addresses", ())), "")
-        return Place(isolated(name), isolated(town), farm.threebot_id, account)
+        return Place(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
 
     def nodes(self, node_ids: Sequence[str]) -> Mapping[str, str]:
         """Return the names of nodes by id. Nodes without a name have a short id instead."""
@@ -222,12 +221,17 @@ class Visit:
         return self.nodes([node_id])[node_id]
 
     def silence(self, node_id: str) -> int:
-        """Return for how many seconds a node has been silent; 0 if it is not, or the user may not see this."""
-        if node_id in self.silences or not self.sees_nodes:
-            seconds = self.silences.get(node_id, 0)
+        """Return for how many seconds a node has been silent; 0 if it is not. Users learn of it once it is offline."""
+        if not self.sees_nodes:
+            return self._offline(node_id)
+        if (seconds := self.silences.get(node_id)) is not None:
             return seconds if seconds > POLL_SILENCE else 0
         # No poll is known after a day, or after a start of the server.
-        return age if (age := self._age(node_id)) > ENTRY_SILENCE else 0
+        return age if (age := self._age(node_id)) > ENTRY_SILENCE else self._offline(node_id)
+
+    def _offline_for(self, node_id: str) -> int:
+        """Return for how many seconds a node has been offline; 0 if it is not."""
+        return self.now - offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
 
     def _age_of(self, node_id: str) -> int:
         """Return the seconds since a node updated its entry; 0 if it never did."""

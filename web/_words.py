@@ -1,11 +1,9 @@
 """Words for names and reservations."""
 
-from collections import Counter, defaultdict
-from collections.abc import Iterable
-from decimal import Decimal
+from collections import Counter
 from unicodedata import bidirectional
 
-from ..rules import Case, Found, Price, describe_options, workloads_of
+from ..rules import Case, Found, describe_options, workloads_of
 from ..words import count
 
 _LONG_ID = 14
@@ -81,11 +79,3 @@ def title_of(case: Case) -> str:
 def line_of(case: Case) -> str:
     """Return the title of a reservation in one short line, for a sentence."""
     return isolated(in_a_line(title_of(case), _MOST_TITLE))
-
-
-def sum_of(prices: Iterable[Price]) -> str:
-    """Return the sum of some prices, as ``12.50 EUR``; empty for none."""
-    sums = defaultdict[str, Decimal](Decimal)
-    for each in prices:
-        sums[each.currency] += Decimal(each.amount)
-    return " and ".join(f"{amount:,} {currency}" for currency, amount in sums.items())

@@ -34,7 +34,17 @@ async function register({bytes: text, tid, token, key}) {
   Object.assign(form.dataset, {id, bytes: hex(new TextEncoder().encode(shown.replace(" 0 ", ` ${id} `)))});
 }
 
+// The signature names the request that the page shows. If there is a newer one, it would buy no time, so the signer reads first.
+async function checkRequest({id, requests}) {
+  const reply = await fetch(`${root}api/v2/reservations/${id}?status=true`, {headers: {accept: "application/json"}});
+  if (!reply.ok || (await reply.json()).status.requests === +requests) return;  // without a session, the server decides
+  form.hidden = true;
+  $("#again").hidden = false;
+  throw new Error("Nothing was signed: the customer has replaced the request since you opened this page.");
+}
+
 async function sign() {
+  if (form.dataset.requests) await checkRequest(form.dataset);
   if (form.dataset.id === "0") await register(form.dataset);
   const {id, purpose, tid, until, key, bytes: text} = form.dataset;
   const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), bytes(text)));

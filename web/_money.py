@@ -1,0 +1,120 @@
+"""Words for the payments of a reservation. Amounts, accounts and references are those of `actors.payments_for`."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from decimal import Decimal
+
+from .. import rules
+from ..actors import payments_for, with_accepted
+from ..rules import Case, Payment, PaymentState, Purpose
+from ._site import Visit
+
+PAID_DAYS = "Paid days begin when it is deployed."
+_PARTS = {
+    "ran": "ran",
+    "remaining": "is still to run",
+    "forfeited": "was given up by the deletion",
+    "owed": "has to be returned",
+    "returned": "was returned",
+}
+"""What became of the parts of a payment."""
+
+
+def foreseen(visit: Visit, case: Case) -> Case:
+    """Return a reservation with what the rules of its farmers will accept once its signers have signed."""
+    return with_accepted(visit.site.context, case)
+
+
+def payments_in(visit: Visit, case: Case, number: int | None = None, farmer: int = 0) -> list[Payment]:
+    """Return the payments of a reservation: all, or those for one request or to one farmer. The order is number 0."""
+    found = payments_for(visit.site.context, case)
+    return [each for each in found if number in (None, each.number) and farmer in (0, each.farmer_tid)]
+
+
+def costs_nothing(case: Case) -> bool:
+    """Return whether a reservation is free at all its farmers."""
+    return bool(case.farmers) and all(rules.is_free(case, farmer) for farmer in case.farmers)
+
+
+def state_word(case: Case, state: str) -> str:
+    """Return what a state is called for a reservation. Nobody pays for a free one."""
+    return "accept" if state == rules.NextAction.pay.name and costs_nothing(case) else state
+
+
+def amount_of(payment: Payment, part: str = "amount") -> str:
+    """Return the amount of a payment, or a part of it, as ``12.50 EUR``; empty for nothing, or an unknown amount."""
+    amount = getattr(payment, part)
+    return f"{amount} {payment.currency}" if amount and (part == "amount" or Decimal(amount)) else ""
+
+
+def sum_of(payments: Iterable[Payment], part: str = "amount") -> str:
+    """Return the sum of some payments, or of a part of each, as ``12.50 EUR``; empty for none."""
+    sums = defaultdict[str, Decimal](Decimal)
+    for each in payments:
+        if amount_of(each, part):
+            sums[each.currency] += Decimal(getattr(each, part))
+    return " and ".join(f"{amount:,} {currency}" for currency, amount in sums.items())
+
+
+def parts_of(payment: Payment) -> str:
+    """Return what became of a payment; empty while it only runs as planned."""
+    if not any(amount_of(payment, part) for part in ("forfeited", "owed", "returned")):
+        return ""
+    return ", ".join(f"{amount} {words}" for part, words in _PARTS.items() if (amount := amount_of(payment, part)))
+
+
+def price_words(visit: Visit, payments: Sequence[Payment]) -> Iterator[tuple[str, list[str]]]:
+    """Yield the price and the references of some payments, as names with lines."""
+    if payments:
+        is_free = all(each.state is PaymentState.free for each in payments)
+        yield "Price", ["free"] if is_free else [_price_line(visit, each) for each in payments]
+    if references := list(dict.fromkeys(each.reference for each in payments if each.reference)):
+        yield "Reference", references
+
+
+def _price_line(visit: Visit, payment: Payment) -> str:
+    farmer = visit.person(payment.farmer_tid)
+    if payment.state is PaymentState.free:
+        return f"free at the nodes of {farmer}"
+    words = f"{amount_of(payment)} to {farmer}" if payment.amount else f"as agreed with {farmer}"
+    credit, account = (
+        "on credit" * (payment.state is PaymentState.credit),
+        payment.account and f"account {payment.account}",
+    )
+    return ", ".join(filter(None, (words, credit, account)))
+
+
+def signed_away(case: Case, now: int) -> Case:
+    """Return a reservation as it would be once enough people have signed its deletion."""
+    while missing := rules.quorum(case, Purpose.delete).missing:
+        if (after := rules.with_signature(case, Purpose.delete, missing[0], now)) is case:
+            break
+        case = after
+    return case
+
+
+def money_after(visit: Visit, case: Case, ended: Case) -> list[str]:
+    """Return what happens to the money if a reservation ends early. ``ended`` is the reservation as it is then."""
+    if costs_nothing(case):
+        return ["It is free, so nothing is owed."]
+    customer, lines = visit.person(case.reservation.customer_tid), []
+    debts = {(each.farmer_tid, each.number) for each in rules.refunds_of(ended)}
+    for each in payments_in(visit, ended):
+        farmer, of = visit.person(each.farmer_tid), f"{amount_of(each) or 'what was paid'} for “{each.reference}”"
+        if each.state is PaymentState.credit and amount_of(each):
+            lines.append(f"{customer} still has to pay {of} to {farmer}.")
+        elif each.state is PaymentState.paid and each.amount:
+            if owed := amount_of(each, "owed"):
+                lines.append(f"{farmer} has to return {owed} of {of} to {customer}.")
+            if forfeited := amount_of(each, "forfeited"):
+                lines.append(f"{forfeited} of {of} is for time that will not run. It is not paid back.")
+        elif each.state is PaymentState.paid and (each.farmer_tid, each.number) in debts:
+            lines.append(f"{farmer} has to return to {customer} {of}, for the time that does not run.")
+        elif each.state is PaymentState.paid and each.ends > visit.deadline_time:
+            lines.append(f"{farmer} does not pay back {of}.")
+    lines += [
+        f"{visit.person(each.farmer_tid)} has not confirmed “{each.reference}”. If it was paid, it has to be returned."
+        for each in payments_in(visit, case)
+        if each.state is PaymentState.due
+    ]
+    return lines or ["Nothing is paid back."]

@@ -1,0 +1,60 @@
+"""The payments on the page of a reservation."""
+
+from .. import rules
+from ..rules import SIGNING, Case, Payment, PaymentState, Purpose
+from ._money import PAID_DAYS, amount_of, costs_nothing, parts_of, payments_in, sum_of
+from ._site import Facts, Visit, sign_path
+
+
+def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
+    """Return the payments, the refunds, and a sentence on the price while it is not due.
+
+    ``ahead`` is the reservation with what the rules of its farmers will accept.
+    """
+    payments = payments_in(visit, ahead)
+    rows = [_row(visit, case, each) for each in payments]
+    references = {(each.farmer_tid, each.number): each.reference for each in payments}
+    cost = ""
+    if case.state in SIGNING:
+        price = "" if any(row["is_asked"] for row in rows) else sum_of(payments)
+        cost = "It is free." if costs_nothing(ahead) else f"It costs {price}." if price else ""
+        cost = f"{cost} {PAID_DAYS}".lstrip() if case.terms.prices else cost
+    return {
+        "payments": rows,
+        "cost": cost,
+        "refunds": [(each, references.get((each.farmer_tid, each.number), "")) for each in rules.refunds_of(case)],
+    }
+
+
+def _row(visit: Visit, case: Case, payment: Payment) -> Facts:
+    """Return a payment in words. ``is_asked`` is whether the customer should send it now."""
+    key, state = (payment.farmer_tid, payment.number), payment.state
+    if state is PaymentState.credit:
+        is_accepted = key in [(each.tid, each.number) for each in case.terms.accepted]
+        is_asked = is_accepted and (case.state not in SIGNING) and bool(amount_of(payment))
+        mark, word = "wait" if is_asked else "open", "on credit"
+    elif state is PaymentState.due:
+        is_asked = key in rules.awaited_farmers(case)
+        mark, word = ("wait", "due") if is_asked else ("open", "not due yet")
+    else:
+        is_asked, mark, word = False, "ok", state.value
+    is_free = state is PaymentState.free
+    return {
+        "payment": payment,
+        "farmer": visit.person(payment.farmer_tid),
+        "amount": "" if is_free else amount_of(payment) or "the agreed price",
+        "is_asked": is_asked,
+        "is_credit": state is PaymentState.credit,
+        "has_begun": case.state not in SIGNING and rules.quorum(case, Purpose.farmer).reached,
+        "mark": mark,
+        "word": word,
+        "parts": parts_of(payment),
+        "confirm": _confirm_path(visit, case, payment) if is_asked and state is PaymentState.credit else "",
+    }
+
+
+def _confirm_path(visit: Visit, case: Case, payment: Payment) -> str:
+    """Return where the farmer confirms a payment that is on credit; empty for other users."""
+    purpose, tid = Purpose.extend_paid if payment.number else Purpose.farmer, payment.farmer_tid
+    path = sign_path(case.reservation.id, purpose, tid) + f"&request={payment.number}" * bool(payment.number)
+    return path if visit.caller.tid in (0, tid) else ""
