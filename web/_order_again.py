@@ -202,7 +202,7 @@ class Earlier:
                 is_same = (new["node_id"], customer_tid) == (old["node_id"], self._reservation.customer_tid)
                 new["secret_environment"] |= {name: old["secret_environment"][name] for name in copy.secrets}
                 if copy.secrets and not is_same:
-                    message = f"type {', '.join(copy.secrets)} again: it is sealed for another node or customer"
+                    message = f"type {', '.join(copy.secrets)} again: it is sealed for another node or person"
                     problems.append(Problem(message, f"containers[{place}].secret_environment"))
                 lacks = self._copy_container(new, found, volumes)
                 lacks += _fit(options, copy, [name for name in nodes if nodes[name] == new["node_id"]], is_same=is_same)
@@ -239,7 +239,7 @@ def _fit(options: _Fields, copy: Copy, neighbours: Sequence[str], *, is_same: bo
         del options["depends_on"][name]
     lacks = [f"does not wait for {name}" for name in gone]
     if not is_same and options.pop("sealed", ""):
-        lacks.append("lacks the files, commands or registry login that are sealed for another node or customer")
+        lacks.append("lacks the files, commands or registry login that are sealed for another node or person")
     return lacks
 
 

@@ -42,7 +42,7 @@ _TITLES = {
     Purpose.extend_paid: "Payment of the later end",
     Purpose.delete: "Deletion",
 }
-_FREE_TITLES = {Purpose.farmer: "Farmers who accept", Purpose.extend_paid: "Farmers who accept the later end"}
+_FREE_TITLES = {Purpose.farmer: "Acceptance", Purpose.extend_paid: "Acceptance of the later end"}
 
 
 class Item(NamedTuple):
@@ -162,7 +162,7 @@ def _steps(visit: Visit, case: Case, history: Sequence[Any]) -> list[Facts]:
             note = (
                 "by a rule"
                 if not rules.quorum(case, Purpose.farmer).needed
-                else "farmers accept"
+                else "it is accepted"
                 if costs_nothing(case)
                 else note
             )

@@ -528,3 +528,20 @@ def test_without_scripts_all_can_be_read_filtered_and_ordered(world, browser):
     page.wait_for_url("**/sign?purpose=customer&as=1")
     expect(page.get_by_text("database, 5 GiB")).to_be_visible()
     context.close()
+
+
+def test_a_farmer_signs_nothing_if_the_request_was_replaced_while_she_read_it(world, visit):
+    made = world.bring("deploy", world.order(expiration_reservation=NOW + 30 * 86400))
+    world.extend(made, NOW + 40 * 86400)
+    page = visit(f"/reservations/{made.id}/sign")
+    add_key(page, world.frank)
+    world.extend(made, NOW + 330 * 86400)
+    page.get_by_role("button", name="Confirm the payment").click()
+    expect(page.locator("#problem")).to_contain_text("has replaced the request")
+    status = world.status(made)
+    assert (status.ends, list(status.refunds)) == (NOW + 30 * 86400, [])
+    page.get_by_role("link", name="Read the new request").click()
+    expect(page.locator(".said")).to_contain_text("300 d more")
+    page.get_by_role("button", name="Confirm the payment").click()
+    page.wait_for_url(f"**/reservations/{made.id}")
+    assert world.status(made).ends == NOW + 330 * 86400

@@ -684,7 +684,7 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
         (
             "create",
             "customer",
-            "Price as agreed with frank.3bot, account GABC as agreed with grace.3bot"
+            "Price as agreed with frank.3bot, account GABC as agreed with grace.3bot Reference order 1"
             " Deleted by 2 of bob.3bot, carol.3bot, dave.3bot Afterwards 2 of bob.3bot,"
             " carol.3bot, dave.3bot must sign, too. You pay within 10 min."
             " frank.3bot and grace.3bot must confirm the payment. Then its nodes run it.",
@@ -692,11 +692,11 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
         (
             "sign",
             "provision",
-            "account GABC as agreed with grace.3bot Deleted by 2 of bob.3bot, carol.3bot, dave.3bot"
+            "account GABC as agreed with grace.3bot Reference order 1 Deleted by 2 of bob.3bot, carol.3bot, dave.3bot"
             " Afterwards 1 of carol.3bot, dave.3bot must sign, too."
             " frank.3bot and grace.3bot must confirm the payment. Then its nodes run it.",
         ),
-        ("pay", "farmer", "with frank.3bot, account GABC Afterwards grace.3bot must confirm the payment. Then"),
+        ("pay", "farmer", "with frank.3bot, account GABC Reference order 1 Afterwards grace.3bot must confirm the"),
         ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its nodes remove all of it"),
     ],
 )

@@ -143,7 +143,7 @@ def test_money_has_to_go_back_until_its_customer_has_it(own, look_alone, ask_alo
     own.extend(running, NOW + 30 * DAY, own.frank)
     own.sign(running, "delete", own.bob, own.carol)
     page = look_alone(path)
-    assert "frank.3bot has to return a payment to alice.3bot It was for a later end: it ended before" in page
+    assert "frank.3bot has to return a payment to alice.3bot It was for “order 1 extension 1”: it ended before" in page
     now = look_alone("/")
     assert "frank.3bot has to return a payment" in now
     assert "alice.3bot gets a payment back" in now
@@ -171,7 +171,7 @@ def test_a_node_that_was_given_up_is_named(own, look_alone, running, path):
     page = look_alone(path)
     assert f"The node {name} was given up" in page
     assert "grace.3bot gave up a node" in page
-    assert "grace.3bot has to return a payment to alice.3bot It was for the order: a node was given up." in page
+    assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a node was given up." in page
     assert f"nothing: node {name} was given up" in look_alone("/reservations")
     back = look_alone(f"{path}/returned?from={own.grace.tid}", secret=SECRET)
     assert f"These parts are deleted, with their data: {running.id}-2." in back
@@ -214,7 +214,7 @@ def test_who_pays_and_who_was_paid_read_the_price(own, look_alone):
     assert added in follow(look_alone, f"{path}/extend?days=60")[0]
     own.extend(made, NOW + 90 * DAY)
     assert added in look_alone(f"{path}/sign?purpose=extend-paid&as={own.frank.tid}")
-    assert pay.replace("0.50", "1.00") in look_alone(path)
+    assert pay.replace("0.50", "1.00").replace("order 1", "order 1 extension 1") in look_alone(path)
     own.answer("extend-paid", made, own.frank, until=NOW + 90 * DAY)
     own.sign(made, "delete", own.bob, own.carol)
     assert "frank.3bot has to return 1.00 EUR to alice.3bot" in look_alone(path)
