@@ -2,7 +2,7 @@
 
 from .. import rules
 from ..errors import Conflict, PermissionDenied
-from ..rules import OperatorDeleted, PaymentReturned, Purpose, Retried
+from ..rules import PaymentReturned, Purpose, Retried
 from ._money import amount_of, money_after, parts_of, payments_in
 from ._reservation import items_of
 from ._sign import QUESTIONS, heading
@@ -24,7 +24,7 @@ def delete_page(visit: Visit) -> Facts:
     if not rules.can_sign(case, Purpose.delete, visit.deadline_time):
         raise Redirect(f"/reservations/{case.reservation.id}")
     status = visit.call("reservation_get", reservation_id=case.reservation.id, status=True).status
-    money = money_after(visit, case, rules.apply(case, OperatorDeleted(), visit.deadline_time).case)
+    money = money_after(visit, case, rules.as_deleted(case, visit.deadline_time, by_operator=True))
     words = [*words_of(visit, case), otherwise(visit, case), ("Money", money), *keep_in_mind(status.warnings)]
     words.append(("Afterwards", afterwards(visit, case, Purpose.delete)))
     sent = _send(visit, "sign_delete", loses=True, reservation_id=case.reservation.id)

@@ -6,7 +6,7 @@ from decimal import Decimal
 
 from .. import rules
 from ..actors import payments_for, with_accepted
-from ..rules import Case, Payment, PaymentState, Purpose
+from ..rules import Case, Payment, PaymentState
 from ._site import Visit
 
 PAID_DAYS = "Paid days begin when it is deployed."
@@ -82,15 +82,6 @@ def _price_line(visit: Visit, payment: Payment) -> str:
         payment.account and f"account {payment.account}",
     )
     return ", ".join(filter(None, (words, credit, account)))
-
-
-def signed_away(case: Case, now: int) -> Case:
-    """Return a reservation as it would be once enough people have signed its deletion."""
-    while missing := rules.quorum(case, Purpose.delete).missing:
-        if (after := rules.with_signature(case, Purpose.delete, missing[0], now)) is case:
-            break
-        case = after
-    return case
 
 
 def money_after(visit: Visit, case: Case, ended: Case) -> list[str]:

@@ -7,7 +7,7 @@ from .. import rules
 from ..errors import Conflict, InputError
 from ..rules import PURPOSE_OF, Answer, Answered, Case, PaymentState, Purpose
 from ..words import DAY, date
-from ._money import money_after, payments_in, signed_away
+from ._money import money_after, payments_in
 from ._reservation import signatures_wanted
 from ._reservations import can_extend
 from ._sign_words import (
@@ -102,7 +102,7 @@ def _terms(visit: Visit, after: Case, purpose: Purpose, tid: int, number: int) -
         yield from terms_of_request(visit, after)
     elif purpose is Purpose.delete:
         yield otherwise(visit, case)
-        yield "Money", money_after(visit, case, signed_away(after, visit.deadline_time))
+        yield "Money", money_after(visit, case, rules.as_deleted(after, visit.deadline_time, by_operator=False))
     elif purpose is not Purpose.decline:
         yield from terms_of_order(visit, case)
     elif after.is_over:

@@ -80,7 +80,7 @@ def test_the_page_of_an_order_has_each_payment_with_the_present_account_where_it
 def test_what_is_free_is_never_to_be_paid(own, read, form, why):
     set_price(own, 3 * (why == "free_to_use"))
     if why == "free_to_use":
-        own.call("nodes_edit", node_id=own.north.node_id, free_to_use=True)
+        own.call("nodes_set_free_to_use", node_id=own.north.node_id, free_to_use=True)
     made, sign = ordered(own), f"/reservations/1/sign?as={own.frank.tid}&purpose="
     pages = {"review": form("review"), "order": read("/reservations/1"), "now": read("/now", FRANK)}
     pages |= {"farmer": read("/", FRANK), "accept": read(f"{sign}farmer", FRANK)}

@@ -35,9 +35,12 @@ async function register({bytes: text, tid, token, key}) {
 }
 
 // The signature names the request that the page shows. If there is a newer one, it would buy no time, so the signer reads first.
-async function checkRequest({id, requests}) {
-  const reply = await fetch(`${root}api/v2/reservations/${id}?status=true`, {headers: {accept: "application/json"}});
-  if (!reply.ok || (await reply.json()).status.requests === +requests) return;  // without a session, the server decides
+async function checkRequest({id, requests, key, tid}) {
+  const found = await send("GET", `reservations/${id}`, undefined, "Nothing was signed: ").catch(error => {
+    if (error.status !== 401 && error.status !== 403) throw error;
+    return logIn(key, tid).then(() => send("GET", `reservations/${id}`));  // the session has ended since the page was made
+  });
+  if (found.status.requests === +requests) return;
   form.hidden = true;
   $("#again").hidden = false;
   throw new Error("Nothing was signed: the customer has replaced the request since you opened this page.");
