@@ -12,7 +12,7 @@ from ..bcdb import Transaction
 from ..errors import Conflict, InputError, NotFound
 from ..models.documents import FarmEntry, Price
 from ..rules import AcceptRule, with_fields
-from ..schema import schema_of
+from ..schema import schema_of, to_dict
 from ._calls import EntryCall, first_few, is_located
 from ._checks import MOST_IN_A_LIST, name_problems, refuse, value_problems
 from ._currencies import MODEL_CURRENCIES, digits_of
@@ -188,7 +188,7 @@ class FarmsEdit(EntryCall):
             raise InputError(f"needs exactly one price in resource_prices, not {len(prices)}", path="currency")
         (price,) = prices
         if currency in MODEL_CURRENCIES:
-            return [cast("Price", schema_of(price).new(**{**asdict(price), "currency": currency}))], None
+            return [cast("Price", schema_of(price).convert({**to_dict(price), "currency": currency}))], None
         return [], OtherPrice(currency, digits, price.cru, price.mru, price.hru, price.sru)
 
 

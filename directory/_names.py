@@ -77,8 +77,13 @@ def check_name(
     for key in _look_alikes(transaction, named, name):
         other = named.name_of(transaction, key)
         if key != own and (_beyond_ascii(other) != _beyond_ascii(name) or guards(key)):
+            odd = next((f" with {_title(each)}" for each in name if not each.isascii() and each not in other), "")
             advice = "choose one that is easier to tell apart"
-            raise _taken(collection, key, f'has the name "{other}", which looks like "{name}"; {advice}', path)
+            raise _taken(collection, key, f'has the name "{other}", which looks like "{name}"{odd}; {advice}', path)
+
+
+def _title(character: str) -> str:
+    return f"U+{ord(character):04X} {unicodedata.name(character, '')}"
 
 
 def _taken(collection: str, holder: Key | None, words: str, path: str) -> Conflict:
@@ -89,8 +94,8 @@ def _taken(collection: str, holder: Key | None, words: str, path: str) -> Confli
 def _check_looks(reader: Reader, name: str, path: str) -> None:
     """Refuse a name that cannot be seen whole, or looks like an id."""
     if character := first_invisible(name):
-        title = f"U+{ord(character):04X} {unicodedata.name(character, '')}"
-        raise InputError(f"has the invisible character {title}; type the name instead of pasting it", path=path)
+        message = f"has the invisible character {_title(character)}; type the name instead of pasting it"
+        raise InputError(message, path=path)
     if all(unicodedata.category(each)[0] in "MZC" for each in name):
         raise InputError("has only marks; use a name with a letter", path=path)
     if _NUMBER.fullmatch(same_name(name)):

@@ -126,7 +126,8 @@ class Phonebook:
     ) -> UserEntry:
         """Add a user in a transaction, or return the same one if it exists. ``path`` is the argument with the name.
 
-        ``strict`` also refuses a name that looks like another one in plain ASCII, as ``rnary`` like ``mary``.
+        ``strict`` is for entries that the operator did not choose: it also refuses a name that looks like another one
+        in plain ASCII, as ``rnary`` like ``mary``, and the email address does not count as agreed.
         """
         namesake = self.users.named(transaction, fields["name"])
         if namesake is not None and namesake.pubkey == fields["pubkey"] and tid in (None, namesake.id):
@@ -139,6 +140,8 @@ class Phonebook:
         elif _LAST_CHANGES.get(transaction, tid).counter:
             raise Conflict(f"threebot id {tid} belonged to a removed user, and cannot be reused", path="tid")
         transaction.raise_number("user", tid)
+        if not (strict or fields.get("signature")):
+            follow_email(transaction, tid, "", fields.get("email", ""), by_operator=True)
         return self.users.put(transaction, tid, self.users.new(id=tid, **fields))
 
     def register(self, json: str, signature: str, *, strict: bool = False) -> Change[UserEntry]:

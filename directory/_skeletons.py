@@ -41,7 +41,7 @@ def skeletons(name: str) -> tuple[str, str]:
 
 def skeleton_version() -> str:
     """Return a string that changes whenever skeletons may."""
-    from confusable_homoglyphs import __version__
+    from confusable_homoglyphs import __version__  # type: ignore[import-untyped]
 
     return f"{_REVISION} {__version__}"
 
@@ -63,7 +63,7 @@ def _prototypes() -> dict[int, str]:
     The library lists each pair in both directions, with marks around right-to-left text. A prototype is the side with
     several characters or several look-alikes. Of a pair without others, either will do.
     """
-    from confusable_homoglyphs.utils import load
+    from confusable_homoglyphs.utils import load  # type: ignore[import-untyped]
 
     alike = {text: [each["c"] for each in others] for text, others in load("confusables.json").items()}
     table = {}
