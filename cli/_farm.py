@@ -1,46 +1,85 @@
-"""``workloadmanager farm``: the farms in the directory, and what they ask for."""
+"""``workloadmanager farm``: the farms in the directory, what they ask for, whom they accept and what they earn."""
 
-import re
 from collections.abc import Iterator
+from contextlib import suppress
+from enum import StrEnum
 from shlex import quote
+from textwrap import indent
 from typing import Annotated, Any, TypeAlias
 
 from typer import Argument, Option
 
-from ..errors import InputError, printable
-from ._command import command
+from ..errors import NotFound
+from ._command import Misuse, command
 from ._entries import KEPT, refuse_nothing
-from ._lazy import drafts
+from ._farm_accept import (
+    Accept,
+    MaxCpu,
+    MaxDisk,
+    MaxMemory,
+    MaxTime,
+    NoAccept,
+    customer_arguments,
+    limit_arguments,
+    rule_notes,
+    rule_words,
+)
+from ._farm_earnings import CSV_COLUMNS, MONTH_COLUMNS, PAYMENT_COLUMNS, period_of, read_earnings, sum_words, sums_of
+from ._farm_prices import costs_something, left_out, price_arguments, price_words
+from ._lazy import drafts, schema
 from ._session import Session
-from ._text import COLUMNS
+from ._text import COLUMNS, INDENT, Look, Record, describe, describe_mapping
 
-PRICE = "What 30 days cost, as EUR:cru=3,mru=2,hru=0.05,sru=0.1 (a core, a GiB of memory, of hard disk, of SSD). \
-Orders cost the first one."
+PRICE = "What 30 days cost, in any currency, as EUR:cru=3,mru=2,hru=0.05,sru=0.1 (a core, a GiB of memory, of hard \
+disk, of SSD). What you leave out is free. Orders cost the first price."
 WALLET = "Where to pay, as customers should read it; they see the first one."
 Prices: TypeAlias = Annotated[list[str] | None, Option(metavar="PRICE", help=PRICE)]
 Wallets: TypeAlias = Annotated[list[str] | None, Option("--wallet", metavar="TEXT", help=WALLET)]
-
-_RESOURCES = {
-    "cru": ("cru", "cpu", "core", "cores"),
-    "mru": ("mru", "memory", "ram"),
-    "hru": ("hru", "hdd"),
-    "sru": ("sru", "ssd"),
-}
-"""The fields of a price, with the names that people use."""
-_PRICE = re.compile(r"\s*([a-z]+)\s*[:,;\s]\s*(.+)", re.IGNORECASE | re.DOTALL)
-_PART = re.compile(r"([a-z]+)\s*[=:]\s*([0-9]+)(?:[.,]([0-9]+))?(?:\s*[,;]\s*|\s+|$)", re.IGNORECASE)
 Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
 Name = Annotated[str, Argument(metavar="NAME", help="The farm's name.")]
-Farmer = Annotated[str, Option(metavar="TID|NAME", help="The user who owns the farm.")]
+Farmer = Annotated[str, Option(metavar="TID|NAME", help="The user who owns the farm; by default, you as logged in.")]
+By = StrEnum("By", ["month", "payment"])
+"""What a row of the earnings is."""
 
 
-@command("farm add", "green-valley --farmer bob", 'green-valley --farmer bob --price EUR:cru=3,mru=2 --wallet "BE68 …"')
-def add_farm(session: Session, name: Name, *, farmer: Farmer, price: Prices = None, wallet: Wallets = None) -> None:
-    """Add a farm. Adding the same one again changes nothing but its prices and accounts."""
-    lists = _lists(session, price, wallet)
-    farm = session.manager.directory.add_farm(name=name, farmer_tid=drafts.user_of(session.manager, farmer))
-    session.result(session.manager.farms_edit(farm_id=farm.id, **lists) if lists else farm)
-    session.next_step(f"node run --farm {quote(name)}")
+@command(
+    "farm add",
+    "green-valley --farmer bob",
+    'green-valley --price EUR:cru=3,mru=2,hru=0.05,sru=0.1 --wallet "BE68 …"',
+    "club --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
+)
+def add_farm(
+    session: Session,
+    name: Name,
+    *,
+    farmer: Farmer = "",
+    price: Prices = None,
+    wallet: Wallets = None,
+    accept: Accept = None,
+    max_cpu: MaxCpu = "",
+    max_memory: MaxMemory = "",
+    max_disk: MaxDisk = "",
+    max_time: MaxTime = "",
+) -> None:
+    """Add a farm. Adding the same one again changes nothing but what the options set."""
+    fields, limits = _money(price, wallet), limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
+    known = 0
+    if accept:
+        with suppress(NotFound):
+            known = session.manager.directory.find_farm(name).id
+    rule = customer_arguments(session, accept or (), farm_id=known) | limits
+    farm = session.manager.directory.add_farm(name=name, farmer_tid=farmer_tid)
+    _change(session, farm.id, fields, rule)
+    session.next_step(f"node run --farm {quote(farm.name)}")
+
+
+def _logged_in_user(session: Session) -> int:
+    """Return the threebot id of the user who is logged in, for want of ``--farmer``."""
+    kind, _, tid = (session.client.role if session.server else "").partition(":")
+    if kind != "user":
+        raise Misuse("Missing option '--farmer': name the user who owns the farm, or log in as her")
+    return int(tid)
 
 
 @command("farm list")
@@ -53,11 +92,18 @@ def list_farms(session: Session) -> None:
 
 @command("farm show", "green-valley")
 def show_farm(session: Session, farm: Farm) -> None:
-    """Show a farm."""
-    session.result(session.manager.directory.get_farm(drafts.farm_of(session.manager, farm)))
+    """Show a farm, its prices, and whose orders start without a confirmation."""
+    _show(session, session.manager.directory.get_farm(drafts.farm_of(session.manager, farm)))
 
 
-@command("farm edit", "green-valley --name green-hill", "1 --farmer alice", "1 --price EUR:cru=3,mru=2,hru=0.05")
+@command(
+    "farm edit",
+    "green-valley --name green-hill",
+    "1 --farmer alice",
+    "1 --price CHF:cru=3,mru=2,hru=0.05,sru=0.1",
+    "1 --accept alice --no-accept bob",
+    "1 --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
+)
 def edit_farm(
     session: Session,
     farm: Farm,
@@ -66,17 +112,54 @@ def edit_farm(
     farmer: Annotated[str, Option(metavar="TID|NAME", help="The new farmer; only the operator can change it.")] = "",
     price: Prices = None,
     wallet: Wallets = None,
+    accept: Accept = None,
+    no_accept: NoAccept = None,
+    max_cpu: MaxCpu = "",
+    max_memory: MaxMemory = "",
+    max_disk: MaxDisk = "",
+    max_time: MaxTime = "",
 ) -> None:
-    """Rename a farm, give it to another farmer, or set its prices and accounts.
+    """Rename a farm, give it to another farmer, or set its prices, its accounts and whose orders it accepts.
 
     New prices and accounts replace the old ones; an empty text ("") removes them. Existing orders keep their prices.
+    Accepted customers are added to those that the farm has, and their waiting orders start, too.
     """
-    refuse_nothing(name, farmer, price, wallet)
-    manager = session.manager
-    lists, farmer_tid = _lists(session, price, wallet), drafts.user_of(manager, farmer) if farmer else None
-    session.result(manager.farms_edit(farm_id=drafts.farm_of(manager, farm), name=name, farmer_tid=farmer_tid, **lists))
+    fields, limits = _money(price, wallet), limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    refuse_nothing(name, farmer, fields, accept, no_accept, limits)
+    farm_id = drafts.farm_of(session.manager, farm)
+    fields |= {"name": name} if name else {}
+    fields |= {"farmer_tid": drafts.user_of(session.manager, farmer)} if farmer else {}
+    _change(session, farm_id, fields, customer_arguments(session, accept or (), no_accept or (), farm_id) | limits)
     if farmer:
         session.note(KEPT)
+
+
+@command("farm earnings", "green-valley", "green-valley --period 2026-11 --by payment --csv", "1 --from 2026-07")
+def show_earnings(
+    session: Session,
+    farm: Farm,
+    *,
+    by: Annotated[By, Option(metavar="month|payment", help="What each row is.")] = By.month,
+    period: Annotated[str, Option(metavar="DATE", help="Only a year, month or day (UTC), as 2026 or 2026-11.")] = "",
+    first: Annotated[str, Option("--from", metavar="DATE", help="Only from this year, month or day on.")] = "",
+    last: Annotated[str, Option("--to", metavar="DATE", help="Only up to the end of this year, month or day.")] = "",
+) -> None:
+    """Show what a farm was paid, as its farmer or the operator.
+
+    A payment counts when you confirmed it, and a refund when the customer had it back. Orders without a price are not
+    listed. --json has the months, the payments and the sums.
+    """
+    asked = period_of(period, first, last) | {"farm_id": drafts.farm_of(session.manager, farm)}
+    months, payments = read_earnings(session, asked, with_payments=by is By.payment or session.as_json)
+    sums, of_payments = sums_of(months), CSV_COLUMNS if "as_csv" in session.obj else PAYMENT_COLUMNS
+    session.rows(
+        {"months": months, "payments": payments, "sums": sums},
+        months if by is By.month else payments,
+        columns=MONTH_COLUMNS if by is By.month else of_payments,
+        empty="There are no payments in this period." if period or first or last else "There are no payments yet.",
+    )
+    for total in sums:
+        session.note(sum_words(total), Look.HEADING)
 
 
 @command("farm remove", "green-hill")
@@ -86,32 +169,53 @@ def remove_farm(session: Session, farm: Farm) -> None:
     session.said(removed, f"Farm {removed.id} ({removed.name}) is removed.")
 
 
-def _lists(session: Session, prices: list[str] | None, wallets: list[str] | None) -> dict[str, Any]:
-    """Return the arguments of `farms_edit` for the options that are given."""
-    model = session.manager.registry.get("tfgrid.directory.node.resource.price.1")
-    given = {
-        "resource_prices": prices and [model.convert(dict(_price(text)), path="--price") for text in prices if text],
-        "wallet_addresses": wallets and [text for text in wallets if text],
-    }
-    return {name: value for name, value in given.items() if value is not None}
+def _money(prices: list[str] | None, wallets: list[str] | None) -> dict[str, Any]:
+    """Return the arguments of `farms_edit` for the prices and accounts that are given."""
+    accounts = {} if wallets is None else {"wallet_addresses": [text for text in wallets if text.strip()]}
+    return price_arguments(prices) | accounts
 
 
-def _price(text: str) -> Iterator[tuple[str, object]]:
-    """Yield the fields of a price that somebody typed: ``EUR:cru=3,mru=2``, also as ``eur cpu=3 memory=2,50``."""
-    whole, seen = _PRICE.fullmatch(text), set[str]()
-    if whole is None:
-        raise InputError(f'"{printable(text)}" is not clear; write it as EUR:cru=3,mru=2,hru=0.05', path="--price")
-    yield "currency", whole[1].upper()
-    position = 0
-    while position < len(whole[2]):
-        part = _PART.match(whole[2], position)
-        name = next((name for name, names in _RESOURCES.items() if part and part[1].lower() in names), "")
-        if part is None or not name or name in seen:
-            rest = printable(whole[2][position:])
-            raise InputError(f'"{rest}" is not clear; write it as cru=3,mru=2,hru=0.05,sru=0.1', path="--price")
-        if part[2] != "0" and len(part[3] or "") == 3:
-            wanted = f"{part[2]}{part[3]} or {part[2]}.{part[3]}0"
-            raise InputError(f'"{part[0]}" is ambiguous: write {wanted}', path="--price")
-        yield name, float(f"{part[2]}.{part[3] or 0}")
-        seen.add(name)
-        position = part.end()
+def _change(session: Session, farm_id: int, fields: dict[str, Any], rule: dict[str, Any]) -> None:
+    """Change the entry and the rule of a farm, and show it with what its farmer should know."""
+    manager = session.manager
+    farm = manager.farms_edit(farm_id=farm_id, **fields) if fields else manager.directory.get_farm(farm_id)
+    more = {"started": manager.farms_accept(farm_id=farm_id, **rule).started} if rule else {}
+    terms = _show(session, farm, **more)
+    is_about_money = fields.keys() & {"resource_prices", "wallet_addresses"}
+    for warning in _money_warnings(farm, terms, fields) if is_about_money else ():
+        session.note(warning, Look.WARNING)
+    if terms is not None and (rule or (terms.everybody and "resource_prices" in fields)):
+        for sentence in rule_notes(terms, rule):
+            session.note(sentence, Look.WARNING)
+    if started := more.get("started"):
+        session.note(f"Reservations that waited, and are accepted now: {', '.join(map(str, started))}.")
+
+
+def _money_warnings(farm: Record, terms: Record, fields: dict[str, Any]) -> Iterator[str]:
+    """Yield what is probably not meant in new prices or accounts."""
+    price = terms or next(iter(farm.resource_prices), None)
+    if price is not None and costs_something(price):
+        yield from filter(None, map(left_out, fields.get("resource_prices", [])[:1]))
+        if not farm.wallet_addresses:
+            yield "The farm has prices and no account, so customers cannot see where to pay; set one with --wallet."
+
+
+def _show(session: Session, farm: Record, **more: object) -> Record:
+    """Write a farm with its terms as the result, and return the terms; None if the server is too old to have any."""
+    from msgspec.structs import replace
+
+    terms = None
+    with suppress(NotFound):
+        terms = session.manager.farms_terms(farm_id=farm.id)
+
+    def text() -> str:
+        prices = [price_words(each) for each in farm.resource_prices]
+        if terms is not None and terms.currency:
+            prices[:1] = [price_words(terms, terms.digits)]
+        about = {"price for 30 days": prices[0] if prices else "none: it is agreed outside", "other prices": prices[1:]}
+        about["orders that start by rule"] = "none" if terms is None else rule_words(session, terms)
+        parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
+        return "\n".join((describe(replace(farm, resource_prices=[])) or "", *parts))
+
+    session.result({**schema.to_dict(farm), "terms": terms, **more}, text)
+    return terms

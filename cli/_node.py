@@ -29,6 +29,7 @@ Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 UPTIME_INTERVAL = 600.0  # seconds between two reports of the uptime; a node that sends none counts as silent
 
 PUBLIC = "The address, as 192.0.2.7/24, where others reach it from the internet; none removes it."
+FREE = "Whether orders on it cost nothing, whatever its farm asks for."
 LOST = "The machine is gone for good: give up what runs, or should run, on it."
 FAIL = "Report these workloads as failed: zdb, container, volume, network or kubernetes."
 Node = Annotated[str, Argument(metavar="NODE", help="The node's id, its name, or the beginning of its id.")]
@@ -105,7 +106,13 @@ def show_node(session: Session, node: Node) -> None:
     _show(session, session.manager.directory.get_node(drafts.node_of(session.manager, node)))
 
 
-@command("node edit", "8jJ4…3Tk --name nordlys-1", "nordlys-1 --farm south", "nordlys-1 --public-address 192.0.2.7/24")
+@command(
+    "node edit",
+    "8jJ4…3Tk --name nordlys-1",
+    "nordlys-1 --farm south",
+    "nordlys-1 --free-to-use",
+    "nordlys-1 --public-address 192.0.2.7/24",
+)
 def edit_node(
     session: Session,
     node: Node,
@@ -116,12 +123,13 @@ def edit_node(
     public_address: Annotated[str, Option(metavar="ADDRESS", help=PUBLIC)] = "",
     gateway: Annotated[str, Option(metavar="ADDRESS", help="The gateway of the public address.")] = "",
     interface: Annotated[str, Option(metavar="NAME", help="The network interface with the public address.")] = "eth0",
+    free_to_use: Annotated[bool | None, Option("--free-to-use/--no-free-to-use", help=FREE)] = None,
 ) -> None:
-    """Rename a node, move it to another farm, replace its key, or set its public address.
+    """Rename a node, move it to another farm, replace its key, set its public address, or make it free to use.
 
     Customers connect to their networks at the public address of a node.
     """
-    refuse_nothing(name, farm, public_key, public_address)
+    refuse_nothing(name, farm, public_key, public_address, free_to_use is not None)
     if gateway and not public_address:
         raise InputError("is for --public-address; give both", path="--gateway")
     public = {}
@@ -134,10 +142,15 @@ def edit_node(
     node_id = drafts.node_of(manager, node)
     if public_address:
         manager.nodes_set_public_iface(node_id=node_id, public=public)
+    if free_to_use is not None:
+        manager.nodes_set_free_to_use(node_id=node_id, free_to_use=free_to_use)
     edited = manager.nodes_edit(node_id=node_id, name=name, farm_id=farm_id, public_key=public_key)
     _show(session, edited)
     if farm:
         session.note(KEPT)
+    if free_to_use is not None:
+        costs = "nothing" if free_to_use else "what its farm asks for"
+        session.note(f"New orders on it cost {costs}; existing ones keep their prices.")
 
 
 @command("node approve", "nordlys-1", "nordlys-1 --revoke")
@@ -167,8 +180,8 @@ def resume_node(session: Session, node: Node) -> None:
 def remove_node(session: Session, node: Node, *, lost: Lost = False) -> None:
     """Remove a node that has no unfinished reservation, or whose machine is lost.
 
-    Orders that wait for a lost node become invalid, and customers see which payments they get back. If the node polls
-    again, what runs on it goes on.
+    Orders that wait for a lost node become invalid, and customers see which payments they get back. If the node comes
+    back with its login or a signed report, what runs on it goes on.
     """
     removed = session.manager.nodes_remove(
         node_id=drafts.node_of(session.manager, node), **({"lost": True} if lost else {})

@@ -41,7 +41,7 @@ def test_a_price_is_read_as_people_type_it(cli, typed, wanted):
         ("EUR:cru=3,cpu=2", '"cpu=2" is not clear'),
         ("EUR:cru=-3", '"cru=-3" is not clear'),
         ("EUR:cru=1.500", '"cru=1.500" is ambiguous: write 1500 or 1.5000'),
-        ("XYZ:cru=3", "--price.currency: must be one of 'EUR'"),
+        ("XYZ:cru=3", "--price: must be TFT or a currency code of ISO 4217"),
     ],
 )
 @pytest.mark.usefixtures("grid")
@@ -93,7 +93,7 @@ def test_farmers_and_customers_see_the_price_of_a_later_end(cli, order):
     assert paid.startswith("This confirms the payment of 1.00 EUR at farm 1.\n")
     asked = cli("reservation", "extend", "1", "--for", "15d", "--key", "alice").out
     assert asked.startswith("The added time costs 0.50 EUR at farm 1.\n")
-    assert 'Pay 0.50 EUR to the farmer of farm 1, and write "order 1" beside it.' in asked
+    assert 'Pay 0.50 EUR to the farmer of farm 1, and write "order 1 extension 1" beside it.' in asked
     assert "The added time costs 0.50 EUR at farm 1." in cli("reservation", "get", "1").out
     paid = cli("reservation", "extend", "1", "--key", "farmer").out
     assert paid.startswith("This confirms the payment of 0.50 EUR at farm 1.\n")
