@@ -76,11 +76,6 @@ class Polls:
         self.seen.pop(node_id, None)
         self._store_at.pop(node_id, None)
 
-    def silence_of(self, node_id: str) -> float | None:
-        """Return the seconds since the last poll of a node; None if it is not known."""
-        when = self.seen.get(node_id)
-        return None if when is None else self._clock() - when
-
     def silences(self) -> list[tuple[float, str]]:
         """Return the seconds since the last poll of each node, with its id, unsorted. It forgets nodes after a day."""
         now, seen = self._clock(), self.seen.copy()

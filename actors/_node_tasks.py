@@ -9,12 +9,11 @@ import msgspec
 
 from ..bcdb import Filter, Key, Reader
 from ..rules import Availability, NextAction
-from ..words import HOUR
 from ._context import Context
+from ._lost_nodes import OFFLINE_AFTER, offline_nodes
 
 APPROVE, OFFLINE = "nodes_approve", "node_offline"
 """The tasks of farmers about their nodes."""
-OFFLINE_AFTER = 3 * HOUR
 _AVAILABILITY, _LOST = "node_availability", "node_lost"  # collections
 _NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
 _MOST_RESERVATIONS = 100
@@ -62,17 +61,10 @@ class NodeTasks:
 
     def _tasks_among(self, reader: Reader, stored: Iterable[tuple[Key, bytes]]) -> list[NodeTask]:
         """Return the tasks about some nodes, given their stored availability."""
-        now, polls = self._context.clock(), self._context.meters.polls
-        tasks, silent = [], {}
-        for key, body in stored:
-            node_id, node = str(key), _decode(body)
-            if node.waits:
-                tasks.append(NodeTask(node_id, APPROVE))
-            if 0 < node.seen <= now - OFFLINE_AFTER:  # it is stored once an hour; this process may know of a later poll
-                silence = polls.silence_of(node_id)
-                seen = node.seen if silence is None else max(node.seen, now - int(silence))
-                if seen <= now - OFFLINE_AFTER:
-                    silent[node_id] = seen
+        nodes, before = {str(key): _decode(body) for key, body in stored}, self._context.clock() - OFFLINE_AFTER
+        tasks = [NodeTask(node_id, APPROVE) for node_id, node in nodes.items() if node.waits]
+        suspects = [node_id for node_id, node in nodes.items() if 0 < node.seen < before]
+        silent = offline_nodes(self._context, suspects) if suspects else {}
         for node_id in sorted(silent.keys() - reader.get_documents(_LOST, silent).keys()):
             running = reader.find_ids(Filter(node_id=node_id, states=(NextAction.deploy,)))
             if reservations := tuple(islice(running, _MOST_RESERVATIONS)):

@@ -111,6 +111,7 @@ class ReservationsAttention(CallActor):
             number=len(rows),
             until=task.until,
             urgent=task.urgent_from <= now,
+            free=all(row.task.is_free for row in rows),
             silent=0 if task.is_of_person else silences.get(task.who, 0),
         )
 

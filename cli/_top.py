@@ -31,6 +31,7 @@ DOES = {
     "node_offline": "bring nodes back online",
 }
 """The actions by the call that performs them."""
+DOES_FREE = {"sign_farmer": "accept what is free", "sign_extend_paid": "accept a free extension"}
 SHOWN = 5  # how many reservations are listed for each actor
 SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 
@@ -50,7 +51,7 @@ def _first(things: Sequence[object], number: int) -> str:
 
 
 def _does(actor: Record) -> str:
-    words = DOES.get(actor.does, actor.does)
+    words = (DOES | DOES_FREE if getattr(actor, "free", False) else DOES).get(actor.does, actor.does)
     if nodes := _nodes(actor):
         return f"{words}: {_first([node_id[:SHORT_ID] for node_id in nodes], actor.number)}"
     return words

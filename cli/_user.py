@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 
 from typer import Argument, Option
 
-from ..errors import Conflict, InputError, PermissionDenied
+from ..errors import Conflict, InputError, NotFound, PermissionDenied
 from ..words import date
 from ._command import NoPassphrase, command
 from ._entries import refuse_nothing
@@ -67,12 +67,21 @@ def _add_with_own_key(session: Session, name: str, tid: int | None, *, no_passph
         return _add(session, name, tid, name)
     except (Conflict, InputError, PermissionDenied) as error:
         keyring.remove(name)
-        if isinstance(error, Conflict):  # the user is there, and the key was probably lost
+        if isinstance(error, Conflict) and _exists(session, name):  # the key was probably lost
             error.next_step = f"user edit {quote(name)} --key NEW"
         raise
     finally:
         if path.exists():  # also after an error that leaves open whether the user was added
             session.note(f"The new key {name} is in {path}; keep a copy of it.")
+
+
+def _exists(session: Session, name: str) -> bool:
+    """Return whether a user has a name, rather than one that looks like it. True if a server does not tell."""
+    try:
+        session.manager.phonebook.find(name)
+    except (NotFound, PermissionDenied) as error:
+        return isinstance(error, PermissionDenied)
+    return True
 
 
 @command("user list")

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from ..actors import Access
 from ..bcdb import Transaction
 from ..errors import InputError, NotFound, PermissionDenied
-from ..models.documents import UserEntry
 from ..schema import brief, shown
 from ._calls import EntryCall
 from ._wishes import KINDS, WISHES, Wishes, address_for, is_same_mail, put_wishes
@@ -86,7 +85,7 @@ class UsersSetNotifications(_NotificationCall):
             if wrong := [each for each in about or () if each not in KINDS]:
                 raise InputError(f"must be out of {', '.join(KINDS)}, not {shown(wrong[0])}", path="about")
             address = address_for(services[service], address or user.email)
-        is_entered = self._is_operator or (self._is_by_operator(user) and is_same_mail(address, user.email))
+        is_entered = self._is_operator
 
         def change(transaction: Transaction) -> Wishes:
             self._phonebook.users.existing(transaction, tid)
@@ -99,10 +98,6 @@ class UsersSetNotifications(_NotificationCall):
             return wishes
 
         return self._write(change, self._reply)
-
-    def _is_by_operator(self, user: UserEntry) -> bool:
-        """Return whether the operator added a user, whose entry nobody has changed since."""
-        return not user.signature and not self._phonebook.counter(user.id)
 
 
 def _moved(before: Wishes, service: str, address: str, now: int, *, agreed: bool) -> Wishes:

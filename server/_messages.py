@@ -1,15 +1,15 @@
 """The texts of notifications."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from decimal import Decimal
 from typing import NamedTuple
 from urllib.parse import quote
 
-from ..actors import Context
-from ..actors.reservations_attention import APPROVE, NodeTask
+from ..actors import APPROVE, Context, NodeTask, payments_for
 from ..directory import Wishes
-from ..rules import PURPOSE_OF, Case, Task
+from ..rules import PURPOSE_OF, Case, Payment, PaymentState, Task, is_free, refunds_of
 from ..schema import brief
-from ..web import TASK_WORDS, sign_path
+from ..web import FREE_TASK_WORDS, TASK_WORDS, sign_path
 from ..words import count, date
 from ._news import DECLINED, DELETED, EXPIRED, LOST, NOT_EXTENDED, RUNS
 from ._sent import News
@@ -20,7 +20,7 @@ _NEWS = {
     DELETED: "{who} deleted it",
     LOST: "One of its nodes is lost, with the data on it",
     DECLINED: "The farmer declined it",
-    EXPIRED: "It was not signed and paid in time",
+    EXPIRED: "It was not signed and {paid} in time",
     NOT_EXTENDED: "The later end was declined",
 }
 
@@ -29,18 +29,56 @@ class Part(NamedTuple):
     """One thing in a message."""
 
     title: str
-    details: Sequence[str]
+    facts: Sequence[str]  # lines without any text that a user wrote
     path: str  # of its page in the dashboard
+    details: Sequence[str] = ()  # lines with names, accounts or reasons
     waits: bool = True  # whether the reader has to act
 
 
-def task_part(case: Case, task: Task) -> Part:
+def task_part(context: Context, case: Case, task: Task) -> Part:
     """Return what a person has to do about a reservation."""
-    number, purpose = case.reservation.id, PURPOSE_OF.get(task.does)
-    words = TASK_WORDS[task.does][1].format(customer="the customer", farmers="the farmers")
-    details = [f"Deadline: {date(task.until)}"] * bool(task.until)
-    path = sign_path(number, purpose, task.who) if purpose else f"/reservations/{number}"
-    return Part(f"Order {number}: {words}", details, path)
+    number, purpose, tid = case.reservation.id, PURPOSE_OF.get(task.does), int(task.who)
+    words = (FREE_TASK_WORDS if task.is_free else TASK_WORDS)[task.does][1]
+    details = list[str]()
+    if task.does in ("pay", "sign_farmer", "sign_extend_paid"):
+        due = [each for each in payments_for(context, case) if each.state is PaymentState.due]
+        details += _payments(context, (each for each in due if task.does == "pay" or each.farmer_tid == tid))
+    elif task.does in ("refund", "payment_returned"):
+        details += _refunds(context, case, tid if task.does == "refund" else 0)
+    if task.does in ("sign_extend", "sign_extend_paid"):
+        details.append(f"New end: {date(case.terms.requests[-1].until)}")
+    title = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
+    path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"
+    return Part(title, [f"Deadline: {date(task.until)}"] * bool(task.until), path, details)
+
+
+def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
+    """Yield the lines that say how to make some payments."""
+    for each in payments:
+        yield f"Amount: {_amount(each, each.amount)}, to {brief(context.name_of(each.farmer_tid))}"
+        yield f"Account: {brief(each.account, 1000) or 'the farm names none'}"
+        yield f"Reference: {each.reference}"
+
+
+def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
+    """Yield the lines that say what a farmer has to return; with 0, what all farmers have to."""
+    reasons = {(each.farmer_tid, each.number): each.reason for each in refunds_of(case)}
+    for each in _owed(case, payments_for(context, case)):
+        if farmer_tid in (0, each.farmer_tid):
+            yield f"Amount: {_amount(each, each.owed)}, from {brief(context.name_of(each.farmer_tid))}"
+            yield from [f"It was paid to the account: {brief(each.account, 1000)}"] * bool(each.account)
+            yield f"Reference: {each.reference}"
+            yield f"Reason: {brief(reasons[each.farmer_tid, each.number])}"
+
+
+def _owed(case: Case, payments: Iterable[Payment]) -> list[Payment]:
+    """Return the payments of which something has to be returned."""
+    keys = {(each.farmer_tid, each.number) for each in refunds_of(case)}
+    return [each for each in payments if (each.farmer_tid, each.number) in keys and Decimal(each.owed or 1)]
+
+
+def _amount(payment: Payment, amount: str) -> str:
+    return f"{amount} {payment.currency}" if amount else "as agreed"
 
 
 def node_part(context: Context, task: NodeTask) -> Part:
@@ -49,27 +87,54 @@ def node_part(context: Context, task: NodeTask) -> Part:
     path = f"/nodes/{quote(task.node_id, safe='')}"
     if task.does == APPROVE:
         return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], path)
-    details = [f"Last poll: {date(task.seen)}", f"It should run {count(len(task.reservations), 'order')}."]
-    return Part(f"Node {name}: It is offline", details, path)
+    facts = [f"Last poll: {date(task.seen)}", f"It should run {count(len(task.reservations), 'order')}."]
+    return Part(f"Node {name}: It is offline", facts, path)
 
 
-def news_part(news: News) -> Part:
-    """Return what happened to a reservation, for its customer."""
-    words = _NEWS[news.kind].format(who="Its co-signers" if news.who.isdigit() else "The operator")
-    return Part(f"Order {news.reservation_id}: {words}", [], f"/reservations/{news.reservation_id}", waits=False)
+def news_part(context: Context, case: Case, news: News) -> Part:
+    """Return what happened to a reservation, and to the money of its customer."""
+    payments, costs = payments_for(context, case), not all(is_free(case, farmer) for farmer in case.farmers or (0,))
+    who, paid = "Its signers" if news.who.isdigit() else "The operator", "paid" if costs else "accepted"
+    facts = [f"It runs until {date(case.ends)}."] * (news.kind in (RUNS, NOT_EXTENDED) and case.ends > 0)
+    details = list[str]()
+    if news.kind in (DECLINED, NOT_EXTENDED):
+        reasons = [each.reason for each in case.terms.declined if str(each.tid) == news.who]
+        details += [f"The farmer's reason: {brief(reason)}" for reason in reasons[-1:] if reason]
+    if news.kind != RUNS:
+        facts += _money_after(case, payments, news.kind) if costs else ["It cost nothing."]
+        details += _refunds(context, case, 0)
+    if credit := [each for each in payments if each.state is PaymentState.credit and Decimal(each.amount or 1)]:
+        details += ["The farmer trusts you, and has not confirmed this payment yet:", *_payments(context, credit)]
+    title = f"Order {news.reservation_id}: {_NEWS[news.kind].format(who=who, paid=paid)}"
+    return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=False)
+
+
+def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator[str]:
+    """Yield what the end of a reservation, or of a part of it, means for the money of its customer."""
+    paid, owed = [each for each in payments if each.state is PaymentState.paid], _owed(case, payments)
+    for each in owed:
+        amount = _amount(each, each.owed) if each.owed else "the price of the time that did not run"
+        yield f"The farmer owes you {amount} for {each.reference}."
+    for each in paid:
+        if Decimal(each.forfeited or 0):
+            yield f"{_amount(each, each.forfeited)} of {each.reference} are not paid back, as your signers deleted it."
+    if kind == NOT_EXTENDED or not any(each.state is not PaymentState.due for each in payments):
+        yield "If you have paid for it, ask the farmer to confirm that: it is then owed to you."
+    elif not owed and not any(Decimal(each.forfeited or 0) for each in paid):
+        yield "Nothing has to be paid back."
 
 
 def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     """Return the title and the text of a message. ``url`` is that of the dashboard."""
     base, more = url.rstrip("/"), len(parts) - _MOST_PARTS
-    texts = ["\n".join((each.title, *each.details, base + each.path)) for each in parts[:_MOST_PARTS]]
+    texts = ["\n".join((each.title, *each.facts, *each.details, base + each.path)) for each in parts[:_MOST_PARTS]]
     texts += [f"and {more} more\n{base}/"] * (more > 0)
     several = f"{len(parts)} things {'wait for you' if all(each.waits for each in parts) else 'that you should know'}"
     return parts[0].title if len(parts) == 1 else several, "\n\n".join(texts)
 
 
 def request_of(parts: Sequence[Part], url: str, grid: str, tid: int, wish: Wishes) -> tuple[str, str]:
-    """Return a message that asks an address to agree, after the titles of some parts.
+    """Return a message that asks an address to agree, after the facts of some parts.
 
     It has no text that a user wrote, so nobody can send words of their own to a stranger.
     """

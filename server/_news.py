@@ -107,6 +107,6 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
             return DECLINED if entry.to_state == NextAction.invalid.name else NOT_EXTENDED
         case "sign_delete" if ends and entry.who != str(customer_tid):
             return DELETED
-        case "deadline" if entry.to_state == NextAction.invalid.name:
+        case _ if not entry.who and entry.to_state == NextAction.invalid.name:
             return EXPIRED
     return ""

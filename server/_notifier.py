@@ -11,8 +11,7 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ..actors import POLL_SILENCE, Context, RateLimit, Tasks, current_tasks, payments_of
-from ..actors.reservations_attention import OFFLINE, NodeTask, NodeTasks
+from ..actors import OFFLINE, POLL_SILENCE, Context, NodeTask, NodeTasks, RateLimit, current_tasks, payments_of
 from ..bcdb import Reader, Transaction
 from ..directory import WISHES, Wishes, wishes_in
 from ..errors import WorkloadManagerError
@@ -44,6 +43,7 @@ _CLAIM = 300  # seconds in which no other server sends to the same person; longe
 _RETRY, _MOST_DOUBLED = 60, 6  # seconds after the first failure, and how often they double
 _FEW = 5  # more things at once come in one message
 _LAST = 2  # seconds for the messages that are being sent when the server stops
+_ANSWERS = ("sign_extend", "sign_extend_paid")
 
 _KIND_OF = {"look": "fails", OFFLINE: "fails", "end": "ends"}
 """What the wishes of users call the tasks; all others wait for the user."""
@@ -61,10 +61,29 @@ def _wants(wish: Wishes, does: str) -> bool:
     return _KIND_OF.get(does, "waits") in wish.about
 
 
-def _topics_of(tasks: Tasks, tid: int, wish: Wishes) -> set[Topic]:
-    """Return what somebody wants to know of the current tasks."""
-    wanted = filter(partial(_wants, wish), TASK_WORDS)
-    return {(row.reservation_id, does) for does in wanted for row in tasks.by_actor.get((str(tid), does), ())}
+def _topic(reservation_id: int, does: str, requests: int) -> Topic:
+    """Return the topic of a task. A request for a later end that replaces another one is a new topic."""
+    return reservation_id, f"{does} {requests}" if requests > 1 and does in (*_ANSWERS, "pay") else does
+
+
+def _topics_of(context: Context, wishes: Mapping[int, Wishes]) -> dict[int, set[Topic]]:
+    """Return what each person with a confirmed address wants to know of the current tasks."""
+    with current_tasks(context) as tasks:
+        found = {
+            tid: {
+                (row.reservation_id, does)
+                for does in filter(partial(_wants, wish), TASK_WORDS)
+                for row in tasks.by_actor.get((str(tid), does), ())
+            }
+            for tid, wish in wishes.items()
+            if wish.confirmed
+        }
+        asked = {row.reservation_id for (_, does), rows in tasks.by_actor.items() if does in _ANSWERS for row in rows}
+    with context.store.read() as reader:
+        records = reader.get_each(sorted(asked & {number for topics in found.values() for number, _ in topics}))
+        cases = filter(None, map(context.documents.readable, records))
+        requests = {case.reservation.id: len(case.terms.requests) for case in cases}
+    return {tid: {_topic(*each, requests.get(each[0], 0)) for each in topics} for tid, topics in found.items()}
 
 
 def _endings(told: Sent) -> list[News]:
@@ -127,8 +146,7 @@ class Notifier(pykka.ThreadingActor):
 
     def _find_due(self, wishes: Mapping[int, Wishes], now: int) -> dict[int, _Due]:
         """Return the people who can get a message now, and for whom something has changed."""
-        with current_tasks(self._context) as tasks:  # first, as it applies the deadlines that have passed
-            topics = {tid: _topics_of(tasks, tid, wish) for tid, wish in wishes.items() if wish.confirmed}
+        topics = _topics_of(self._context, wishes)  # first, as it applies the deadlines that have passed
         note_news(self._context, wishes)
         with self._context.store.read() as reader:
             sent = {
@@ -186,6 +204,8 @@ class Notifier(pykka.ThreadingActor):
         known = frozenset(each for each in told.topics if each[0] not in due.reservation_ids or each in current)
         worded = {each: self._word(each) for each in told.news}
         stale = [each for each, part in worded.items() if part is None]
+        # News say what is paid back, which is then no message of its own.
+        known |= current.keys() & {(each.reservation_id, "payment_returned") for each in told.news if each.kind != RUNS}
         things: list[tuple[Topic | News, Part]] = [(each, part) for each, part in worded.items() if part]
         things += [(topic, current[topic]) for topic in sorted(current.keys() - known)]
         chosen = dict(things if len(things) > _FEW else things[:1])
@@ -205,7 +225,9 @@ class Notifier(pykka.ThreadingActor):
             tasks = tasks_of(case, now=now)
             for task in (*tasks, *payments_of(tasks, case.reservation.customer_tid)):
                 if task.who == str(tid) and task.does in TASK_WORDS and _wants(wish, task.does):
-                    current[case.reservation.id, task.does] = task_part(case, task)
+                    current[_topic(case.reservation.id, task.does, len(case.terms.requests))] = task_part(
+                        context, case, task
+                    )
         return current
 
     def _word(self, news: News) -> Part | None:
@@ -215,7 +237,7 @@ class Notifier(pykka.ThreadingActor):
         case = record and self._context.documents.readable(record)
         if not case or (news.kind == RUNS and case.state is not NextAction.deploy):
             return None
-        return news_part(news)
+        return news_part(self._context, case, news)
 
     def _deliver(
         self,

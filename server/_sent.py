@@ -14,7 +14,7 @@ from ..words import DAY, HOUR
 SENT, _ADDRESSES = "notification_sent", "notification_address"  # collections
 
 Topic: TypeAlias = tuple[int, str]
-"""A reservation and a task of somebody. For a node, it is 0 and the task with the node's id after a space."""
+"""A reservation and a task of somebody. A node has 0; its id follows the task, as the number of a request can."""
 
 
 class News(NamedTuple):

@@ -1,6 +1,7 @@
 """Who has to act, so that reservations move on."""
 
 import pytest
+from support.money import disks, set_prices
 from world import EXPIRED, GUEST, HOST, NOW, OPERATOR, World, node, user
 
 import workloadmanager
@@ -220,10 +221,9 @@ def about_nodes(world, **arguments):
 
 
 def poll(world, machine):
-    """Let a node poll, and forget it as a server does that starts anew."""
+    """Let a node poll, and wait until that is stored."""
     world.call("workloads_list", node_id=machine.node_id)
     world.manager.store.write(lambda _: None)
-    world.manager._runtime.context.meters.polls.forget(machine.node_id)
 
 
 def test_a_farmer_is_named_while_her_nodes_wait_for_approval(world):
@@ -243,9 +243,9 @@ def test_a_farmer_is_named_when_a_node_that_runs_something_has_not_polled_for_th
     world.bring("deploy", world.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **in_days(1)))
     poll(world, world.north)
     poll(world, world.south)
-    world.clock.now += 3 * 3600 - 1
+    world.clock.now += 3 * 3600
     assert about_nodes(world) == []
-    world.clock.now += 2
+    world.clock.now += 1
     assert about_nodes(world) == [("frank.3bot", "node_offline", [world.north.node_id], [one.id])]
     (actor,) = world.call("reservations_attention", who=str(world.frank.tid)).actors
     assert (actor.urgent, actor.silent, actor.number) == (True, 3 * 3600 + 1, 1)
@@ -264,3 +264,12 @@ def test_a_large_grid_reads_all_nodes_only_every_few_seconds(world):
     assert (len(about_nodes(world)), about_nodes(world, who=str(world.frank.tid))) == (1, [])
     world.clock.now += 5
     assert about_nodes(world) == []
+
+
+def test_a_farmer_only_accepts_while_all_that_waits_for_her_is_free(world):
+    set_prices(world, hru=0)
+    for data, free in ((world.order(), True), (disks(world, {world.named: 1}), False)):
+        world.bring("pay", data)
+        assert [(each.does, each.free) for each in world.call("reservations_attention").actors] == [
+            ("sign_farmer", free)
+        ]

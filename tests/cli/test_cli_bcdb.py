@@ -54,7 +54,7 @@ def test_a_backup_is_made_and_restored(cli, deployed):
     assert (document["folder"], document["verified"], document["last_id"]) == ("small", False, 1)
     assert "use bcdb restore for a backup" in cli("bcdb", "import", "small", "--store", "new").err
     restored = cli("bcdb", "restore", "small", "--store", "new", "--json").document
-    assert restored == {"store": "new", "reservations": 1, "last_id": 1, "documents": 8}
+    assert restored == {"store": "new", "backup": "small", "reservations": 1, "last_id": 1, "documents": 8}
     assert (deployed / "new" / "data.mdb").stat().st_mode & 0o777 == 0o600
 
 

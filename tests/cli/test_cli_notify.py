@@ -3,6 +3,8 @@
 import pytest
 from receivers import serving_hooks, serving_mail
 
+import workloadmanager
+
 CONFIGURATION = """
 [web]
 url = "https://grid.example"
@@ -75,3 +77,10 @@ def test_a_server_tells_a_user_once_also_after_a_restart(cli, registered, serve,
     assert cli("user", "notify", "carol", "--stop", *at).out.startswith("carol gets no messages.")
     assert service.stop() == 0
     assert not any("Traceback" in line or "WARNING" in line for line in service.lines())
+
+
+def test_attention_names_the_nodes_that_a_farmer_has_to_approve(cli, deployed):
+    with workloadmanager.start(deployed / "store") as manager:
+        (node,) = manager.directory.list_nodes()
+        manager.directory.approve_node(node.node_id, approved=False)
+    assert f"approve nodes: {node.node_id[:12]}" in cli("attention").out

@@ -75,7 +75,8 @@ def test_a_farmer_is_told_once_of_a_payment_with_a_link_to_the_page(grid, mail):
     recipients, subject, text = mail.next()
     assert (recipients, subject) == (["frank+grid@example.org"], f"Order {order.id}: {PAID}")
     link = f"{GRID}/reservations/{order.id}/sign?purpose=farmer&as={grid.frank.tid}"
-    assert text.splitlines() == [subject, "Deadline: 2027-01-15 08:10 UTC", link]
+    payment = ["Amount: as agreed, to frank.3bot", "Account: the farm names none", f"Reference: order {order.id}"]
+    assert text.splitlines() == [subject, "Deadline: 2027-01-15 08:10 UTC", *payment, link]
     look(notifier)
     look(grid.notifier(mail=mail.url))
 
