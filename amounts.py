@@ -4,6 +4,7 @@ import re
 from calendar import month_name
 from collections.abc import Callable
 from datetime import UTC, datetime
+from decimal import Decimal
 from fractions import Fraction
 from math import ceil
 from typing import TypeVar
@@ -47,6 +48,22 @@ _TRUTHS = {"true": True, "yes": True, "y": True, "on": True, "false": False, "no
 _CORES = re.compile(r"(?P<cores>[0-9]{0,6}[.,][0-9]{1,9}|[0-9]{1,6})|(?P<millicores>[0-9]{1,9})m")
 _INTERVAL = re.compile(r"([0-9]{1,10}(?:\.[0-9]{1,9})?)\s*([a-zµ]+)\s*")
 _SHORT_UNITS: dict[str, float] = {"us": 1e-6, "µs": 1e-6, "ms": 1e-3, **_UNITS}
+_CURRENCY = r"([A-Za-z]{3,5}|€)?"
+_MONEY = re.compile(rf"{_CURRENCY}\s*([0-9]{{1,15}}(?:[.,][0-9]{{3}})*?)(?:([.,])([0-9]{{1,9}}|-))?\s*{_CURRENCY}")
+
+
+def money_in(text: str, digits: int, *, path: str = "") -> tuple[Decimal, str]:
+    """Return an amount and its currency, which can be empty: ``12.50``, ``EUR 12,5``, ``1,250.00 eur``.
+
+    ``digits`` is how many decimals the currency has. Unless these are three or more, ``1.250`` has thousands.
+    """
+    found = _MONEY.fullmatch(_GROUPS.sub("", text.strip()))
+    if found is None or (found[1] and found[5]):
+        raise InputError(f'"{printable(text)}" is not an amount; examples: 12.50, "12.50 EUR"', path=path)
+    whole, fraction = re.sub("[.,]", "", found[2]), (found[4] or "").strip("-")
+    has_thousands = len(fraction) == _GROUP > digits and int(whole) and set(found[2]) <= {*"0123456789", found[3]}
+    amount = Decimal(f"{whole}{fraction}" if has_thousands else f"{whole}.{fraction or 0}")
+    return amount, (found[1] or found[5] or "").upper().replace("€", "EUR")
 
 
 def truth_in(text: str) -> bool | None:

@@ -30,7 +30,7 @@ def remove_ended_access(session: Session, shown: Record = None) -> None:
     for path, text, public_key in access_files(session):
         with suppress(WorkloadManagerError, OSError):  # as for a reservation of another grid: the file stays
             mark = _MARK.search(text)
-            made_for = session.manager.reservation_get(reservation_id=int(mark[1])) if mark else None
+            made_for: Record = session.manager.reservation_get(reservation_id=int(mark[1])) if mark else None
             if mark and made_for.epoch == int(mark[2]) and _is_over_with(session, made_for, public_key):
                 _remove(session, path, made_for)
             elif shown is not None and _is_over_with(session, shown, public_key):

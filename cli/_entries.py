@@ -74,9 +74,9 @@ def sign_reservation(
     return call(reservation_id=reservation.id, signature=signature, **given)
 
 
-def counted_signatures(reply: Record) -> str:
-    """Return how many have signed, as ``1 of 2 signed, missing 7``."""
-    missing = f", missing {', '.join(map(str, reply.missing))}" if reply.missing else ""
+def counted_signatures(session: Session, reply: Record) -> str:
+    """Return how many have signed, as ``1 of 2 signed, missing bob``."""
+    missing = f", missing {', '.join(map(session.name_of, reply.missing))}" if reply.missing else ""
     return f"{len(reply.signed)} of {reply.needed} signed{missing}"
 
 

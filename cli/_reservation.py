@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from enum import StrEnum
-from operator import itemgetter
+from functools import partial
 from shlex import quote
+from types import SimpleNamespace
 from typing import Annotated, Any
 
 from typer import Argument, Option
@@ -15,14 +16,27 @@ from ..errors import InputError, WorkloadManagerError, printable
 from . import _reservation_new  # noqa: F401 - it declares a command
 from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command, naming_option
+from ._confirming import Amount, Expected, Extension, check_order, naming
 from ._ended_access import marked, remove_ended_access
 from ._entries import counted_signatures, sign_reservation, signer_of, silences, when
 from ._lazy import drafts, rules, schema, signing
+from ._money import (
+    after_deletion,
+    end_of,
+    payments_in,
+    payments_table,
+    say_costs,
+    say_end,
+    say_how_to_pay,
+    summary_of,
+    told,
+)
 from ._options import say_options
 from ._order import read_order
-from ._reservation_running import State, costs, say_costs, say_how_to_pay, say_warnings, told, wait_until_running
+from ._preview import preview
+from ._reservation_running import State, answer_request, say_warnings, wait_until_running, what_happened, who_did
 from ._session import Session
-from ._text import COLUMNS, Column, Record, is_in, minute, table
+from ._text import COLUMNS, Column, Look, Record, is_in, minute, table
 
 Purpose = StrEnum("Purpose", ["customer", "provision", "delete", "farmer", "extend", "extend-paid", "decline"])
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
@@ -82,12 +96,12 @@ def register(
     is_new, reply = earlier != registered.id, None
     remarks = [*order.remarks] if is_new else []
     if dry_run and is_new:
-        session.result(_with_remarks(registered, remarks), lambda: _preview(session, registered, order.prices))
+        session.result(_with_remarks(registered, remarks), lambda: preview(session, registered, order.prices))
         say_options(session, registered, remarks)
         with suppress(InputError):  # earlier servers do not tell them yet
-            say_warnings(
-                session, manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
-            )
+            foreseen = manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
+            say_costs(session, [] if order.prices else payments_in(foreseen))
+            say_warnings(session, foreseen)
         session.note("Nothing is stored.")
     else:
         if is_new and order.access:
@@ -116,7 +130,7 @@ def _show_and_sign(
     reply = _read_again(session, registered.id)
     say_options(session, registered, remarks)
     say_warnings(session, reply)
-    say_costs(session, reply, Purpose.customer)
+    say_costs(session, [each for each in payments_in(reply) if not each.number])
     if key is not None and not registered.customer_signature:
         sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
         registered = session.manager.reservation_get(reservation_id=registered.id)
@@ -139,15 +153,19 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
         return
     session.result(reply.reservation)
     if history:
-        session.show(table(COLUMNS["tfgrid.workloads.reservation.history.entry.1"], reply.history))
+        texts: dict[str, Callable[[Any], str]] = {"what": what_happened, "who": partial(who_did, session)}
+        columns = COLUMNS["tfgrid.workloads.reservation.history.entry.1"]
+        session.show(table([each._replace(text=texts.get(each.title, each.text)) for each in columns], reply.history))
+    if payments := payments_in(reply):
+        session.show(payments_table(session, payments))
     say_options(session, reply.reservation)
     has_names = any(each.name for each in reply.status.workloads)
     session.show(table([each for each in WORKLOADS if has_names or each.title != "name"], reply.status.workloads))
     session.note(_state_of(reply.reservation, reply))
+    say_end(session, reply)
     say_warnings(session, reply)
     say_how_to_reach(session, reply)
-    say_costs(session, reply, Purpose.customer)
-    say_costs(session, reply, Purpose.extend)
+    say_costs(session, [each for each in payments if each.number and each.state == "due"], "The added time")
     say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
     session.next_step(_next_signature(session, reply))
@@ -176,18 +194,12 @@ def list_reservations(
         filters["farm_id"] = drafts.farm_of(manager, farm)
     reply = manager.reservation_list(state=[str(each) for each in state or ()], status=True, **filters)
     found = reply.reservations
-    statuses = {each.id: status for each, status in zip(found, reply.statuses, strict=True)}
-
-    def end(reservation: Record) -> str:
-        """Return the end that counts, which can be later than the ordered one. Earlier servers do not tell it."""
-        return minute(statuses[reservation.id].ends or reservation.data_reservation.expiration_reservation)
-
-    columns = [
-        each._replace(text=end) if each.title == "expires (UTC)" else each._replace(folds=False)
-        for each in COLUMNS["tfgrid.workloads.reservation.1"]
-    ]
-    columns.append(Column("status", lambda each: statuses[each.id].summary, folds=True))
-    document = {"reservations": [_with_status(each, statuses[each.id]) for each in found]}
+    replies = {
+        each.id: SimpleNamespace(reservation=each, status=status)
+        for each, status in zip(found, reply.statuses, strict=True)
+    }
+    columns = _columns(session, replies)
+    document = {"reservations": [_with_status(each, replies[each.id].status) for each in found]}
     is_filtered = state or any(value for name, value in filters.items() if name != "limit")
     empty = "There is no such reservation." if is_filtered else "There are no reservations yet."
     then = "reservation list" if is_filtered else "reservation new order.yaml"
@@ -197,86 +209,98 @@ def list_reservations(
     remove_ended_access(session)
 
 
-@command("reservation sign", "provision 12 --key alice", "farmer 12 --key bob --tid bob")
-def sign(session: Session, purpose: Signs, reservation: ReservationId, *, key: Key, tid: Signer = "") -> None:
-    """Sign a reservation, as its customer, a co-signer or a farmer."""
+def _columns(session: Session, replies: Mapping[int, Record]) -> list[Column]:
+    """Return the columns of a list, given each reservation with its status by id. CSV always has the payments."""
+    columns = [
+        each._replace(text=lambda row: minute(end_of(replies[row.id])))
+        if each.title == "expires (UTC)"
+        else each._replace(folds=False)
+        for each in COLUMNS["tfgrid.workloads.reservation.1"]
+    ]
+    status = Column("status", lambda row: replies[row.id].status.summary, folds=True)
+    money = Column("payments", lambda row: summary_of(payments_in(replies[row.id])))
+    if "as_csv" in session.obj:
+        return [*columns, status, money]
+    return [*columns, *[money] * any(money.text(each.reservation) for each in replies.values()), status]
+
+
+@command("reservation sign", "provision 12 --key alice", "farmer 12 --key bob --amount 12.50")
+def sign(
+    session: Session,
+    purpose: Signs,
+    reservation: ReservationId,
+    *,
+    key: Key,
+    tid: Signer = "",
+    until: Annotated[str, Option(metavar="DATE", help="Sign only if this is the end, as 2027-03-01 (UTC).")] = "",
+    amount: Amount = "",
+    extension: Extension = 0,
+) -> None:
+    """Sign a reservation, as its customer, a co-signer or a farmer.
+
+    It first shows what the signature confirms. If the customer has replaced a request for a later end, you are asked,
+    or give --until or --amount, which have to match.
+    """
+    expected, manager = Expected(until, amount, extension), session.manager
+    if any(expected) and purpose in (Purpose.delete, Purpose.decline):
+        raise InputError(f"a signature for {purpose} has no price: leave out --until, --amount and --extension")
     signer, pair = signer_of(session, key, tid)
-    wanted = session.manager.reservation_get(reservation_id=reservation)
+    wanted = manager.reservation_get(reservation_id=reservation)
     if purpose is Purpose.customer and signer != wanted.customer_tid:
-        message = f"the customer of reservation {reservation} is {wanted.customer_tid}, not {signer}"
-        raise InputError(f"{message}; sign with the customer's key", path="--tid")
-    before = _read_again(session, reservation)
-    if purpose in (Purpose.customer, Purpose.provision, Purpose.farmer):
+        message = f"the customer of reservation {reservation} is {session.name_of(wanted.customer_tid)}"
+        raise InputError(f"{message}, not {session.name_of(signer)}; sign with the customer's key", path="--tid")
+    if purpose.startswith("extend"):
+        before = manager.reservation_get(reservation_id=reservation, history=True, status=True)
+        reply = answer_request(session, before, purpose, (signer, pair), expected)
+    else:
+        _show_what_is_signed(session, wanted, purpose, signer, expected)
+        reply = sign_reservation(manager, wanted, purpose, signer, pair)
+    session.said(reply, f"{counted_signatures(session, reply)}; reservation {reservation} {is_in(reply.next_action)}.")
+    after = _read_again(session, reservation)
+    say_end(session, after)
+    say_how_to_pay(session, after)
+    then = f"watch {reservation} --until running" if reply.next_action == "deploy" else f"get {reservation}"
+    session.next_step(_next_signature(session, after) or f"reservation {then}")
+
+
+def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, signer: int, expected: Expected) -> None:
+    """Show what a signature of the order itself means, and refuse it if the signer expects something else."""
+    if any(expected):
+        before = session.manager.reservation_get(reservation_id=wanted.id, status=True)
+    else:
+        before = _read_again(session, wanted.id)
+    is_for_order = purpose in (Purpose.customer, Purpose.provision, Purpose.farmer)
+    if is_for_order:
         say_options(session, wanted)
     say_warnings(session, before)
-    say_costs(session, before, purpose, signer)
-    reply = sign_reservation(session.manager, wanted, purpose, signer, pair)
-    session.said(reply, f"{counted_signatures(reply)}; reservation {reservation} {is_in(reply.next_action)}.")
-    then = f"watch {reservation} --until running" if reply.next_action == "deploy" else f"get {reservation}"
-    session.next_step(_next_signature(session, _read_again(session, reservation)) or f"reservation {then}")
+    if before and is_for_order:
+        check_order(session, before, signer, expected, as_farmer=purpose is Purpose.farmer)
+    for sentence in after_deletion(session, before, "signers") if purpose is Purpose.delete else ():
+        session.note(sentence, Look.WARNING)
 
 
 @command("reservation delete", "12 --key alice", "12 --yes")
 def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", yes: Yes = False) -> None:
     """Delete a reservation: with --key as one of its signers, without it as the operator.
 
-    Its nodes then delete the workloads. At a server, the operator has to log in.
+    Its nodes then delete the workloads. At a server, the operator has to log in. If the operator deletes it, the
+    farmers owe the price of the rest of its time; if its signers do, the time that has begun is not paid back.
     """
     if key:
         sign(session, Purpose.delete, reservation, key=key)
         return
     if not yes:
-        status = session.manager.reservation_get(reservation_id=reservation, status=True).status
-        about = "; ".join([status.summary, *status.warnings])
+        before = session.manager.reservation_get(reservation_id=reservation, status=True)
+        about = "; ".join([before.status.summary, *before.status.warnings])
         message = f"this ends reservation {reservation} for everybody who uses it ({about}): confirm with --yes"
-        raise InputError(message, path="--yes")
+        error = InputError(message, path="--yes")
+        for sentence in after_deletion(session, before, "operator"):
+            error.add_note(sentence)
+        raise error
+    for sentence in after_deletion(session, _read_again(session, reservation), "operator"):
+        session.note(sentence, Look.WARNING)
     reply = session.ask_as_person("sign_delete", reservation_id=reservation)
     session.said(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
-
-
-def _preview(session: Session, reservation: Record, prices: list[dict[str, Any]]) -> str:
-    """Return a table of what each node would get, and sentences with the costs and the signers."""
-    directory, phonebook = session.manager.directory, session.manager.phonebook
-    data, rows, owners = reservation.data_reservation, list[tuple[str, str, str]](), dict[str, int]()
-    for found in rules.workloads_of(data, rules.options_of(reservation.json)):
-        kind, workload = found.kind.name, found.workload
-        name = f" ({found.options.name})" if found.options and found.options.name else ""
-        for place, node_id in enumerate(found.node_ids):
-            part = workload.network_resources[place] if kind == "network" else workload
-            gets = _capacity(found) if kind == "container" else GETS[kind](part)
-            rows.append((node_id, f"{kind} {workload.workload_id}{name}", gets))
-            with suppress(WorkloadManagerError):  # the directory may not tell it
-                owners[node_id] = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
-    known = rules.KnownEntries(farmers={node_id: tid for node_id, tid in owners.items() if tid})
-    case = rules.Case(reservation, rules.farmers_of(data, known, rules.Settings(unknown_nodes="declared")))
-
-    def signers(purpose: rules.Purpose) -> str:
-        return ", ".join(f"{phonebook.get(tid).name} ({tid})" for tid in rules.signers_of(case, purpose))
-
-    needed = rules.quorum(case, rules.Purpose.provision).needed if data.signing_request_provision.signers else 0
-    co_signers = f"by {needed} of {signers(rules.Purpose.provision)}; " if needed else ""
-    columns = [Column(title, itemgetter(place)) for place, title in enumerate(("node", "workload", "gets"))]
-    total = costs((each["amount"], each["currency"], each["farm"]) for each in prices)
-    price = f"It costs {total}.\n" if total else ""
-    return (
-        f"{table(columns, sorted(rows))}\n{price}"
-        f"It has to be signed by its customer, {signers(rules.Purpose.customer)}; "
-        f"{co_signers}by the farmers of its nodes, {signers(rules.Purpose.farmer)}."
-    )
-
-
-def _capacity(container: rules.Found) -> str:
-    ((_, room),) = rules.rooms_of([container])
-    return f"{room.cpu:,} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory"
-
-
-GETS: Mapping[str, Callable[[Any], str]] = {
-    "network": lambda subnet: f"the subnet {subnet.iprange}",
-    "volume": lambda volume: f"{volume.size} GiB {volume.type}",
-    "zdb": lambda zdb: f"{zdb.size} GiB {str(zdb.disk_type).upper()}",
-    "kubernetes": lambda machine: f"a machine of size {machine.size}",
-}
-"""What a node gets for the other kinds of workloads."""
 
 
 def _next_signature(session: Session, reply: Record) -> str:
@@ -289,7 +313,8 @@ def _next_signature(session: Session, reply: Record) -> str:
         with suppress(WorkloadManagerError):
             own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
     purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")
-    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own or 'KEY')}"
+    end = f" {naming(reply.status.asked)}" if purpose.startswith("extend") else ""  # so it signs what is shown now
+    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own or 'KEY')}{end}"
 
 
 def _with_status(reservation: Record, status: Record) -> dict[str, Any]:

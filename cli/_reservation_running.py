@@ -1,6 +1,9 @@
 """``workloadmanager reservation watch``, ``extend``, ``decline`` and ``returned``: what happens after an order."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from time import monotonic, sleep, time
 from typing import Annotated, cast
@@ -12,9 +15,11 @@ from ..errors import Conflict, InputError, Unavailable, printable
 from ..words import as_sentence
 from ._access import say_how_to_reach
 from ._command import Key, ReservationId, Signer, Timeout, command
+from ._confirming import Amount, Expected, Extension, checked_request
 from ._ended_access import remove_ended_access
 from ._entries import counted_signatures, sign_reservation, signer_of
-from ._lazy import drafts, rules
+from ._lazy import drafts, rules, signing
+from ._money import cost_of, say_end, say_how_to_pay, summary_of, told
 from ._session import Session
 from ._text import Look, Record, is_in, paint, time_text
 
@@ -25,48 +30,26 @@ Goal = StrEnum("Goal", ["running", "create", "sign", "pay", "deploy", "delete", 
 RUNNING = Goal("running")
 
 UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
-
-
-def costs(prices: Iterable[tuple[str, str, int]]) -> str:
-    """Return prices in words, given the amount, the currency and the farm of each."""
-    return " and ".join(f"{amount} {currency} at farm {farm_id}" for amount, currency, farm_id in prices)
-
-
-def told(reply: Record, name: str) -> Record:
-    """Return a list in the status of a reply. It is empty without a reply, or if an earlier server does not tell it."""
-    return getattr(reply.status, name) if reply else ()
-
-
-def say_costs(session: Session, reply: Record, purpose: str, signer: int = 0) -> None:
-    """Say what a signature for a purpose costs; to a farmer, which payment it confirms."""
-    is_later, is_farmer = purpose.startswith("extend"), purpose in ("farmer", "extend-paid")
-    prices = told(reply, "added" if is_later else "prices")
-    asked = [each for each in prices if not is_farmer or each.farmer_tid == signer]
-    if asked and purpose not in ("delete", "decline"):
-        what = "This confirms the payment of" if is_farmer else "The added time costs" if is_later else "It costs"
-        session.note(f"{what} {costs((each.amount, each.currency, each.farm_id) for each in asked)}.")
-
-
-def say_how_to_pay(session: Session, reply: Record) -> None:
-    """Say how to pay each farmer who waits for money, and who has to return some. Without a reply, say nothing."""
-    waiting = {(each.does, each.who) for each in told(reply, "tasks")}
-    for call, name in (("sign_farmer", "prices"), ("sign_extend_paid", "added")):
-        for each in told(reply, name):
-            if (call, str(each.farmer_tid)) in waiting:
-                account = each.account or f"the farmer of farm {each.farm_id}"
-                session.note(f'Pay {each.amount} {each.currency} to {account}, and write "{each.reference}" beside it.')
-    refunds = told(reply, "refunds")
-    for farmer in dict.fromkeys(each.farmer_tid for each in refunds):
-        own = [each for each in refunds if each.farmer_tid == farmer]
-        amounts, reasons = " and ".join(each.amount or "a payment" for each in own), {each.reason: 0 for each in own}
-        session.note(f"Threebot {farmer} has to return {amounts}: {'; '.join(reasons)}.")
-        session.next_step(f"reservation returned {reply.reservation.id} --from {farmer}")
+LATER = "The later end, as 2027-03-01 (UTC). Others than the customer sign only if it is this one."
 
 
 def say_warnings(session: Session, reply: Record) -> None:
     """Say what can cost a reservation data or end it early, and what it asks for in vain."""
     for warning in told(reply, "warnings"):
-        session.note(as_sentence(warning), Look.WARNING)
+        named = re.sub("^threebot ([0-9]+)", lambda found: f"the farmer {session.name_of(int(found[1]))}", warning)
+        session.note(as_sentence(named), Look.WARNING)
+
+
+def who_did(session: Session, entry: Record) -> str:
+    """Return who made a change in the history: a user by name."""
+    is_user = entry.who.isdecimal() and entry.call not in ("set_workload_result", "workload_deleted")
+    return session.name_of(int(entry.who)) if is_user else str(entry.who)
+
+
+def what_happened(entry: Record) -> str:
+    """Return the call of a change in the history, with the reason if a rule made it."""
+    reason = {**rules.ACCEPTED, "hold_released": "unpaid, it holds no room, names or ports any more"}.get(entry.call)
+    return f"{entry.call} ({reason})" if reason else str(entry.call)
 
 
 def label_of(workload: Record) -> str:
@@ -79,54 +62,86 @@ Reason = Annotated[str, Option(metavar="TEXT", help="Why, for the customer.")]
 Farmer = Annotated[str, Option("--from", metavar="TID|NAME", help="The farmer who returned the money.")]
 
 
-@command("reservation extend", "7 --for 30d --key alice", "7 --until 2027-03-01 --key alice", "7 --key fred")
+@command(
+    "reservation extend",
+    "7 --for 30d --key alice",
+    "7 --until 2027-03-01 --key alice",
+    "7 --key fred --amount 12.50",
+    "7 --key fred --extension 1",
+)
 def extend(
     session: Session,
     reservation: ReservationId,
     *,
     key: Key,
-    until: Annotated[str, Option(metavar="DATE", help="The later end, as 2027-03-01 (UTC).")] = "",
+    until: Annotated[str, Option(metavar="DATE", help=LATER)] = "",
     added: Annotated[str, Option("--for", metavar="TIME", help="How much longer it runs, as 30d.")] = "",
+    amount: Amount = "",
+    extension: Extension = 0,
     tid: Signer = "",
 ) -> None:
     """Ask for a later end of a running reservation, as its customer.
 
-    Without --for and --until, co-signers agree to the later end that the customer asks for, and farmers confirm that it
-    is paid.
+    Co-signers agree to the later end that the customer asks for, and farmers confirm that it is paid. If the customer
+    has replaced the request, they are asked, or give --until or --amount, which have to match.
     """
     signer, pair = signer_of(session, key, tid)
-    manager = session.manager
-    reply = manager.reservation_get(reservation_id=reservation, status=True)
+    reply = session.manager.reservation_get(reservation_id=reservation, history=True, status=True)
     order, status = reply.reservation, reply.status
-    waiting = {each.does for each in status.tasks if each.does.startswith("sign_extend")}
-    end = _wanted_end(until, added, status)
-    if end and signer != order.customer_tid:
-        raise InputError(f"only the customer, threebot {order.customer_tid}, can ask for another end", path="--tid")
-    if not end and not waiting:
-        raise InputError("nobody asked for a later end yet; give --for or --until to do so", path="--until")
-    purpose = "extend" if end or "sign_extend" in waiting else "extend-paid"
-    if end:
-        reply = manager.reservation_get(reservation_id=reservation, status=True, until=end)
-    say_costs(session, reply, purpose, signer)
-    say_warnings(session, reply)
-    is_new = end and not (waiting and end == status.asked)  # asking for the same again adds nothing
-    number = status.requests + bool(is_new)
-    answer = sign_reservation(manager, order, purpose, signer, pair, number=number, until=end)
-    now = manager.reservation_get(reservation_id=reservation, status=True)
+    waiting = {(each.does, each.who) for each in status.tasks if each.does.startswith("sign_extend")}
+    if signer == order.customer_tid and (until or added):
+        if amount or extension:
+            raise InputError("use --until or --for to ask for an end, or --amount or --extension to confirm a payment")
+        answer = _ask_for_end(session, reply, pair, _wanted_end(until, added, status), is_waiting=bool(waiting))
+    elif added:
+        message = f"only the customer, {session.name_of(order.customer_tid)}, can ask for another end"
+        raise InputError(f"{message}; name the end that you expect with --until", path="--for")
+    else:
+        own = [each for each in status.payments if each.farmer_tid == signer and each.number]
+        is_on_credit = any(each.state == "credit" for each in own)
+        if not (waiting or is_on_credit or until or amount or extension):
+            raise InputError("nobody asked for a later end yet; give --for or --until to do so", path="--until")
+        is_farmer = any(each.farmer_tid == signer for each in status.payments)
+        agrees = ("sign_extend", str(signer)) in waiting or ("sign_extend" in dict(waiting) and not is_farmer)
+        purpose = "extend" if agrees and not extension else "extend-paid"
+        answer = answer_request(session, reply, purpose, (signer, pair), Expected(until, amount, extension))
+    now = session.manager.reservation_get(reservation_id=reservation, status=True)
     ends, asked = now.status.ends, now.status.asked
-    later = f", and its customer asks for {time_text(asked)}" if asked > ends else ""
-    session.said(
-        answer, f"{counted_signatures(answer)}; reservation {reservation} runs until {time_text(ends)}{later}."
-    )
+    state = f"runs until {time_text(ends)}" if ends else is_in(now.reservation.next_action)
+    later = f", and its customer asks for {time_text(asked)}" if 0 < ends < asked else ""
+    session.said(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
     say_how_to_pay(session, now)
     session.next_step(f"reservation get {reservation}")
 
 
+def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *, is_waiting: bool) -> Record:
+    """Sign a request for an end as the customer, after saying what it costs. The same request again adds nothing."""
+    order, status = reply.reservation, reply.status
+    foreseen = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
+    if price := cost_of(foreseen.status.added):
+        session.note(f"The added time costs {price}.")
+    elif end > status.ends and summary_of(status.payments) == "free":
+        session.note("The added time is free.")
+    say_warnings(session, foreseen)
+    number = status.requests + (not (is_waiting and end == status.asked))
+    return sign_reservation(session.manager, order, "extend", order.customer_tid, key, number=number, until=end)
+
+
+def answer_request(
+    session: Session, reply: Record, purpose: str, signer: tuple[int, signing.Key], expected: Expected
+) -> Record:
+    """Sign the request for a later end that a co-signer or a farmer is shown, even if it is replaced meanwhile."""
+    asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose == "extend-paid")
+    say_warnings(session, reply)
+    order = reply.reservation
+    return sign_reservation(session.manager, order, purpose, *signer, number=asked.number, until=asked.until)
+
+
 def _wanted_end(until: str, added: str, status: Record) -> int:
-    """Return the end that the options ask for, in seconds since 1970; 0 without options."""
+    """Return the end that the options ask for, in seconds since 1970."""
     if until and added:
         raise InputError("use --until or --for, but not both")
-    end = (moment_in(until) if until else duration_in(added)) if until or added else 0
+    end = moment_in(until) if until else duration_in(added)
     if end is None:
         option, example = ("--until", "2027-03-01") if until else ("--for", "30d")
         raise InputError(f'"{printable(until or added)}" is not clear; write it as {example}', path=option)
@@ -163,7 +178,7 @@ def watch(
     before = list[str]()
     for reply in _follow(session, reservation, wanted, timeout=timeout, every=every):
         for entry in () if session.as_json else reply.history[seen:]:
-            session.show(_happened(entry))
+            session.show(_happened(session, entry))
         progress = [] if session.as_json else _progress_of(reply)
         for line in (each for each in progress if each not in before):
             session.show(f"{paint(Look.DIM, time_text(int(time())))}  {printable(line)}")
@@ -172,6 +187,8 @@ def watch(
         session.result(reply.reservation)
     elif str(reply.reservation.next_action) not in wanted:
         _say_that_it_runs(session, reply)
+    elif hasattr(reply, "status"):
+        say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
 
 
@@ -195,6 +212,7 @@ def _progress_of(reply: Record) -> list[str]:
 
 def _say_that_it_runs(session: Session, reply: Record) -> None:
     session.note(f"Reservation {reply.reservation.id} runs.")
+    say_end(session, reply)
     say_warnings(session, reply)
     say_how_to_reach(session, reply)
 
@@ -245,8 +263,8 @@ def _failure(reservation_id: int, failed: Sequence[Record], *, in_one_line: bool
     return error
 
 
-def _happened(entry: Record) -> str:
+def _happened(session: Session, entry: Record) -> str:
     before = f"{entry.from_state} → " if entry.from_state and entry.from_state != entry.to_state else ""
-    who = f" by {printable(entry.who)}" if entry.who else ""
+    who = f" by {printable(who_did(session, entry))}" if entry.who else ""
     state = paint(Look.NAME, f"{before}{entry.to_state}")
-    return f"{paint(Look.DIM, time_text(entry.epoch))}  {state}  {printable(entry.call)}{who}"
+    return f"{paint(Look.DIM, time_text(entry.epoch))}  {state}  {printable(what_happened(entry))}{who}"

@@ -218,6 +218,15 @@ class Session(typer.Context):
         self.result(document, (lambda: table(columns, rows, width=width)) if rows else empty)
         self.next_step("" if rows else next_step)
 
+    def name_of(self, tid: int) -> str:
+        """Return the name of a user, or ``threebot 3`` if the manager does not tell it. Each is looked up once."""
+        names: dict[int, str] = self.obj.setdefault("names", {})
+        if tid not in names:
+            names[tid] = f"threebot {tid}"
+            with suppress(WorkloadManagerError):  # the user is removed, or a server hides her from strangers
+                names[tid] = self.manager.phonebook.get(tid).name
+        return names[tid]
+
     def _with_names(self, column: Column, rows: Sequence[Any]) -> Column:
         """Return a column with names instead of ids, as far as the manager tells them: one query for all rows."""
         names = dict[str, str]()

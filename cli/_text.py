@@ -27,7 +27,7 @@ GAP = "  "
 NARROWEST = 10
 NOT_SET = 2**31 - 1  # the value of an unset number in the models, as in `workloadmanager.schema`, which is slow to load
 STYLED = re.compile(r"\x1b\[[0-9;]*m")
-FORMULA = re.compile(r"^(?=[=+@-])")
+FORMULA = re.compile(r"^(?=[=+@-])(?!-[0-9]+(?:\.[0-9]+)?\Z)")  # a negative number is none
 ASCII = str.maketrans("╭╮╰╯─│✓✗→", "++++-|+x>")
 UNSET: tuple[object, ...] = (None, "", [], {}, b"", NOT_SET)
 SIGNATURES = frozenset({"customer_signature", "signature"})

@@ -93,8 +93,9 @@ def routes():
         described = json.load(connection.getresponse())
     for path, methods in described["paths"].items():
         for method, operation in methods.items():
-            given = (each["name"] + "!" * each.get("required", False) for each in operation.get("parameters", ()))
-            yield f"{method.upper()} {path}", " ".join(given)
+            named = [each for each in operation.get("parameters", ()) if each["in"] != "path"]
+            given = (each["name"] + "!" * each.get("required", False) for each in named)
+            yield f"{method.upper()} {re.sub(r'{.*?}', '*', path)}", " ".join(given)
 
 
 def released():

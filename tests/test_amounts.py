@@ -1,8 +1,11 @@
-"""Durations as people write them."""
+"""Durations and money as people write them."""
+
+from decimal import Decimal
 
 import pytest
 
-from workloadmanager.amounts import duration_in, seconds_in
+from workloadmanager.amounts import duration_in, money_in, seconds_in
+from workloadmanager.errors import InputError
 
 
 @pytest.mark.parametrize(
@@ -23,3 +26,28 @@ def test_a_single_letter_has_no_plural(text, seconds):
 
 def test_short_intervals_take_milliseconds():
     assert (seconds_in("3 ms"), seconds_in("3 mins")) == (0.003, 180)
+
+
+@pytest.mark.parametrize(
+    ("text", "digits", "amount", "currency"),
+    [
+        ("12.50", 2, "12.5", ""),
+        (" eur 12,5 ", 2, "12.5", "EUR"),
+        ("12,- €", 2, "12", "EUR"),
+        ("1,250.00USD", 2, "1250", "USD"),
+        ("1.250,75", 2, "1250.75", ""),
+        ("1'250.75 CHF", 2, "1250.75", "CHF"),
+        ("1,250,000", 0, "1250000", ""),
+        ("1.250", 2, "1250", ""),
+        ("1.250", 3, "1.25", ""),
+        ("0.500", 2, "0.5", ""),
+    ],
+)
+def test_money_is_read_as_bank_statements_have_it(text, digits, amount, currency):
+    assert money_in(text, digits) == (Decimal(amount), currency)
+
+
+@pytest.mark.parametrize("text", ["", "-3", "1.2.3", "EUR 3 USD", "three"])
+def test_what_is_no_amount_is_refused(text):
+    with pytest.raises(InputError):
+        money_in(text, 2)

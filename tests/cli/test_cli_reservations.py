@@ -104,8 +104,8 @@ def test_a_person_reads_names_and_what_is_missing(cli):
     assert lines[0] == "reservation 1"
     assert "  next_action         deploy" in lines
     assert [line.split()[2:] for line in lines if "sign_provision" in line] == [
-        ["sign_provision", "2", "sign", "sign"],
-        ["sign_provision", "3", "sign", "pay"],
+        ["sign_provision", "bob", "sign", "sign"],
+        ["sign_provision", "carol", "sign", "pay"],
     ]
     assert next(line.split() for line in lines if "pending" in line)[::2] == ["1-1", "pending"]
     assert lines[-1] == "Reservation 1 is in deploy: 0 of 1 ok, 1 pending."
@@ -118,7 +118,7 @@ def test_a_person_reads_names_and_what_is_missing(cli):
 def test_a_signature_tells_who_is_missing(cli):
     sign = ("reservation", "sign", "provision", "1", "--key")
     assert cli(*sign, "bob").out.splitlines() == [
-        "1 of 2 signed, missing 3; reservation 1 is in sign.",
+        "1 of 2 signed, missing carol; reservation 1 is in sign.",
         "Next: workloadmanager reservation sign provision 1 --key carol",
     ]
     assert cli(*sign, "bob", "--tid", "carol", "--json").error["kind"] == "permission"
@@ -130,7 +130,7 @@ def test_a_signature_tells_who_is_missing(cli):
         "missing": [],
     }
     finished = cli("reservation", "sign", "customer", "1", "--key", "bob")
-    assert "the customer of reservation 1 is 1, not 2" in finished.err
+    assert "the customer of reservation 1 is alice, not bob" in finished.err
     cli("user", "add", "bob again", "--key", "bob")
     assert "share this key" in cli(*sign, "bob").err
 
@@ -177,7 +177,7 @@ def test_a_watch_sees_what_another_process_does(cli, registered):
         process.stdout.readline()
         for name in ("bob", "carol"):
             cli("reservation", "sign", "provision", "1", "--key", name)
-        assert process.stdout.read().splitlines()[-1].endswith("sign → pay  sign_provision by 3")
+        assert process.stdout.read().splitlines()[-1].endswith("sign → pay  sign_provision by carol")
     assert process.returncode == 0
 
 

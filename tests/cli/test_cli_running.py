@@ -19,7 +19,7 @@ def test_a_running_order_ends_later_once_everybody_agreed(cli, status):
     first = status()["ends"]
     for _ in range(2):
         asked = cli("reservation", "extend", "1", "--for", "10 days", "--key", "alice").out
-        assert "0 of 2 signed, missing 2, 3; reservation 1 runs until" in asked
+        assert "0 of 2 signed, missing bob, carol; reservation 1 runs until" in asked
         assert "and its customer asks for" in asked
     for name in ("bob", "carol"):
         cli("reservation", "extend", "1", "--key", name)
@@ -40,7 +40,7 @@ def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
     ("line", "words"),
     [
         ("--key bob", "nobody asked for a later end yet; give --for or --until to do so"),
-        ("--key bob --for 30d", "only the customer, threebot 1, can ask for another end"),
+        ("--key bob --for 30d", "only the customer, alice, can ask for another end"),
         ("--key alice --for soon", '"soon" is not clear; write it as 30d'),
         ("--key alice --for 1d --until 2035-01-01", "use --until or --for, but not both"),
         ("--key alice --until 2020-01-01", "cannot end earlier; delete it instead"),
@@ -60,8 +60,8 @@ def test_a_declined_order_says_why_and_who_has_to_return_money(cli):
     assert "was declined by farmer (no disks left)" in cli("reservation", "get", "1").out
     cli("reservation", "sign", "farmer", "1", "--key", "farmer")
     shown = cli("reservation", "get", "1").out
-    assert "Threebot 4 has to return a payment: it was paid too late.\n" in shown
-    assert "Next: workloadmanager reservation returned 1 --from 4" in shown
+    assert "The farmer farmer has to return a payment: it was paid too late.\n" in shown
+    assert "Next: workloadmanager reservation returned 1 --from farmer" in shown
     assert cli("reservation", "returned", "1", "--from", "farmer").out.startswith("The money is back from farmer")
     assert "has no payment that threebot 2 has to return" in cli("reservation", "returned", "1", "--from", "bob").err
 
@@ -72,7 +72,7 @@ def test_the_customer_reads_why_a_later_end_was_declined_until_the_next_request(
     for name in ("bob", "carol"):
         cli("reservation", "extend", "1", "--key", name)
     cli("reservation", "decline", "1", "--key", "farmer", "--reason", "closing down")
-    assert "Threebot 4 declined the later end (closing down).\n" in cli("reservation", "get", "1").out
+    assert "The farmer farmer declined the later end (closing down).\n" in cli("reservation", "get", "1").out
     cli("reservation", "extend", "1", "--for", "5 days", "--key", "alice")
     assert status()["warnings"] == []
 
@@ -93,7 +93,7 @@ def test_a_node_that_burned_down_is_given_up_and_its_payments_are_returned(cli, 
     refused = cli("node", "remove", NODE.node_id)
     assert f"if its machine is gone for good: workloadmanager node remove {NODE.node_id} --lost" in refused.err
     assert cli("node", "remove", NODE.node_id, "--lost").out.splitlines()[1:] == ["Next: workloadmanager attention"]
-    advice = "a node was given up.\nNext: workloadmanager reservation returned 1 --from 4"
+    advice = "a node was given up.\nNext: workloadmanager reservation returned 1 --from farmer"
     assert advice in cli("reservation", "get", "1").out
     assert cli("reservation", "returned", "1", "--from", "farmer").status == 0
     assert status()["refunds"] == []

@@ -1,0 +1,59 @@
+"""What ``reservation register --dry-run`` shows: what each node would get, the price, and who has to sign."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from operator import itemgetter
+from typing import Any
+
+from ..errors import WorkloadManagerError
+from ._lazy import rules
+from ._money import costs
+from ._session import Session
+from ._text import Column, Record, table
+
+
+def preview(session: Session, reservation: Record, prices: list[dict[str, Any]]) -> str:
+    """Return a table of what each node would get, and sentences with the costs and the signers."""
+    directory, phonebook = session.manager.directory, session.manager.phonebook
+    data, rows, owners = reservation.data_reservation, list[tuple[str, str, str]](), dict[str, int]()
+    for found in rules.workloads_of(data, rules.options_of(reservation.json)):
+        kind, workload = found.kind.name, found.workload
+        name = f" ({found.options.name})" if found.options and found.options.name else ""
+        for place, node_id in enumerate(found.node_ids):
+            part = workload.network_resources[place] if kind == "network" else workload
+            gets = _capacity(found) if kind == "container" else GETS[kind](part)
+            rows.append((node_id, f"{kind} {workload.workload_id}{name}", gets))
+            with suppress(WorkloadManagerError):  # the directory may not tell it
+                owners[node_id] = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
+    known = rules.KnownEntries(farmers={node_id: tid for node_id, tid in owners.items() if tid})
+    case = rules.Case(reservation, rules.farmers_of(data, known, rules.Settings(unknown_nodes="declared")))
+
+    def signers(purpose: rules.Purpose) -> str:
+        return ", ".join(f"{phonebook.get(tid).name} ({tid})" for tid in rules.signers_of(case, purpose))
+
+    needed = rules.quorum(case, rules.Purpose.provision).needed if data.signing_request_provision.signers else 0
+    co_signers = f"by {needed} of {signers(rules.Purpose.provision)}; " if needed else ""
+    columns = [Column(title, itemgetter(place)) for place, title in enumerate(("node", "workload", "gets"))]
+    total = costs((each["amount"], each["currency"], each["farm"]) for each in prices)
+    price = f"It costs {total}.\n" if total else ""
+    return (
+        f"{table(columns, sorted(rows))}\n{price}"
+        f"It has to be signed by its customer, {signers(rules.Purpose.customer)}; "
+        f"{co_signers}by the farmers of its nodes, {signers(rules.Purpose.farmer)}."
+    )
+
+
+def _capacity(container: rules.Found) -> str:
+    ((_, room),) = rules.rooms_of([container])
+    return f"{room.cpu:,} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory"
+
+
+GETS: Mapping[str, Callable[[Any], str]] = {
+    "network": lambda subnet: f"the subnet {subnet.iprange}",
+    "volume": lambda volume: f"{volume.size} GiB {volume.type}",
+    "zdb": lambda zdb: f"{zdb.size} GiB {str(zdb.disk_type).upper()}",
+    "kubernetes": lambda machine: f"a machine of size {machine.size}",
+}
+"""What a node gets for the other kinds of workloads."""
