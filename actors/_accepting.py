@@ -25,11 +25,12 @@ def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
 def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
     """Let the rules of the farmers for whom a stored reservation waits accept it. Return it as it is afterwards."""
     for farmer, number in rules.awaited_farmers(case) if known.accept_rules else ():
-        acceptance = _acceptance(context, transaction, case, known, (farmer, number), cause.now)
+        acceptance = _acceptance(context, transaction, case, known, (farmer, number), cause.deadline_time)
         if acceptance is not None:
             by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
+            event = rules.Accepted(rules.with_fields(acceptance, epoch=cause.now))
             with suppress(Conflict):  # its hold was released, and something that it needs is taken
-                case = change_one(context, case.reservation.id, rules.Accepted(acceptance), by_rule, transaction)
+                case = change_one(context, case.reservation.id, event, by_rule, transaction)
     return case
 
 
@@ -44,7 +45,7 @@ def with_accepted(context: Context, case: Case) -> Case:
     with reading(context, rooms=True) as reader:
         for farmer in farmers:
             awaited = farmer, len(case.terms.requests)
-            if acceptance := _acceptance(context, reader, case, known, awaited, context.clock()):
+            if acceptance := _acceptance(context, reader, case, known, awaited, context.deadline_time()):
                 case = rules.with_acceptance(case, acceptance)
     return case
 

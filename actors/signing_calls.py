@@ -321,4 +321,5 @@ class PaymentReturned(_CustomerCall):
     """
 
     def payment_returned(self, *, reservation_id: int, tid: int) -> Future[object]:
-        return self._decide(self._context.documents.case(self._record(reservation_id)), rules.PaymentReturned(tid))
+        event = rules.PaymentReturned(tid, self._context.clock())
+        return self._decide(self._context.documents.case(self._record(reservation_id)), event)

@@ -55,7 +55,9 @@ def acceptance_of(
     distrusting = [rule for rule in own if case.reservation.customer_tid not in rule.customers]
     if not distrusting:
         return Acceptance(farmer, number, _TRUSTED, now)
-    if any(each.farmer_tid == farmer for each in case.terms.prices) or not all(each.everybody for each in distrusting):
+    has_price = any(each.farmer_tid == farmer for each in case.terms.prices)
+    is_agreed_elsewhere = number > 0 and farmer not in case.terms.free
+    if has_price or is_agreed_elsewhere or not all(each.everybody for each in distrusting):
         return None
     accepted = [each for each in others() if any((one.tid, one.rule) == (farmer, _FREE) for one in each.terms.accepted)]
     room, end = NOTHING, case.terms.requests[-1].until if number else case.first_end

@@ -90,6 +90,7 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     repaid: tuple[Repayment, ...] = ()
     holds_until: int = 0  # when it stops holding room, names and ports if it is unpaid; 0 for never
     is_released: bool = False  # whether that has happened
+    lag: int = 0  # the seconds by which deadlines were behind ``priced``, as the clock was doubted
 
 
 Document = TypeVar("Document")

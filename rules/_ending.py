@@ -20,7 +20,12 @@ def give_up(case: Case, event: events.NodeLost, now: int) -> Step:
 def take_back(case: Case, event: events.NodeFound, _now: int) -> Step:
     """Wait for the node again."""
     lost = {node_id: since for node_id, since in case.terms.lost.items() if node_id != event.node_id}
-    return Step(case.agreed_on(lost=lost))
+    requests, dropped, own = case.terms.requests, case.terms.dropped, case.nodes_of(case.owner_of(event.node_id))
+    if requests and event.node_id not in dropped and own <= {*requests[-1].without}:
+        # Its farmer was not asked for the later end, and is now: it must not cost nothing.
+        without = tuple([each for each in requests[-1].without if each != event.node_id])
+        requests = (*requests[:-1], with_fields(requests[-1], without=without))
+    return Step(case.agreed_on(lost=lost, requests=requests))
 
 
 def stop(case: Case, farmers: list[int], now: int) -> Step:

@@ -96,6 +96,7 @@ class PaymentReturned(Event, frozen=True):
 
     name = "payment_returned"
     farmer_tid: int
+    epoch: int = 0  # when, by the clock; deadlines can be behind it
 
 
 class NodeLost(Event, frozen=True):

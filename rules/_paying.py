@@ -57,9 +57,12 @@ def hold_ends(case: Case, _event: object, now: int) -> bool:
 # Effects
 
 
-def run_all(case: Case, _event: object, now: int) -> Step:
+def run_all(case: Case, event: events.FarmerSigned | events.Accepted, now: int) -> Step:
     """Queue every workload; if it has a price and waited for over an hour, its end moves by that time."""
     terms = case.terms
+    if terms.lag:  # deadlines are still behind the clock by so much, unless it was confirmed meanwhile
+        clock = event.acceptance.epoch if isinstance(event, events.Accepted) else event.entry.epoch
+        now = max(now, min(now + terms.lag, clock))
     if terms.prices and (waited := now - (terms.priced or case.reservation.epoch)) > MAX_WAIT:
         case = case.agreed_on(delay=waited)
     return Step(case, enqueue=tuple([each.row for each in case.placements]))
@@ -94,7 +97,7 @@ def keep_reason(case: Case, event: events.Answered, _now: int) -> Step:
 def note_return(case: Case, event: events.PaymentReturned, now: int) -> Step:
     """Keep the amounts; everything at the farmer's lost nodes is deleted."""
     farmer = event.farmer_tid
-    after = case.agreed_on(repaid=(*case.terms.repaid, *repayments_of(case, farmer, now)))
+    after = case.agreed_on(repaid=(*case.terms.repaid, *repayments_of(case, farmer, event.epoch or now)))
     is_running = case.state is NextAction.deploy and farmer in case.running_farmers()
     return drop_lost_nodes(after, farmer, now) if is_running else Step(after)
 

@@ -214,10 +214,12 @@ def _parts(case: Case, bill: _Bill, now: int) -> _Parts:
     if period.void:
         return _Parts(0, 0, 0, amount - settled, settled, (period.void,))
     owed = forfeited = remaining = Fraction(0)
+    now = 0 if case.state < NextAction.deploy else now  # nothing runs while it waits
     for node_id, rate in sorted(bill.rates.items()):
         cut, reason = _cut(case, period, node_id)
         cut = min(max(cut, period.begins), period.ends)
-        remaining += Fraction(rate) * (cut - min(max(now, period.begins), cut))
+        if period.farmer not in case.terms.stopped and node_id not in case.lost_nodes():
+            remaining += Fraction(rate) * (cut - min(max(now, period.begins), cut))
         if not reason:
             forfeited += Fraction(rate) * (period.ends - cut)
         elif cut < period.ends:

@@ -140,3 +140,11 @@ def test_pages_can_foresee_what_a_rule_will_accept(own):
         case = context.documents.case(reader.get(one.id))
     assert [each.tid for each in with_accepted(context, case).terms.accepted] == [own.frank.tid]
     assert len(own.get(one).history) == 1
+
+
+def test_everybody_does_not_extend_an_order_whose_price_was_agreed_elsewhere(own):
+    one = order(own)
+    own.sign(one, "farmer", own.frank)
+    accept(own, everybody=True)
+    own.answer("extend", one, own.alice, until=own.status(one).ends + DAY)
+    assert states(own, one) == [("paid", ""), ("due", "")]

@@ -132,6 +132,21 @@ def test_a_node_that_is_lost_after_the_request_changes_the_refund_and_not_the_pr
     assert books(own, running)[1] == {"remaining": "10.00", "owed": "20.00"}
 
 
+def test_an_extension_has_a_price_at_a_farmer_whose_only_node_comes_back(own, west):
+    running = own.bring("deploy", disks(own, {west: 100, own.south: 1}))
+    lose(own, west)
+    own.extend(running, own.status(running).ends + 30 * DAY)
+    own.call("workloads_list", caller=node(west))
+    assert [each.amount for each in own.status(running).added] == ["10.00"]
+
+
+def test_nothing_of_a_payment_runs_while_the_order_waits_for_another_farmer(own, west):
+    waiting = own.bring("pay", disks(own, {west: 100, own.south: 1}))
+    own.sign(waiting, "farmer", own.frank)
+    after(own, 5)
+    assert books(own, waiting)[0] == {"remaining": "10.00"}
+
+
 def test_an_order_with_only_lost_nodes_cannot_be_extended(own, running, west):
     lose(own, west)
     lose(own, own.north)
