@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
+from decimal import Decimal
 from operator import itemgetter
 from typing import Any
 
@@ -88,15 +89,16 @@ def person_page(visit: Visit) -> Facts:
 
 
 def _earnings(visit: Visit, tid: int, farms: Mapping[int, str]) -> Iterator[Facts]:
-    """Yield what the first farms of a farmer earned this month. Only she sees it."""
+    """Yield what the first farms of a farmer that have prices earned this month. Only she sees it."""
     first = datetime.fromtimestamp(visit.now, UTC).replace(day=1, hour=0, minute=0, second=0)
     for farm_id in list(farms)[:_MOST_FARMS] if tid == visit.caller.tid else ():
-        if currency := visit.call("farms_terms", farm_id=farm_id).currency:
+        terms = visit.call("farms_terms", farm_id=farm_id)
+        if terms.currency and any(Decimal(getattr(terms, name) or 0) for name in ("cru", "mru", "hru", "sru")):
             months = visit.call("farms_earnings", farm_id=farm_id, since=int(first.timestamp()), limit=1).months
             this = [each for each in months if each.month == f"{first:%Y-%m}"]
             yield {
                 "farm": isolated(farms[farm_id]),
-                "earned": " and ".join(f"{each.earned} {each.currency}" for each in this) or f"0 {currency}",
+                "earned": " and ".join(f"{each.earned} {each.currency}" for each in this) or "nothing",
                 "command": visit.farmers_command(f"farm earnings {farm_id}", tid),
             }
 
@@ -144,7 +146,11 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: AN
             "is_urgent": number in visit.urgent,
             "icon": icon,
             "does": does.format(**names),
-            "price": "free" if purpose and (is_free or costs_nothing(case)) else price if actor.does != "look" else "",
+            "price": "(free)"
+            if purpose and (is_free or costs_nothing(case))
+            else price
+            if actor.does != "look"
+            else "",
             "due": f"{'invalid' if case.state in SIGNING else 'ends'} in {visit.left(until)}" if until else "",
             "path": path,
             "button": button,

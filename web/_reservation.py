@@ -15,8 +15,9 @@ from ._output import framed, outputs_of
 from ._payments import payment_facts
 from ._reservations import Standing, can_extend, standing_of
 from ._site import LATER, PAYMENTS, Facts, Visit, sign_path
-from ._words import ACTS, STATES, contents_of, kinds_of, noun_of, title_of
+from ._words import ACTS, STATES, contents_of, image_of, in_a_line, kinds_of, noun_of, title_of
 
+_MOST_IMAGE = 60  # characters in the list of parts
 _MOST_ARCS = 3
 """With more nodes, the lines between them would be confusing."""
 
@@ -42,7 +43,7 @@ _TITLES = {
     Purpose.extend_paid: "Payment of the later end",
     Purpose.delete: "Deletion",
 }
-_FREE_TITLES = {Purpose.farmer: "Acceptance", Purpose.extend_paid: "Acceptance of the later end"}
+_UNPAID_TITLES = {Purpose.farmer: "Acceptance", Purpose.extend_paid: "Acceptance of the later end"}
 
 
 class Item(NamedTuple):
@@ -117,7 +118,7 @@ def reservation_page(visit: Visit) -> Facts:
         "networks": [each.iprange for each in data.networks],
         "answers_at": rules.answers_at(data, reply.status.workloads),
         "warnings": [as_sentence(each) for each in reply.status.warnings],
-        "contents": _contents(case, reply.status.workloads) if sees_secrets(visit.caller, case) else {},
+        **_contents(visit, case, reply.status.workloads),
         "outputs": outputs,
         "frames": framed(visit, case, outputs),
         "has_guests": bool(rules.guests_of(data)),
@@ -134,14 +135,18 @@ def reservation_page(visit: Visit) -> Facts:
     }
 
 
-def _contents(case: Case, statuses: Iterable[WorkloadStatus]) -> dict[str, list[tuple[str, str]]]:
-    """Return what each container runs, by its id."""
-    digests, contents = {each.workload_id: each.image_digest for each in statuses}, {}
-    for found in rules.workloads_of(case.reservation.data_reservation, case.options):
-        if found.kind is WorkloadKind.container:
-            gwid = rules.format_gwid(case.reservation.id, found.workload.workload_id)
-            contents[gwid] = contents_of(found, digests.get(gwid, ""))
-    return contents
+def _contents(visit: Visit, case: Case, statuses: Iterable[WorkloadStatus]) -> Facts:
+    """Return the image of each container and all that it runs, by its id. Only parties see them."""
+    digests = {each.workload_id: each.image_digest for each in statuses}
+    containers = {
+        rules.format_gwid(case.reservation.id, found.workload.workload_id): found
+        for found in rules.workloads_of(case.reservation.data_reservation, case.options)
+        if found.kind is WorkloadKind.container and sees_secrets(visit.caller, case)
+    }
+    return {
+        "images": {gwid: in_a_line(image_of(found), _MOST_IMAGE) for gwid, found in containers.items()},
+        "contents": {gwid: contents_of(found, digests.get(gwid, "")) for gwid, found in containers.items()},
+    }
 
 
 def _steps(visit: Visit, case: Case, history: Sequence[Any]) -> list[Facts]:
@@ -313,5 +318,6 @@ def _signing(visit: Visit, case: Case, ahead: Case, purpose: Purpose, history: S
         for tid in rules.signers_of(case, purpose)
     ]
     done = f"{min(len(counted.signed), counted.needed)} of {counted.needed}"
-    title = _FREE_TITLES.get(purpose, _TITLES[purpose]) if costs_nothing(ahead) else _TITLES[purpose]
+    is_unpaid = costs_nothing(ahead) or (by_rule and not counted.needed)
+    title = _UNPAID_TITLES.get(purpose, _TITLES[purpose]) if is_unpaid else _TITLES[purpose]
     return {"title": title, "counted": done if counted.needed or not by_rule else "", "signers": signers}

@@ -78,7 +78,7 @@ def sign_page(visit: Visit) -> Facts:
         "can_decline": purpose in PAYMENTS
         and not is_credit
         and tid in rules.can_sign(case, Purpose.decline, visit.deadline_time),
-        **visit.command(f"reservation {_command(reservation_id, purpose, until)} --key KEY", tid),
+        **visit.command(f"reservation {_command(visit, purpose, number, until)} --key KEY", tid),
     }
 
 
@@ -86,11 +86,15 @@ def _payments(visit: Visit, purpose: Purpose, tid: int, number: int) -> list[Pay
     return [each.state for each in payments_in(visit, visit.case, number if purpose in LATER else 0, tid)]
 
 
-def _command(reservation_id: int, purpose: Purpose, until: int) -> str:
-    """Return the words of the command that signs the same. It names the end, which the customer could replace."""
-    if purpose in LATER:
-        return f'extend {reservation_id} --until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
-    return f"sign {purpose} {reservation_id}"
+def _command(visit: Visit, purpose: Purpose, number: int, until: int) -> str:
+    """Return the words of the command that signs the same. It names the request, which the customer could replace."""
+    reservation_id, requests = visit.case.reservation.id, len(visit.case.terms.requests)
+    end = f'--until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
+    if purpose not in LATER:
+        return f"sign {purpose} {reservation_id}"
+    if number > requests:
+        return f"extend {reservation_id} {end}"
+    return f"sign {purpose} {reservation_id} {end if number == requests else f'--extension {number}'}"
 
 
 def _terms(visit: Visit, after: Case, purpose: Purpose, tid: int, number: int) -> Iterator[tuple[str, Iterable[str]]]:

@@ -67,6 +67,8 @@ def _time_of_order(visit: Visit, case: Case, payments: Sequence[Payment], end: i
 
 def otherwise(visit: Visit, case: Case) -> tuple[str, Iterable[str]]:
     """Return when a reservation ends if nobody deletes it."""
+    if case.state in SIGNING:
+        return "Otherwise", [f"it waits for its signatures until {date(rules.next_deadline(case))}"]
     return "Otherwise", [f"it ends {date(case.ends)}, in {visit.left(case.ends)}"]
 
 

@@ -16,6 +16,7 @@ PATHS += ("/reservations/4/extend?days=0x", "/reservations/7", "/reservations/7/
 PATHS += ("/reservations/1/sign?purpose=decline&as=5", "/nodes/node-1", "/people", "/account", "/health-checks")
 PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?again=1")
 PATHS += ("/reservations/4/sign?purpose=delete&as=2", "/reservations/4/extend?days=3")
+PATHS += ("/notifications/confirm?tid=1&token=0f",)
 PATHS += ("/order?image=nginx&size=1&room=1&machines=1&signer=&node=node-1",)
 
 

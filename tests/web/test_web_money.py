@@ -114,6 +114,7 @@ def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(own, read
         "order 1 extension 2",
     ]
     assert f"extend-paid 1 {own.frank.tid} 1 {NOW + 40 * DAY}" in confirms[1]
+    assert "reservation sign extend-paid 1 --extension 1" in confirms[1]
 
 
 def test_a_free_order_that_a_rule_will_accept_waits_only_for_its_co_signers(own, read, form):
@@ -151,7 +152,7 @@ def test_a_farmer_reads_that_a_request_was_replaced_and_signs_the_one_that_she_s
     assert "300 d more, until 2027-12-11 08:00 UTC Price 300.00 EUR" in page
     assert "Reference order 1 extension 2 Keep in mind alice.3bot asked for 2027-02-24 08:00 UTC before" in page
     assert f"extend-paid 1 {own.frank.tid} 2 {NOW + 330 * DAY}" in page
-    assert 'reservation extend 1 --until "2027-12-11 08:00:00"' in page
+    assert 'reservation sign extend-paid 1 --until "2027-12-11 08:00:00"' in page
 
 
 def test_who_deletes_reads_what_happens_to_the_money(own, read):

@@ -48,6 +48,7 @@ def test_the_page_of_an_order_shows_options_to_parties_and_names_to_everybody(ow
     made = own.register(data)
     page = look_alone(f"/reservations/{made.id}")
     assert [each for each in SHOWN if each not in page] == []
+    assert "container db nginx:1.27, 0.25 cores" in page, "the image is not folded away"
     for path in ("", f"/sign?purpose=customer&as={own.alice.tid}"):
         foreign = look_alone(f"/reservations/{made.id}{path}", secret=MALLORY)
         assert [each for each in SHOWN if each in foreign] == ["0.25 cores"]
