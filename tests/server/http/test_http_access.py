@@ -8,6 +8,7 @@ import pytest
 from world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
+from workloadmanager.directory import WISHES, Wishes
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.rules import WorkloadKind
 from workloadmanager.server import Gedis
@@ -63,6 +64,9 @@ farms_register                  yes yes -   -   -   yes -   -
 farms_get                       yes yes yes yes yes yes yes -
 farms_edit                      yes -   -   -   -   yes -   -
 farms_remove                    yes -   -   -   -   yes -   -
+farms_terms                     yes yes yes yes yes yes yes -
+farms_accept                    yes -   -   -   -   yes -   -
+farms_earnings                  yes yes -   -   -   yes -   -
 users_list                      yes yes yes yes yes yes yes -
 users_register                  yes yes yes yes yes yes yes yes
 users_get                       yes yes yes yes yes yes yes -
@@ -70,8 +74,9 @@ users_update                    yes yes yes yes yes yes yes yes
 users_edit                      yes yes yes yes yes yes yes yes
 users_remove                    yes yes yes yes yes yes yes yes
 users_counter                   yes yes yes yes yes yes yes -
-users_get_notifications               yes -   -   -   yes -   -   -
-users_set_notifications               yes -   -   -   yes -   -   -
+users_get_notifications         yes -   -   -   yes -   -   -
+users_set_notifications         yes -   -   -   yes -   -   -
+users_confirm_notifications     yes yes yes yes yes yes yes yes
 """
 """Each line of the table of routes, and for each role whether it may do that."""
 
@@ -144,6 +149,8 @@ def arguments_of(name, world):
     """The arguments of a call that is right in all but maybe who makes it."""
     if name in ABOUT_RUNNING:
         return ABOUT_RUNNING[name](world)
+    if name == "users_confirm_notifications":
+        return to_confirm(world)
     is_used_up = name == "reservation_delete"
     one = world.register() if is_used_up else world.kept("delete" if name == "workload_deleted" else "deploy")
     if name == "workload_progress":
@@ -188,7 +195,8 @@ def arguments_of(name, world):
         "nodes_publish_wg_ports": {**node, "ports": [51820]},
         "nodes_add_proof": {**node, "proof": {}},
         "farms_register": {"farm": {"name": "north farm", "threebot_id": world.frank.tid}},
-        "farms_get": {"farm_id": 1},
+        **{name: {"farm_id": 1} for name in ("farms_get", "farms_terms", "farms_earnings")},
+        "farms_accept": {"farm_id": 1, "everybody": False},
         "farms_edit": {"farm_id": 1, "name": "north farm"},
         "users_register": {"json": person, "signature": sign_user(Key(bytes(32)), person)},
         "users_get": {"tid": 2},
@@ -223,6 +231,13 @@ def to_return(world):
     world.call("sign_delete", caller=OPERATOR, reservation_id=one.id)
     world.sign(one, "farmer", world.frank)
     return {"reservation_id": one.id, "tid": world.frank.tid}
+
+
+def to_confirm(world):
+    """An address that has got its link."""
+    wishes = Wishes("mail", about=("ends",)).at("dave@example.org", agreed=False)
+    world.manager.store.write(lambda store: WISHES.put(store, world.dave.tid, wishes))
+    return {"tid": world.dave.tid, "token": wishes.token}
 
 
 def to_retry(world):
