@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import NamedTuple
 
+from histories.intents import Delete, Deleted, Report, Retry, Return, Sign
 from histories.orders import (
+    Accepts,
     Answers,
-    Ask,
+    Finds,
     OperatorDeletes,
     Place,
     Refused,
@@ -21,8 +23,9 @@ from histories.orders import (
     Signs,
     Terms,
 )
-from histories.people import NodeSeal, Seal, Told
+from histories.people import Told
 from histories.rulebook import LONGEST, happen, holds_network, pass_deadline, receipt, register
+from histories.running import awaited
 
 KINDS = ("networks", "zdbs", "volumes", "containers", "kubernetes")
 """The kinds of workloads, in the order in which a node starts them. It deletes them in the reverse order."""
@@ -31,86 +34,6 @@ CATEGORIES = {"zdbs": 0, "containers": 1, "networks": 2, "volumes": 3, "kubernet
 TYPES = {"zdbs": 0, "containers": 1, "volumes": 2, "networks": 3, "kubernetes": 4}
 Uses = Mapping[tuple[int, str], tuple[int, str]]
 """The use of each single-use signature: the reservation and the purpose, by signer and text."""
-
-
-class Proposal(NamedTuple):
-    """A registration.
-
-    Attributes:
-        reservation: the request.
-        json: the text that the customer signs; None if the server writes it.
-        seal: the customer's signature; None if there is none.
-        mistake: what is wrong with it, in words; empty if it is valid.
-        mounts: the volumes of other reservations that it mounts: reservation, workload, and the node of the container.
-        number: names its network.
-    """
-
-    reservation: Mapping[str, object]
-    json: str | None
-    customer: int
-    seal: Seal | None
-    mistake: str
-    provision: Ask
-    delete: Ask
-    places: tuple[Place, ...]
-    mounts: tuple[tuple[int, int, str], ...]
-    provisioning: int
-    expiration: int
-    number: int
-
-
-class Sign(NamedTuple):
-    """One of the signing calls. Without a ``tid``, the customer signs; ``until`` is a later end."""
-
-    reservation_id: int
-    purpose: str
-    tid: int | None
-    seal: Seal
-    until: int = 0
-
-
-class Retry(NamedTuple):
-    """A call of `workload_retry`; ``who`` is filled in by `placed`, as the history names the caller."""
-
-    reservation_id: int
-    workload: int
-    gives_up_data: bool
-    who: str = "host"
-
-
-class Return(NamedTuple):
-    """A call of `payment_returned`; ``who`` as in `Retry`."""
-
-    reservation_id: int
-    farmer: int
-    who: str = "host"
-
-
-class Delete(NamedTuple):
-    """A deletion by the operator."""
-
-    reservation_id: int
-
-
-class Report(NamedTuple):
-    """A call of `set_workload_result`; ``node`` is empty if the call does not name it."""
-
-    reservation_id: int
-    workload: int
-    node: str
-    told: Told
-    seal: NodeSeal
-
-
-class Deleted(NamedTuple):
-    """A call of `workload_deleted`."""
-
-    reservation_id: int
-    workload: int
-    node: str
-
-
-Intent = Sign | Retry | Return | Delete | Report | Deleted
 
 
 def show(one):
@@ -252,6 +175,7 @@ class Book:
     last_epoch: int = 0  # the epoch of the newest reservation; epochs never fall
     reservations: dict[int, Reservation] = field(default_factory=dict)
     uses: dict[tuple[int, str], tuple[int, str]] = field(default_factory=dict)
+    rules: dict[str, tuple[frozenset[int], bool]] = field(default_factory=dict)  # by node: who is trusted; everybody?
     taken: Counter[Row] = field(default_factory=Counter)  # how often each row of the table was taken
 
     def pass_time(self, now):
@@ -268,15 +192,63 @@ class Book:
 
     def call(self, intent, now):
         """Make a call on one reservation, and return its answer."""
-        before = self.reservations.get(intent.reservation_id)
+        number = intent.reservation_id
+        if isinstance(intent, Report) and number in self.reservations:
+            self._hear(self.reservations[number], intent, now)
+        before = self.reservations.get(number)
         step, answer = judge(before, self.uses, self.people, intent, now)
-        if before.state == "create" and holds_network(step.after) and self._is_held(step.after.terms.number):
-            raise Refused("conflict")
-        if isinstance(intent, Sign) and intent.seal.is_single_use:
-            self.uses[intent.seal.use()] = (intent.reservation_id, intent.purpose)
+        is_signed = isinstance(intent, Sign)
+        if is_signed and intent.purpose in ("customer", "provision", "farmer"):
+            self._claim(before, step.after)
+        if is_signed and intent.seal.is_single_use:
+            self.uses[intent.seal.use()] = (number, intent.purpose)
         self._keep(step)
-        self._keep(pass_deadline(step.after, now))  # an answer can end the three days that a part runs on
+        if is_signed and intent.purpose in ("customer", "provision", "extend") and self._accept(number, now):
+            answer = receipt(self.reservations[number], intent.purpose)
+        self._keep(pass_deadline(self.reservations[number], now))  # an answer can end the three days of a part
         return answer
+
+    def set_rule(self, node, trusted, everybody, now):
+        """Set the rule of the farm of a node, and return the waiting reservations that are accepted then."""
+        self.rules[node] = trusted, everybody
+        there = [number for number, one in self.reservations.items() if node in dict(one.terms.owners)]
+        accepted = [number for number in there if self._accept(number, now)]
+        self.pass_time(now)
+        return accepted
+
+    def _accept(self, number, now):
+        """Let the rules of the farmers for whom a reservation waits take it, and return whether one did."""
+        first = self.reservations[number]
+        for farmer in awaited(first):
+            one = self.reservations[number]
+            if rule := self._rule(one, farmer):
+                with suppress(Refused):
+                    step = happen(one, Accepts(farmer, rule), now)
+                    self._claim(one, step.after)
+                    self._keep(step)
+        return self.reservations[number] is not first
+
+    def _rule(self, one, farmer):
+        """Return the rule that all farms of a farmer have for a reservation. One that she signed is not free."""
+        rules = [self.rules.get(node, ((), False)) for node in one.nodes_of(farmer) - one.gone - one.dropped]
+        others = [everybody for trusted, everybody in rules if one.terms.customer not in trusted]
+        if not others:
+            return "accepted_as_trusted"
+        return "accepted_as_free" if all(others) and (farmer in one.free or not one.requests) else ""
+
+    def _hear(self, one, intent, now):
+        """Take a lost node back if a report is its own word, whether or not the report counts."""
+        node = _report(one, intent, now).place.node
+        is_new = all(told.signature != intent.told.signature for _, told in one.results)
+        if node in one.gone and (intent.is_own or is_new):
+            self.tell_of_node(Finds(node, "set_workload_result"), now)
+
+    def _claim(self, before, after):
+        """Refuse a signature for which a reservation needs a network that it does not hold, and another one does."""
+        is_anew = not before.holds or before.state == "create" != after.state
+        needs = after.state not in ("invalid", "deleted") and any(each.kind == "networks" for each in after.left)
+        if after != before and is_anew and needs and self._is_held(after.terms.number):
+            raise Refused("conflict")
 
     def earlier(self, proposal):
         """Return the reservation that the same signature has registered before.
@@ -314,6 +286,7 @@ class Book:
         if proposal.seal is not None:
             self.uses[proposal.seal.use()] = (reservation_id, "customer")
         self._keep(register(terms, "" if proposal.seal is None else proposal.seal.text, now))
+        self._accept(reservation_id, now)
         return self.reservations[reservation_id]
 
     def listed(self, *, node_id="", state=(), customer_tid=None, epoch=0, cursor=0, limit=0):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from histories.book import Deleted, Report, Retry, Return
+from histories.intents import Deleted, Report, Retry, Return
 from histories.orders import Refused
 
 from workloadmanager.actors import Request, Role
@@ -55,6 +55,8 @@ def placed(caller, intent):
         return intent._replace(who=str(caller.tid or caller))
     if isinstance(intent, Deleted) and caller.role in (Role.user, Role.stranger):
         raise Refused("permission")
+    if isinstance(intent, Report):
+        intent = intent._replace(is_own=caller.role is Role.node)
     return intent._replace(node=own_node(caller, intent.node)) if isinstance(intent, Report | Deleted) else intent
 
 

@@ -4,8 +4,8 @@ from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
 from histories import seen
-from histories.book import Delete, Deleted, Report, Sign
 from histories.diary import Diary
+from histories.intents import Delete, Deleted, Report, Sign
 from histories.people import Cast
 from histories.proposals import SHAPES, Wish, propose
 from histories.sending import arguments_of, send

@@ -1,10 +1,11 @@
-"""Random calls about running reservations: later ends, new attempts and money."""
+"""Random calls about running reservations: later ends, new attempts, rules that accept them, and money."""
 
-from histories.book import Delete, Deleted, Report, Retry, Return, Sign
+from histories.intents import Delete, Deleted, Report, Retry, Return, Sign
 from histories.orders import BEFORE_DEPLOY, Loses
+from histories.owing import refunds
 from histories.parties import NODE, PERSON, WHICH, Parties, there_is_one
 from histories.rulebook import counted, status
-from histories.running import failed, refunds, stops_at
+from histories.running import failed, stops_at
 from hypothesis import strategies as st
 from hypothesis.stateful import rule
 
@@ -145,6 +146,40 @@ class Extending(Parties):
         one = self.running(which)
         if one.running:
             self.pass_time(stops_at(one, one.running[place % len(one.running)]) + beside - self.now)
+
+    @rule(node=NODE, trusted=st.frozensets(st.integers(0, 2)), everybody=st.sampled_from([False, False, True]))
+    def set_a_rule(self, node, trusted, *, everybody):
+        """Say whose orders start at the farm of a node without its farmer."""
+        self.accept(self.cast.machines[node].node_id, {self.cast.people[each].tid for each in trusted}, everybody)
+
+    @there_is_one
+    @rule(which=WHICH, state=st.sampled_from(["deploy", "delete", "deleted"]), is_new=st.booleans())
+    def pay_for_credit(self, which, state, *, is_new):
+        """Let rules take a reservation or a later end, bring it to a state, and confirm the payments there."""
+        one = self.one_of(which, lambda one: one.state == ("pay" if is_new else "deploy"))
+        number, nodes = one.terms.id, sorted(dict(one.terms.owners))
+        for node_id in nodes:
+            self.accept(node_id, {one.terms.customer}, everybody=False)
+        self.answer(one, "extend", one.terms.customer, until=self.now + 400_000, number=len(one.requests) + 1)
+        self.answer_some(number, 3)
+        for node_id in nodes:
+            self.accept(node_id, set(), everybody=False)
+        if state != "deploy":
+            self.do(Delete(number))
+        for place in self.book.reservations[number].left if state == "deleted" else ():
+            self.tell_of_deletion(one, place, is_signed=False)
+        for farmer in one.terms.farmers:
+            self.answer(self.book.reservations[number], "extend-paid", farmer)
+            seal = self.cast.person(farmer).sign("farmer", reservation_id=number, json=one.terms.json)
+            self.do(Sign(number, "farmer", farmer, seal))
+
+    def accept(self, node_id, trusted, everybody):
+        """Set the rule of the farm of a node, and compare which reservations it starts."""
+        manager, others = self.host.manager, sorted(self.cast.tids - trusted)
+        farm_id = manager.directory.get_node(node_id).farm_id
+        reply = manager.farms_accept(farm_id=farm_id, add=sorted(trusted), remove=others, everybody=everybody)
+        assert list(reply.started) == self.book.set_rule(node_id, frozenset(trusted), everybody, self.now)
+        self.host.count()
 
     def lose(self, node_id):
         """Give up a node, which adds itself again."""

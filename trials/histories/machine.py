@@ -1,10 +1,11 @@
 """A state machine that makes random valid and invalid calls, and compares each result with the model."""
 
 from histories import seen
-from histories.book import Delete, Deleted, Report, Sign, envelope
+from histories.book import envelope
 from histories.callers import sees
 from histories.extending import Extending
-from histories.orders import Refused
+from histories.intents import Delete, Deleted, Report, Sign
+from histories.orders import HOLD, Refused
 from histories.parties import FEW, NODE, PERSON, WHICH, there_is_one
 from histories.proposals import BESIDE_THE_TEXT, MISTAKES, SHAPES, Wish, propose, resealed
 from histories.rulebook import counted
@@ -34,7 +35,7 @@ WISHES = st.builds(
     nodes=st.tuples(NODE, NODE),
     provision=ASKS,
     delete=ASKS,
-    lead=st.sampled_from([3000, 3000, 3000, 600, 10, 1]),
+    lead=st.sampled_from([3000, 3000, 3000, 600, 10, 1, HOLD, HOLD + 3000, HOLD + 3000]),
     life=st.sampled_from([9000, 9000, 700, 0]),
     description=st.sampled_from(["one", "another"]),
     mounts=st.none(),
@@ -266,6 +267,14 @@ class Histories(Extending):
     def jump_to_a_deadline(self, which, field, beside):
         """Move the clock to a deadline, or a few seconds before or after it."""
         self.pass_time(getattr(self.pick(which).terms, field) + beside - self.now)
+
+    @there_is_one
+    @rule(which=WHICH, beside=st.integers(-1, 1))
+    def jump_to_the_end_of_a_hold(self, which, beside):
+        """Move the clock to when an unpaid reservation stops holding its room, or a second before or after it."""
+        one = self.one_of(which, lambda one: one.state in WANTED and one.holds_until < one.terms.provisioning)
+        if one.state in WANTED and one.holds_until < one.terms.provisioning:
+            self.pass_time(one.holds_until + beside - self.now)
 
     @precondition(lambda self: self.host.place != ":memory:")
     @rule(chance=st.integers(0, 19))

@@ -16,6 +16,8 @@ Row = tuple[str, str, str]
 BEFORE_DEPLOY = ("create", "sign", "pay")
 GRACE = 3 * 86_400
 """The seconds for which workloads run on while their farmer has not answered a request."""
+HOLD = 7 * 86_400
+"""The seconds for which an unpaid reservation holds its room, names and ports."""
 
 
 class Refused(Exception):
@@ -60,7 +62,7 @@ class Entry(NamedTuple):
 
 
 class Payment(NamedTuple):
-    """A payment that a farmer confirmed after the registration was paid.
+    """A payment that a farmer confirmed after the registration was paid, or what her rule accepted without one.
 
     ``begins`` is when the time that it pays for begins; None if it came too late to count.
     """
@@ -125,11 +127,17 @@ class Reservation:
     agreed: tuple[int, ...] = ()  # the co-signers who agreed to the last one
     declined: tuple[int, ...] = ()  # the farmers who declined the last one, or the reservation
     payments: tuple[Payment, ...] = ()
-    returned: frozenset[tuple[int, int]] = frozenset()  # the payments that are back: farmer and number
+    accepted: tuple[Payment, ...] = ()  # what the rules of its farmers took
+    without: tuple[frozenset[str], ...] = ()  # the nodes that each request is not for, as they were lost
+    settled: frozenset[tuple[tuple[int, int], int]] = frozenset()  # the seconds of payments that are back, or waived
     ends: frozenset[tuple[int, int]] = frozenset()  # the farmers with a later end, and when
     stopped: frozenset[tuple[int, int]] = frozenset()  # the farmers who have to delete everything, and since when
     tried: frozenset[Place] = frozenset()  # what is deleted to try it again
-    lost: frozenset[tuple[str, int, int]] = frozenset()  # nodes that were given up, since when, after how many payments
+    lost: frozenset[tuple[str, int]] = frozenset()  # nodes that were given up, and since when
+    final: frozenset[tuple[str, int]] = frozenset()  # those that were lost when their workloads were to be deleted
+    cut_off: frozenset[int] = frozenset()  # the farmers whose part the operator stopped
+    holds_until: int = 0  # when it stops holding room, names and ports, if it is unpaid
+    is_released: bool = False  # whether that has happened
     dropped: frozenset[str] = frozenset()  # nodes that have to delete everything, as the money for them is back
 
     @property
@@ -158,7 +166,22 @@ class Reservation:
     @property
     def gone(self):
         """The nodes that were given up, and have not polled since."""
-        return frozenset(node for node, _, _ in self.lost)
+        return frozenset(node for node, _ in self.lost)
+
+    @property
+    def holds(self):
+        """Whether it holds room, names and ports."""
+        return self.state in ("deploy", "delete") or (self.state in BEFORE_DEPLOY and not self.is_released)
+
+    @property
+    def is_taken(self):
+        """Whether every farmer has signed it, or accepted it by a rule."""
+        return {each.tid for each in self.farmer} | self.free >= {*self.terms.farmers}
+
+    @property
+    def free(self):
+        """The farmers whose rule took it. Their farms have no prices, so it costs nothing there."""
+        return {each.tid for each in self.accepted if not each.number}
 
     def nodes_of(self, farmer):
         """Return the nodes of a farmer."""
@@ -218,9 +241,17 @@ class Loses(NamedTuple):
 
 
 class Finds(NamedTuple):
-    """A node that was given up polls again."""
+    """A node that was given up polls again, or reports."""
 
     node: str
+    call: str = "workloads_list"
+
+
+class Accepts(NamedTuple):
+    """The rule of a farmer takes a reservation, or its last request."""
+
+    tid: int
+    call: str  # the rule, as the history names it
 
 
 class Reports(NamedTuple):
@@ -235,7 +266,7 @@ class OperatorDeletes(NamedTuple):
     """The operator deletes it."""
 
 
-Event = Signs | Answers | Retries | Returns | Loses | Finds | Reports | OperatorDeletes
+Event = Signs | Answers | Retries | Returns | Loses | Finds | Accepts | Reports | OperatorDeletes
 
 
 class Step(NamedTuple):

@@ -178,7 +178,7 @@ class Parties(RuleBasedStateMachine):
     def polled(self, *, node_id="", **filters):
         """Return the expected answer to a poll. Nodes see their own workloads in full."""
         node_id = own_node(self.caller, node_id)
-        if node_id and self.caller.role not in (Role.operator, Role.user):
+        if node_id and self.caller.role in (Role.node, Role.host):
             self.book.tell_of_node(Finds(node_id), self.now)
         if self.caller.role is Role.node:
             return self.book.polled(node_id=node_id, **filters)

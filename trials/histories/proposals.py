@@ -6,7 +6,7 @@ import json
 from itertools import count
 from typing import NamedTuple
 
-from histories.book import Proposal
+from histories.intents import Proposal
 from histories.orders import Ask, Place
 from histories.rulebook import LONGEST
 

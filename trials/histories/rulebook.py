@@ -11,6 +11,8 @@ from dataclasses import replace
 from histories import running
 from histories.orders import (
     BEFORE_DEPLOY,
+    HOLD,
+    Accepts,
     Answers,
     Ask,
     Entry,
@@ -27,12 +29,13 @@ from histories.orders import (
     Signs,
     Step,
 )
+from histories.owing import refunds
 
 LONGEST = 10 * 365 * 24 * 3600
 """The seconds from now within which a reservation has to end."""
 
-_RUNNING = Answers | Retries | Returns | Loses | Finds
-_CALLS = {"operator_delete": "sign_delete", "node_lost": "nodes_remove", "node_found": "workloads_list"}
+_RUNNING = Answers | Retries | Returns | Loses | Finds | Accepts
+_CALLS = {"operator_delete": "sign_delete", "node_lost": "nodes_remove"}
 """The calls of events that have another name in the table."""
 
 TAKEN_IN = {
@@ -58,7 +61,7 @@ KEEPS = {
 def register(terms, customer_signature, now):
     """Create a reservation from a valid registration."""
     state = "sign" if customer_signature else "create"
-    started = Reservation(terms, state, customer_signature)
+    started = Reservation(terms, state, customer_signature, holds_until=now + HOLD)
     step = _go_on(Step(started, (("new", "register", state),)), now)
     return _noted(step, Entry(now, "reservation_register", str(terms.customer), "", step.after.state))
 
@@ -68,6 +71,9 @@ def pass_deadline(before, now):
     terms = before.terms
     if before.state in BEFORE_DEPLOY and now >= min(terms.provisioning, terms.expiration):
         return _deadline(before, "invalid", now)
+    if before.state in BEFORE_DEPLOY and before.holds and now >= before.holds_until:
+        step = Step(replace(before, is_released=True), ((before.state, "deadline", before.state),))
+        return _noted(step, Entry(now, "hold_released", "", before.state, before.state))
     ended = [tid for tid in before.running if before.state == "deploy" and now >= running.stops_at(before, tid)]
     if ended:
         step = _go_on(Step(running.stop(before, ended, now), (("deploy", "deadline", "deploy"),)), now)
@@ -91,7 +97,8 @@ def happen(before, event, now):
         raise Refused("permission")
     call, who, after = _effect(start, event, now)
     after, rows = _go_on(Step(after, ((start.state, call, after.state),)), now)
-    entry = Entry(now, _CALLS.get(call, call), who, start.state, after.state)
+    named = event.call if isinstance(event, Finds | Accepts) else _CALLS.get(call, call)
+    entry = Entry(now, named, who, start.state, after.state)
     return _noted(Step(after, step.rows + rows), entry)
 
 
@@ -103,7 +110,9 @@ def counted(reservation, purpose):
     customer = (terms.customer,)
     by_customer = customer if reservation.customer_signature else ()
     if purpose == "farmer":
-        return terms.farmers, _tids(reservation.farmer), len(terms.farmers)
+        signed = _tids(reservation.farmer)
+        needed = tuple(tid for tid in terms.farmers if tid in signed or tid not in reservation.free)
+        return needed, signed, len(needed)
     ask = {"customer": Ask(), "provision": terms.provision, "delete": terms.delete}[purpose]
     if ask.signers:
         signed = reservation.provision if purpose == "provision" else reservation.delete
@@ -122,13 +131,13 @@ def status(reservation):
     """Return until when it runs, the last request for a later end with its number, and the payments to return."""
     ends = [reservation.end_of(tid) for tid in reservation.running if reservation.state in (*BEFORE_DEPLOY, "deploy")]
     asked = max(reservation.requests[-1:], default=0)
-    return min(ends, default=0), asked, len(reservation.requests), running.refunds(reservation)
+    return min(ends, default=0), asked, len(reservation.requests), refunds(reservation)
 
 
 def reserved(reservation, node):
     """Return the room of a reservation on a node: all workloads that are not deleted, until it is over."""
     kept = [KEEPS["networks"]]
-    for place in reservation.terms.places if reservation.state not in ("invalid", "deleted") else ():
+    for place in reservation.terms.places if reservation.holds else ():
         told = reservation.told(place)
         if place.node == node and (told is None or told.state != "deleted"):
             kept.append(KEEPS[place.kind])
@@ -137,7 +146,7 @@ def reserved(reservation, node):
 
 def holds_network(reservation):
     """Return whether it keeps others from a network of the same name or port: from its customer's signature on."""
-    is_live = reservation.state in ("sign", "pay", "deploy", "delete")
+    is_live = reservation.holds and reservation.state != "create"
     return is_live and any(place.kind == "networks" for place in reservation.left)
 
 
@@ -177,10 +186,19 @@ def _taken_in(start, event):
         if is_deleted and (is_ending or event.call == "set_workload_result"):
             return ("deploy", "delete", *["deleted"] * (event.place.node in start.gone))
         return () if is_ending or is_deleted else ("deploy",)
+    if isinstance(event, Signs) and event.purpose == "farmer" and _is_on_credit(start, event.tid):
+        return running.HAS_RUN
     return TAKEN_IN["operator_delete" if isinstance(event, OperatorDeletes) else f"sign_{event.purpose}"]
 
 
+def _is_on_credit(start, farmer):
+    """Return whether a farmer's rule took a reservation, and it was deployed."""
+    return farmer in start.free and start.is_taken
+
+
 def _may_sign(start, event):
+    if event.purpose == "farmer":
+        return event.tid in start.terms.farmers
     if event.purpose == "provision" and not start.terms.provision.signers:
         return False
     return event.tid in counted(start, event.purpose)[0]
@@ -192,9 +210,10 @@ def _effect(start, event, now):
         call, after = running.happens(start, event, now, LONGEST)
         if isinstance(event, Loses | Finds):
             return call, "host" if isinstance(event, Loses) else event.node, after
-        return call, str(event.tid) if isinstance(event, Answers) else event.who, after
+        return call, str(event.tid) if isinstance(event, Answers | Accepts) else event.who, after
     if isinstance(event, OperatorDeletes):
-        return "operator_delete", "operator", _deleting(start, now)
+        cut_off = frozenset(start.running if start.state == "deploy" else ())
+        return "operator_delete", "operator", _deleting(replace(start, cut_off=cut_off), now)
     if isinstance(event, Reports):
         return event.call, event.place.node, _reported(start, event)
     call, who = f"sign_{event.purpose}", str(event.tid)
@@ -203,7 +222,7 @@ def _effect(start, event, now):
     more = (Signature(event.tid, event.text, now),)
     if event.purpose == "provision":
         return call, who, replace(start, provision=start.provision + more)
-    if event.purpose == "farmer" and start.state != "pay":
+    if event.purpose == "farmer" and start.state != "pay" and not _is_on_credit(start, event.tid):
         return call, who, replace(start, payments=(*start.payments, Payment(event.tid, 0)))
     if event.purpose == "farmer":
         return call, who, replace(start, farmer=start.farmer + more)

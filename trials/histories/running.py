@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from histories.orders import BEFORE_DEPLOY, GRACE, Answers, Finds, Loses, Payment, Refused, Retries, Returns
+from histories.orders import BEFORE_DEPLOY, GRACE, Accepts, Answers, Finds, Loses, Payment, Refused, Retries, Returns
+from histories.owing import owed, refunds, settle
 
 DISKS = ("volumes", "zdbs")
 """The kinds of workloads with data, which a new attempt deletes."""
@@ -40,34 +41,25 @@ def stops_at(one, farmer):
     return one.end_of(farmer) + GRACE * (is_agreed(one) and farmer in can and farmer not in signed)
 
 
+def awaited(one):
+    """Return the farmers for whom a reservation or its last request waits."""
+    if one.state == "pay":
+        return [tid for tid in one.terms.farmers if tid not in {each.tid for each in one.farmer} | one.free]
+    can, signed, _ = counted(one, "extend-paid")
+    return [tid for tid in can if tid not in signed and one.state == "deploy" and is_agreed(one)]
+
+
 def stop(one, farmers, now):
     """Return a reservation whose nodes have to delete everything of some farmers."""
-    places = {place for place in one.left if one.terms.farmer_at(place.node) in farmers}
-    stopped = one.stopped | {(tid, now) for tid in farmers}
-    return replace(one, stopped=stopped, queue=one.queue | places, tried=one.tried - places)
+    after = replace(one, stopped=one.stopped | {(tid, now) for tid in farmers})
+    return _delete_at(after, {node for tid in farmers for node in one.nodes_of(tid)})
 
 
-def refunds(one):
-    """Return the payments whose time never began, or was cut short by the loss of a node: farmer and number."""
-    if one.state in BEFORE_DEPLOY:
-        return ()
-    never_ran = {(each.tid, 0) for each in one.farmer if len(one.farmer) < len(one.terms.farmers)}
-    stopped = dict(one.stopped)
-    useless = {
-        (each.tid, each.number)
-        for each in one.payments
-        if each.begins is None or stopped.get(each.tid, each.begins + 1) <= each.begins
-    }
-    first = [] if never_ran else [(-1, each.tid, 0, one.terms.expiration) for each in one.farmer]
-    counted_ones = [(place, each) for place, each in enumerate(one.payments) if each.begins is not None]
-    paid = first + [(place, each.tid, each.number, one.requests[each.number - 1]) for place, each in counted_ones]
-    cut_short = {
-        (tid, number)
-        for place, tid, number, until in paid
-        for node, since, before in one.lost
-        if one.terms.farmer_at(node) == tid and place < before and since < min(until, stopped.get(tid, until))
-    }
-    return tuple(sorted((never_ran | useless | cut_short) - one.returned))
+def _delete_at(one, nodes):
+    """Queue the deletion of everything at some nodes. Those that are lost stay so for the money."""
+    places = {place for place in one.left if place.node in nodes}
+    final = {node: since for node, since in one.lost if node in nodes} | dict(one.final)
+    return replace(one, queue=one.queue | places, tried=one.tried - places, final=frozenset(final.items()))
 
 
 def failed(one, workload):
@@ -86,11 +78,13 @@ def is_repeat(one, event):
     """Return whether an event about a running reservation is a repetition."""
     if isinstance(event, Loses | Finds):
         return (event.node in one.gone) == isinstance(event, Loses)
+    if isinstance(event, Accepts):
+        return False
     if isinstance(event, Retries):
         return not failed(one, event.workload) and any(place.workload == event.workload for place in one.tried)
     if not isinstance(event, Answers):
         open_ones = {tid for tid, _ in refunds(one)}
-        return event.farmer not in open_ones and event.farmer in {tid for tid, _ in one.returned}
+        return event.farmer not in open_ones and event.farmer in {tid for (tid, _), _ in one.settled}
     if event.purpose == "extend-paid":
         return (event.tid, event.number) in {each[:2] for each in one.payments}
     if event.purpose == "decline":
@@ -108,29 +102,46 @@ def happens(one, event, now, longest):
     if isinstance(event, Retries):
         return "workload_retry", _retry(one, event)
     if isinstance(event, Loses):
-        lost = one.lost | {(event.node, now, len(one.payments))}
+        lost = one.lost | {(event.node, now)}
         return "node_lost", replace(one, lost=lost, state="invalid" if one.state in BEFORE_DEPLOY else one.state)
     if isinstance(event, Finds):
-        return "node_found", replace(one, lost=frozenset(each for each in one.lost if each[0] != event.node))
+        return "node_found", _find(one, event.node)
+    if isinstance(event, Accepts):
+        return "accept_rule", _accept(one, event.tid)
     if isinstance(event, Returns):
         return "payment_returned", _return(one, event, now)
     act = {"extend": _extend, "extend-paid": _pay, "decline": _decline}[event.purpose]
     return f"sign_{event.purpose.replace('-', '_')}", act(one, event, now, longest)
 
 
+def _find(one, node):
+    """Wait for a node again. If its farmer was not asked for the later end, she is now, and for this node."""
+    without = one.without
+    if without and node not in one.dropped and one.nodes_of(one.terms.farmer_at(node)) <= without[-1]:
+        without = (*without[:-1], without[-1] - {node})
+    return replace(one, lost=frozenset(each for each in one.lost if each[0] != node), without=without)
+
+
+def _accept(one, farmer):
+    if farmer not in awaited(one):
+        raise Refused("conflict")
+    accepted = (*one.accepted, Payment(farmer, len(one.requests), one.end_of(farmer)))
+    ends = dict(one.ends) | ({farmer: one.requests[-1]} if one.requests else {})
+    return replace(one, accepted=accepted, ends=frozenset(ends.items()))
+
+
 def _return(one, event, now):
-    """Forget payments. What they paid for at nodes that were given up is deleted."""
-    back = {each for each in refunds(one) if each[0] == event.farmer}
+    """Note that the money is back. Everything at the farmer's lost nodes is deleted."""
+    back = [each for each in refunds(one) if each[0] == event.farmer]
     if not back:
         raise Refused("conflict")
-    after, nodes = replace(one, returned=one.returned | back), one.nodes_of(event.farmer)
+    after, nodes = settle(one, back), one.nodes_of(event.farmer)
     dropped = nodes & (one.gone | one.dropped)
-    if one.state != "deploy" or not dropped:
+    if one.state != "deploy" or event.farmer not in one.running:
         return after
     if dropped == nodes:
         return stop(after, [event.farmer], now)
-    places = {place for place in one.left if place.node in dropped}
-    return replace(after, dropped=one.dropped | dropped, queue=one.queue | places, tried=one.tried - places)
+    return _delete_at(replace(after, dropped=one.dropped | dropped), dropped)
 
 
 def _extend(one, event, now, longest):
@@ -138,9 +149,11 @@ def _extend(one, event, now, longest):
         raise Refused("conflict")
     if event.number > len(one.requests):  # only its customer can ask
         after = replace(one, requests=(*one.requests, event.until), agreed=(), declined=())
+        after = replace(after, without=(*one.without, one.gone | one.dropped))
         first = min(map(one.end_of, one.running))
         ends_at_once = first <= now and event.until > first and not is_agreed(after)
-        if event.tid in _deleting(one) or event.until < first or ends_at_once:
+        is_in_vain = event.until > first and not after.asked  # what would run longer is on lost nodes
+        if event.tid in _deleting(one) or event.until < first or ends_at_once or is_in_vain:
             raise Refused("conflict")
         if event.until > now + longest:
             raise Refused("input")
@@ -159,7 +172,12 @@ def _pay(one, event, _now, _longest):
         raise Refused("conflict")
     if event.tid not in one.terms.farmers:
         raise Refused("permission")
-    if one.state != "deploy" or event.number != len(one.requests) or event.tid not in one.asked:
+    for credit in one.accepted:
+        if credit[:2] == (event.tid, event.number):  # she pays only for what was not cut off
+            after = replace(one, payments=(*one.payments, credit))
+            return settle(after, {credit[:2]} & owed(after).keys())
+    is_asked = event.tid in one.asked or (event.tid in one.declined and event.tid in one.running)
+    if one.state != "deploy" or event.number != len(one.requests) or not is_asked:
         return replace(one, payments=(*one.payments, Payment(event.tid, event.number)))
     if not is_agreed(one):
         raise Refused("conflict")
@@ -176,7 +194,7 @@ def _decline(one, event, _now, _longest):
     if one.state != "deploy":
         return replace(one, state="invalid", declined=(event.tid,))
     can, signed, _ = counted(one, "extend-paid")
-    if event.tid not in can or event.tid in signed:
+    if event.tid not in can or event.tid in signed or event.number != len(one.requests):
         raise Refused("conflict")
     return replace(one, declined=(*one.declined, event.tid))
 

@@ -4,7 +4,7 @@ import re
 from typing import Any
 
 from histories import seen
-from histories.book import Delete, Deleted, Retry, Return, Sign
+from histories.intents import Delete, Deleted, Retry, Return, Sign
 from histories.orders import Refused
 
 from workloadmanager.actors import Caller, Request, Role

@@ -13,7 +13,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from histories.book import Sign, envelope, handed, judge, show
+from histories.book import envelope, handed, judge, show
+from histories.intents import Sign
 from histories.linearizing import UNKNOWN
 from histories.orders import Refused, Reservation, Terms
 from histories.rulebook import pass_deadline, register

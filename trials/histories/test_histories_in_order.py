@@ -14,7 +14,7 @@ ENOUGH = 10_000
 def documented_rows():
     """Return the rows of the table in ``docs/states.md``, one for each state.
 
-    The two deadlines of a state before deploy are one row here. They lead to the same state, and cannot be told apart,
+    The two deadlines that make a reservation invalid are one row here. They cannot be told apart,
     as ``expiration_provisioning`` is never the later one.
     """
     rows = PAGE.read_text().split("| from | event |")[1].split("\n\n")[0].splitlines()[2:]

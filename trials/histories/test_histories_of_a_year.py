@@ -1,14 +1,26 @@
 """Years in the life of orders, whose people, machines and clocks cannot be relied on."""
 
-from histories.year import Year
+from collections import Counter
+from itertools import count
+
+from histories.year.life import KINDS, Year
 
 A_YEAR = 20_000
 """For so many steps of the other histories, one more year passes."""
+SPARE = 2
+"""How many more years can pass until every kind of event has happened."""
 
 
 def test_orders_are_looked_after_until_their_end(amount, first_seed, tmp_path):
-    """What is paid for runs, what is over goes, who is asked to act can do it, and no money is forgotten."""
-    for seed in range(first_seed, first_seed + 1 + amount["steps"] // A_YEAR):
+    """What is paid for runs, what is over goes, who is asked to act can do it, and the money adds up to the cent."""
+    met, years = Counter(), 1 + amount["steps"] // A_YEAR
+    for passed in count(1):
+        seed = first_seed + passed - 1
         print(f"--hypothesis-seed={seed}")
         with Year(str(tmp_path / f"year-{seed}"), seed) as year:
             year.run()
+        met += year.met
+        if passed >= years + SPARE * bool(KINDS - met.keys()):
+            break
+    print(*(f"{times:6} {kind}" for kind, times in sorted(met.items())), sep="\n")
+    assert not KINDS - met.keys(), "this never happened, so nothing about it was checked"

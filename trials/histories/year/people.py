@@ -1,0 +1,230 @@
+"""What customers, co-signers, farmers and the operator do with orders. What the manager takes goes into the books."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+from functools import partial
+
+from histories.year.audit import month_of
+from histories.year.books import Order
+from histories.year.farms import workloads
+from histories.year.times import DAY
+from world import OPERATOR
+
+
+class People:
+    """The part of a year that is about orders."""
+
+    # What happens by chance
+
+    def register(self):
+        """Order workloads on up to three nodes, of random people with random co-signers; some are signed at once."""
+        usable = [each for each in self.machines.values() if not each.is_lost]
+        if self.happens(0.25):  # several nodes of one farmer, who can owe for one after another
+            farmer = self.random.choice(usable).farm.farmer
+            usable = [each for each in usable if each.farm.farmer is farmer]
+        machines = self.random.sample(usable, min(self.random.choice([1, 2, 2, 3]), len(usable)))
+        asks = []
+        for least in (0, 1):  # provisioning can do without its co-signers
+            signers = self.random.sample(list(self.people), self.random.choice([0, 0, 1, 2, 3]))
+            asks.append({"signers": signers, "quorum_min": self.random.randint(min(least, len(signers)), len(signers))})
+        days = self.random.randint(5, 90)
+        times = {"expiration_provisioning": min(days, 20), "expiration_reservation": days}
+        order = self.place(machines, asks, {name: self.times.now + each * DAY for name, each in times.items()})
+        if order and self.happens(0.5):
+            self.sign(order, "customer", order.customer)
+            self.hurry(order)
+
+    def hurry(self, order):
+        """Let those who are awake do at once what an order waits for."""
+        for _ in range(6):
+            tasks = [each for each in self.audit.order(order).tasks if each.does.startswith("sign_")]
+            if tasks := [each for each in tasks if self.is_awake(int(each.who))]:
+                self.do(tasks[0].who, tasks[0].does, order.signed.id)
+
+    def ask_for_later(self):
+        """Let a customer ask for a later end, or withdraw the request."""
+        if order := self.any_order(lambda each: each.running):
+            self.ask(order, self.random.choice([0, 1, 10, 10, 60]) * DAY)
+            if self.happens(0.4):
+                self.hurry(order)
+
+    def sign_a_deletion(self):
+        """Let those who can sign the deletion do so; sometimes not enough of them."""
+        if order := self.any_order(lambda each: each.is_open):
+            request = order.data.signing_request_delete
+            for tid in filter(self.is_awake, request.signers or [order.customer.tid]):
+                if self.attempt(partial(self.world.sign, order.signed, "delete", self.people[tid])):
+                    order.deleting.add(tid)
+            if len(order.deleting) >= (request.quorum_min if request.signers else 1):
+                self.end(order, "customer")
+
+    def delete_as_the_operator(self):
+        """Let the operator delete an order; rather one for which some money is back already, which is rare."""
+
+        def has_refund(order):
+            return any(each.back and not each.is_late and each.farmer in order.running for each in order.bills)
+
+        if order := self.any_order(has_refund) or self.any_order(lambda each: each.is_open):
+            self.world.call("sign_delete", caller=OPERATOR, reservation_id=order.signed.id)
+            self.end(order, "operator")
+
+    def decline(self):
+        """Let a farmer decline an order, or its later end."""
+        if order := self.any_order(lambda each: each.awaited):
+            person = self.people[self.random.choice(order.farmers)]
+            if self.attempt(lambda: self.world.answer("decline", order.signed, person)):
+                if order.state == "waiting":
+                    self.end(order, "farmer")
+                else:
+                    order.requests[-1].answered.add(person.tid)
+                self.audit.order(order)
+
+    def pay_late(self):
+        """Let a farmer confirm money that nobody waits for: for an order that is over, or a replaced request."""
+
+        def is_wanted(order, bill):
+            return bill.state == "due" and bill.reference and bill.farmer not in order.awaited
+
+        self._confirm_one(is_wanted)
+
+    def pay_for_a_replaced_request(self):
+        """Let a customer pay for a request, and replace it before the farmer has confirmed the money."""
+        if order := self.any_order(lambda each: each.running):
+            self.ask(order, 5 * DAY)
+            farmers, number = order.awaited, len(order.requests)
+            if farmers and self.ask(order, 8 * DAY):
+                self.confirm(order, farmers[0], number)
+
+    def settle_credit(self):
+        """Let a farmer confirm the money for something that her rule has started; often after a part was cut off."""
+        is_cut = self.happens(0.5)
+
+        def is_wanted(order, bill):
+            owed = order.parts(bill, self.now)["owed"] if bill.state == "credit" else bill.amount
+            return bill.amount - owed > bill.unit and bool(owed) == is_cut
+
+        self._confirm_one(is_wanted)
+
+    def _confirm_one(self, is_wanted):
+        found = [(one, bill) for one in self.recent() for bill in one.bills if is_wanted(one, bill)]
+        if found:
+            order, bill = self.random.choice(found)
+            self.attempt(lambda: self.confirm(order, bill.farmer, bill.number))
+
+    # What people do
+
+    def place(self, machines, asks, times):
+        """Register an order, and open its books; return None if it is refused."""
+        customer = self.people[self.random.choice(self.customers)]
+        data, shares, ids = workloads(self.random, machines, len(self.orders))
+        data |= {"signing_request_provision": asks[0], "signing_request_delete": asks[1], **times}
+        reservation = {"customer_tid": customer.tid, "data_reservation": data}
+        register = partial(self.world.call, "reservation_register", reservation=reservation)
+        made = self.attempt(register) if self.times.ahead > 0 else machines and register()
+        if not made:
+            return None
+        gwids = {node: {f"{made.id}-{each}" for each in found} for node, found in ids.items()}
+        order = self.orders[made.id] = Order(made, customer, shares, gwids, replace(self.times))
+        self.met.update(["a container with options"] * ("options" in data))
+        self.audit.order(order)
+        return order
+
+    def do(self, who, does, number):
+        """Do what the manager asks somebody for. It has to be possible."""
+        order, person = self.orders[number], self.people[int(who)]
+        if does in ("sign_customer", "sign_provision"):
+            self.sign(order, does.removeprefix("sign_"), person)
+        elif does in ("sign_farmer", "sign_extend_paid"):
+            assert person.tid in order.awaited, f"order {number} does not wait for farmer {who}"
+            self.confirm(order, person.tid, len(order.requests))
+        elif does == "sign_extend":
+            self.world.answer("extend", order.signed, person, until=order.requests[-1].until)
+            self._agree(order, lambda: order.requests[-1].agreed.add(person.tid))
+        elif does == "payment_returned":
+            self.get_money_back(order)
+        elif does == "look":
+            self.try_again(order)
+        elif does == "end":
+            self.ask(order, 30 * DAY)
+
+    def sign(self, order, purpose, person):
+        """Sign an order as its customer, or as a co-signer."""
+        self.world.sign(order.signed, purpose, person)
+        if purpose == "customer":
+            self._agree(order, lambda: setattr(order, "is_signed", True))
+        else:
+            self._agree(order, lambda: order.signers.add(person.tid))
+
+    def ask(self, order, added):
+        """Ask for a later end as the customer, and return whether the manager takes the request."""
+        until = min(map(order.ends.get, order.running)) + added
+        can_run = any(map(order.nodes, order.running))
+        if not self.attempt(lambda: self.world.answer("extend", order.signed, order.customer, until=until)):
+            self.met["no extension of what is lost"] += not can_run
+            return False
+        assert can_run or not added, f"order {order.signed.id} has only lost nodes, and is extended"
+        self.met["an extension without a lost node"] += bool(order.lost and added)
+        self._agree(order, lambda: order.ask(until))
+        return True
+
+    def _agree(self, order, note):
+        """Enter a signature into the books. With the last one, the rules of the farmers count."""
+        note()
+        self.audit.order(order)
+        self.audit.none_waits_in_vain(order, order.farmers)
+
+    def confirm(self, order, farmer, number):
+        """Pay what the manager asks for, and let the farmer confirm it."""
+        payments = self.audit.order(order).payments
+        shown = [each for each in payments if (each.farmer_tid, each.number) == (farmer, number)]
+        if number:
+            until = order.requests[number - 1].until
+            self.world.answer("extend-paid", order.signed, self.people[farmer], until=until, number=number)
+        else:
+            self.world.sign(order.signed, "farmer", self.people[farmer])
+        bills = order.bills_of(farmer, number)
+        before = [each.state for each in bills]
+        order.confirm(farmer, number, month_of(self.times.shown()))
+        for bill, state in zip(bills, before, strict=True):
+            if state == "credit" and not bill.is_late:  # she pays what she is shown, which the audit has checked
+                asked = (Fraction(each.amount) for each in shown if each.farm_id == bill.farm)
+                bill.waived = bill.price - sum(asked) if bill.farm else order.parts(bill, self.now)["owed"]
+                self.met["credit that fell" if bill.waived else "credit that is confirmed"] += 1
+            if bill.state == "paid":
+                self.met[f"a payment in units of {bill.unit}" if bill.farm else "a payment without a price"] += 1
+                self.met["a late payment" + " for a request" * bool(number)] += bill.is_late
+        self.met["a free order that is signed"] += bills[0].state == "free"
+        self.met["a payment at two farms of a farmer"] += len(bills) > 1
+        self.audit.order(order)
+
+    def end(self, order, who):
+        """Enter into the books that somebody has ended an order."""
+        self.met[f"the {who} ends what {'runs' if order.running else 'waits'}"] += 1
+        order.stop(who, self.now)
+        self.audit.order(order)
+
+    def try_again(self, order):
+        """Try a failed workload again, and give up its data. What uses it starts again, too."""
+        found = self.world.status(order.signed).workloads
+        failed = self.random.choice([each for each in found if each.status == "error"])
+        users = [each for each in order.data.containers if each.node_id == failed.node_id]
+        is_network = any(failed.workload_id.endswith(f"-{each.workload_id}") for each in order.data.networks)
+        order.tried |= {failed.workload_id, *(f"{order.signed.id}-{each.workload_id}" for each in users if is_network)}
+        self.world.call("workload_retry", gwid=failed.workload_id, delete_data=True)
+
+    def get_money_back(self, order):
+        """Get from one farmer what the manager says that she owes, and say so twice."""
+        status = self.audit.order(order)
+        farmer = status.refunds[0].farmer_tid
+        owed = {(each.number, each.farm_id): each.owed for each in status.payments if each.farmer_tid == farmer}
+        for bill in [each for each in order.bills if each.farmer == farmer and each.state == "paid"]:
+            amount = Fraction(owed[bill.number, bill.farm]) if bill.farm else order.parts(bill, self.now)["owed"]
+            if amount:
+                self.met["a second refund of a payment" if bill.back else "a refund"] += 1
+                bill.back.append((month_of(self.times.shown()), amount))
+        order.drop(farmer, self.now)
+        for _ in range(2):
+            self.world.call("payment_returned", reservation_id=order.signed.id, tid=farmer)
+        self.audit.order(order)
