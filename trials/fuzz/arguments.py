@@ -1,10 +1,12 @@
 """Fuzzes the arguments of calls, from the decoder of the server to the actor.
 
-The first byte of an input is the call, the second one the caller, the rest is the payload: JSON or MessagePack.
+An input is the name of the call, a space, a byte for the caller, and the payload: JSON or MessagePack. Any other name
+stands for one of the calls, too.
 """
 
 import atexit
 import json
+import zlib
 
 import msgspec
 
@@ -25,7 +27,7 @@ CALLERS = (
     Caller(Role.guest),
     Caller(Role.stranger),
 )
-READING = {name for name in NAMES if name.endswith(("_get", "_list", "users_counter"))}
+READING = {name for name in NAMES if name.endswith(("_get", "_list", "users_counter", "farms_terms", "farms_earnings"))}
 FIRST = ord("A")
 
 grids = []
@@ -41,11 +43,13 @@ def stop():
 
 def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
     """Make the call of an input."""
-    if len(data) < 2:
+    word, _, rest = data.partition(b" ")
+    if not rest:
         return
-    name, caller = NAMES[(data[0] - FIRST) % len(NAMES)], CALLERS[(data[1] - FIRST) % len(CALLERS)]
+    name, caller = word.decode("latin-1"), CALLERS[(rest[0] - FIRST) % len(CALLERS)]
+    name = name if name in NAMES else NAMES[zlib.crc32(word) % len(NAMES)]
     grid = grids.pop() if grids else Grid()
-    reply = attempt(lambda: make(grid, name, caller, data[2:]))
+    reply = attempt(lambda: make(grid, name, caller, rest[1:]))
     if name == "workloads_list":  # it stores when the node was seen, maybe after its answer
         grid.stop()
         return
