@@ -193,6 +193,7 @@ class Streams:
         self._front = front
         self._log = EventLog(front.context, front.stopping)
         self._task: asyncio.Task[None] | None = None  # runs the event log
+        self._one_starts = asyncio.Lock()
         self._open = Counter[str]()  # number of streams by client address
 
     async def answer(self, request: Request) -> Response:
@@ -213,9 +214,10 @@ class Streams:
         headers = {"cache-control": "no-store", "x-accel-buffering": "no"}
         if request.method == "HEAD":
             return StreamingResponse((), 200, headers, "text/event-stream")
-        if self._task is None:  # not needed before the first stream
-            position = await asyncio.to_thread(self._front.context.feed.catch_up)
-            self._task = self._task or asyncio.create_task(self._log.run(position))
+        async with self._one_starts:
+            if self._task is None:  # not needed before the first stream
+                position = await asyncio.to_thread(self._front.context.feed.catch_up)
+                self._task = asyncio.create_task(self._log.run(position))
         return StreamingResponse(self._stream(request, subscription, host), 200, headers, "text/event-stream")
 
     async def _stream(self, request: Request, subscription: Subscription, host: str) -> AsyncIterator[bytes]:
