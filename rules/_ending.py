@@ -14,7 +14,8 @@ def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) 
 
 def give_up(case: Case, event: events.NodeLost, now: int) -> Step:
     """Wait no longer for the node; name what is owed."""
-    return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (now, len(case.terms.paid))}))
+    since = max(now, case.terms.stopped.get(case.owner_of(event.node_id), 0))  # also if the clock was set back
+    return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
 
 
 def take_back(case: Case, event: events.NodeFound, _now: int) -> Step:

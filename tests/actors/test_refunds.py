@@ -112,6 +112,14 @@ def test_what_is_owed_for_a_lost_node_stays_owed_once_the_customer_has_deleted(o
     assert books(own, running) == [{"ran": "16.00", "forfeited": "4.00", "owed": "10.00"}]
 
 
+def test_a_node_that_is_lost_after_the_deletion_owes_nothing_though_the_clock_was_set_back(own, running, west):
+    after(own, 3)
+    own.sign(running, "delete", own.bob, own.carol)
+    after(own, -1)
+    lose(own, west)
+    assert owed(own, running) == []
+
+
 def test_an_extension_does_not_charge_for_a_lost_node(own, running, west):
     lose(own, west)
     until = own.status(running).ends + 30 * DAY
