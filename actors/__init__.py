@@ -8,7 +8,15 @@ import sys
 
 from ..models.documents import Farm, Node, User
 from ..released import Letter, Stored, Together, answer_here, old_class, once_together
-from . import clock_confirm, reading_calls, reporting_calls, reservation_register, reservations_attention, signing_calls
+from . import (
+    changing_calls,
+    clock_confirm,
+    reading_calls,
+    reporting_calls,
+    reservation_register,
+    reservations_attention,
+    signing_calls,
+)
 from ._accepting import accept_waiting as accept_waiting  # for the directory alone
 from ._accepting import with_accepted
 from ._access import (
@@ -80,7 +88,13 @@ __all__ += ["Letter", "Seldom", "Stored", "Together", "answer_here", "once_toget
 Seldom = old_class("Seldom", "a logging filter", RateLimit)
 
 CALLS = calls_in(
-    reservation_register, reading_calls, signing_calls, reporting_calls, reservations_attention, clock_confirm
+    reservation_register,
+    reading_calls,
+    signing_calls,
+    changing_calls,
+    reporting_calls,
+    reservations_attention,
+    clock_confirm,
 )
 """The actor of each documented call, by its name."""
 

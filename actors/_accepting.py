@@ -1,12 +1,12 @@
 """Starts orders and extensions that a farmer's rule accepts (``docs/money.md``, "Orders that start by rule")."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
 from .. import rules
 from ..bcdb import Filter, Reader, Transaction
-from ..errors import Conflict
+from ..errors import Conflict, InputError
 from ..rules import Case, KnownEntries, NextAction
 from ._changes import Cause, change_one, current_case, in_parts, record_of
 from ._context import Context
@@ -24,12 +24,12 @@ def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
 
 def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
     """Let the rules of the farmers for whom a stored reservation waits accept it. Return it as it is afterwards."""
-    for farmer, number in rules.awaited_farmers(case) if known.accept_rules else ():
-        acceptance = _acceptance(context, transaction, case, known, (farmer, number), cause.deadline_time)
+    for farmer, _ in rules.awaited_farmers(case) if known.accept_rules else ():
+        acceptance = _acceptance(context, transaction, case, known, farmer, cause.deadline_time)
         if acceptance is not None:
             by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
             event = rules.Accepted(rules.with_fields(acceptance, epoch=cause.now))
-            with suppress(Conflict):  # its hold was released, and something that it needs is taken
+            with suppress(Conflict, InputError):  # something that it needs was taken while it waited
                 case = change_one(context, case.reservation.id, event, by_rule, transaction)
     return case
 
@@ -44,8 +44,7 @@ def with_accepted(context: Context, case: Case) -> Case:
         return case
     with reading(context, rooms=True) as reader:
         for farmer in farmers:
-            awaited = farmer, len(case.terms.requests)
-            if acceptance := _acceptance(context, reader, case, known, awaited, context.deadline_time()):
+            if acceptance := _acceptance(context, reader, case, known, farmer, context.deadline_time()):
                 case = rules.with_acceptance(case, acceptance)
     return case
 
@@ -75,12 +74,12 @@ def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
 
 
 def _acceptance(
-    context: Context, reader: Reader, case: Case, known: KnownEntries, awaited: tuple[int, int], now: int
+    context: Context, reader: Reader, case: Case, known: KnownEntries, farmer: int, now: int
 ) -> rules.Acceptance | None:
-    """Return how the rules of one of its `awaited_farmers` accept a reservation; None if they do not."""
-    own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == awaited[0]}
+    """Return how the rules of a farmer accept what a reservation asks her for; None if they do not."""
+    own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer}
     others, fits = partial(_others, context, reader, case), partial(_fits, context, reader, case, known)
-    return rules.acceptance_of(case, *awaited, now, rules=own, others=others, fits=fits)
+    return rules.acceptance_of(case, farmer, now, rules=own, others=others, fits=fits)
 
 
 def _others(context: Context, reader: Reader, case: Case) -> Iterator[Case]:
@@ -90,13 +89,12 @@ def _others(context: Context, reader: Reader, case: Case) -> Iterator[Case]:
             yield other
 
 
-def _fits(context: Context, reader: Reader, case: Case, known: KnownEntries, node_ids: set[str]) -> bool:
-    """Return whether a reservation overbooks none of some nodes."""
-    free = free_rooms(context, reader, known)
-    is_counted = case.holds and case.reservation.id
-    for node_id, room in rules.reserved_by(case.agreed_on(is_released=False)).items():
-        if node_id in node_ids and node_id in free:
-            left = free[node_id] if is_counted else free[node_id].minus(room)
-            if any(own and amount < 0 for own, amount in zip(room, left, strict=True)):
-                return False
+def _fits(context: Context, reader: Reader, case: Case, known: KnownEntries, rooms: Mapping[str, rules.Room]) -> bool:
+    """Return whether the room that a reservation newly takes overbooks none of its nodes."""
+    free = free_rooms(context, reader, known) if rooms else {}
+    is_counted = case.state < NextAction.deploy and case.holds and case.reservation.id
+    for node_id in rooms.keys() & free.keys():
+        left = free[node_id] if is_counted else free[node_id].minus(rooms[node_id])
+        if any(own and amount < 0 for own, amount in zip(rooms[node_id], left, strict=True)):
+            return False
     return True

@@ -251,7 +251,7 @@ def as_seen_by(caller: Caller, case: Case) -> Case:
     """
     if sees_secrets(caller, case):
         return case
-    return with_fields(case, reservation=without_secrets(case.reservation), options=())
+    return with_fields(case, reservation=without_secrets(case.reservation), options=(), proposal=None)
 
 
 def handed_out(caller: Caller, case: Case) -> Case:

@@ -1,5 +1,6 @@
 """Converts reservations to stored records and back, and encodes their history."""
 
+import json
 import logging
 from collections.abc import Iterable
 from typing import Any, cast
@@ -8,7 +9,21 @@ import msgspec
 
 from ..bcdb import Record
 from ..errors import InputError, Internal
-from ..rules import Case, NextAction, Options, Placement, Progress, Reservation, ResultState, Terms, next_due
+from ..rules import (
+    Answer,
+    Case,
+    NextAction,
+    Options,
+    Placement,
+    Progress,
+    Proposal,
+    Reservation,
+    ResultState,
+    Terms,
+    next_due,
+    with_fields,
+    without_workloads,
+)
 from ..schema import Registry, Schema
 from ._access import add_replies
 
@@ -37,6 +52,18 @@ class History:
         return int(moves[-1]) if moves else 0
 
 
+class _Proposal(msgspec.Struct, frozen=True, array_like=True):
+    """A `Proposal` with its data encoded."""
+
+    number: int
+    digest: str
+    epoch: int
+    data: msgspec.Raw
+    options: Options
+    delete_data: tuple[int, ...]
+    agreed: tuple[Answer, ...]
+
+
 class _Body(msgspec.Struct, frozen=True, array_like=True):
     farmers: tuple[int, ...]
     placements: tuple[Placement, ...]
@@ -46,10 +73,11 @@ class _Body(msgspec.Struct, frozen=True, array_like=True):
     progress: tuple[Progress, ...] = ()
     terms: Terms = Terms()
     options: Options = ()
+    proposal: _Proposal | None = None
 
 
 class _NamedBody(_Body, frozen=True, array_like=False, forbid_unknown_fields=True):
-    """The body of a reservation with options. Earlier versions refuse a map, but would drop the end of a list."""
+    """The body of a reservation with options or revisions. Earlier versions would drop the end of a list."""
 
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -60,10 +88,10 @@ def _decode(body: bytes) -> _Body:
     return _decode_map(body) if body < b"\x90" else _decode_list(body)  # short maps begin with 8x, short lists with 9x
 
 
-def _body_of(case: Case, reservation: msgspec.Raw) -> object:
+def _body_of(case: Case, reservation: msgspec.Raw, proposal: _Proposal | None) -> object:
     parts = (case.farmers, case.placements, case.reporters, reservation)
-    if case.options:
-        return _NamedBody(*parts, case.progress, case.terms, case.options)
+    if case.options or case.terms.changes:
+        return _NamedBody(*parts, case.progress, case.terms, case.options, proposal)
     if case.terms != Terms():
         return (*parts, case.progress, case.terms)
     return (*parts, case.progress) if case.progress else parts
@@ -98,6 +126,10 @@ class Documents:
         """Return the record of a case for the store."""
         reservation = case.reservation
         stored = msgspec.Raw(self.reservation.encode(cast("msgspec.Struct", reservation)))
+        proposal = None
+        if case.proposal:
+            data: Any = msgspec.Raw(self.data.encode(cast("msgspec.Struct", case.proposal.data)))
+            proposal = _Proposal(**msgspec.structs.asdict(case.proposal) | {"data": data})
         return Record(
             id=reservation.id,
             state=int(reservation.next_action),
@@ -105,7 +137,7 @@ class Documents:
             customer_tid=reservation.customer_tid,
             deadline=next_due(case),
             node_ids=tuple(dict.fromkeys(placement.node_id for placement in case.placements)),
-            body=_encode(_body_of(case, stored)),
+            body=_encode(_body_of(case, stored, proposal)),
         )
 
     def case(self, record: Record) -> Case:
@@ -113,11 +145,27 @@ class Documents:
         try:
             body = _decode(record.body)
             reservation = cast("Reservation", self.reservation.decode(bytes(body.reservation)))
+            proposal = None
+            if body.proposal:
+                data = self.data.decode(bytes(body.proposal.data))
+                proposal = Proposal(**msgspec.structs.asdict(body.proposal) | {"data": data})
         except (msgspec.MsgspecError, InputError, UnicodeDecodeError, RecursionError) as error:
             raise _unreadable(record.id) from error
         if len(body.reporters) != len(reservation.results):
             raise _unreadable(record.id)
-        return Case(reservation, body.farmers, body.placements, body.reporters, body.progress, body.terms, body.options)
+        parts = body.farmers, body.placements, body.reporters, body.progress, body.terms, body.options
+        return Case(reservation, *parts, proposal)
+
+    def for_reply(self, case: Case, *, current: bool = False) -> Case:
+        """Return a case with the data that a reply has: that of the first text, which its signatures cover.
+
+        With ``current``, it has that of the revision that counts instead. Do not apply rules to it.
+        """
+        if case.revision == 1 or current:
+            return without_workloads(case, case.removed) if case.removed else case
+        signed = json.loads(case.reservation.json)
+        first = self.data.convert(signed, unknown="ignore", relative_dates=False, parsed=True)
+        return case.holding(with_fields(case.reservation, data_reservation=first))
 
     def signed_text(self, record: Record) -> str:
         """Return the json text of a reservation, which signatures cover. Raises `Internal` if it is damaged."""
@@ -139,7 +187,9 @@ class Documents:
         except (msgspec.MsgspecError, UnicodeDecodeError):
             return False
         terms = body.terms
-        is_quiet = not (terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped)
+        is_quiet = not (
+            terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped or terms.changes
+        )
         does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
         return is_quiet and does_run
 

@@ -12,7 +12,19 @@ import msgspec
 
 from ..bcdb import Filter, Key, Reader, Transaction
 from ..errors import Problem
-from ..rules import NOTHING, OPEN, Case, KnownEntries, Room, WorkloadKind, check_room, reserving, rooms_of, total_of
+from ..rules import (
+    NOTHING,
+    OPEN,
+    Case,
+    KnownEntries,
+    Room,
+    WorkloadKind,
+    check_room,
+    reserving,
+    rooms_of,
+    spare_rooms,
+    total_of,
+)
 from ._context import Context
 from ._held import HELD
 
@@ -59,6 +71,15 @@ def _count(sums: defaultdict[str, Reserved], case: Case, times: int = 1) -> None
     for found in reserving(case):
         for node_id, room in rooms_of([found]):
             sums[node_id] = sums[node_id].plus(Reserved(room, int(found.kind is WorkloadKind.container)), times)
+    for node_id, room in spare_rooms(case).items():
+        sums[node_id] = sums[node_id].plus(Reserved(room), times)
+
+
+def own_rooms(case: Case, roots: Mapping[str, Room]) -> dict[str, Room]:
+    """Return what a reservation keeps on its nodes, with the roots of its containers."""
+    sums = defaultdict[str, Reserved](Reserved)
+    _count(sums, case)
+    return {node_id: each.with_roots(roots.get(node_id, NOTHING)) for node_id, each in sums.items()}
 
 
 def update_reserved_room(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
@@ -68,7 +89,8 @@ def update_reserved_room(context: Context, transaction: Transaction, before: Cas
         if number % BATCH == 0 and number - _last_added(transaction) > _MOST_NEW:
             _add_some(context, transaction)
         return
-    if before.reservation.results == after.reservation.results and before.holds == after.holds:
+    is_same = before.reservation.results == after.reservation.results and before.holds == after.holds
+    if is_same and after.terms.changes is None:
         return
     if after.reservation.id <= _last_added(transaction):
         more = defaultdict[str, Reserved](Reserved)
@@ -102,15 +124,18 @@ def counts_free_room(context: Context, known: KnownEntries) -> bool:
     return bool(known.hardware and (context.settings.overbooking == "refuse" or known.roots()))
 
 
-def check_free(context: Context, reader: Reader, known: KnownEntries) -> list[Problem]:
-    """Find the workloads of a new reservation that do not fit into the free room.
+def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: Case | None = None) -> list[Problem]:
+    """Find the workloads of a new reservation that do not fit into the free room; or those of a revision of one.
 
     Where overbooking is allowed, only the disks of nodes with a ``root_size`` are checked: they allocate them at once.
     """
     if not counts_free_room(context, known):
         return []
     roots, free = known.roots(), {}
+    own = own_rooms(replaced, roots) if replaced else {}
     for node_id, left in free_rooms(context, reader, known).items():
+        if node_id in own:  # what it has stays its own, also on a node that is overbooked
+            left = left.above(NOTHING).plus(own[node_id])
         if context.settings.overbooking == "refuse":
             free[node_id] = left
         elif node_id in roots:

@@ -24,6 +24,7 @@ class Ordered(NamedTuple):
     options: Options = ()
     problems: Sequence[Problem] = ()  # mistakes that do not stop the other checks
     signed: Mapping[str, Any] | None = None  # what the ``json`` says, if it was sent
+    name: str = ""
 
 
 class Problems(list[Problem]):
@@ -71,21 +72,38 @@ def with_prices(text: str, prices: Sequence[Price]) -> str:
         {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
         for each in prices
     ]
-    return _with_list(text, "prices", listed)
+    return _with_field(text, "prices", listed)
 
 
 def text_of(context: Context, ordered: Ordered) -> str:
     """Return the text that the customer signs, for a registration without one."""
     text = context.documents.data.to_json(cast("msgspec.Struct", ordered.data))
-    return _with_list(text, "options", msgspec.to_builtins(ordered.options)) if ordered.options else text
+    text = _with_field(text, "options", msgspec.to_builtins(ordered.options)) if ordered.options else text
+    return _with_field(text, "name", ordered.name)
 
 
-def _with_list(text: str, name: str, listed: Sequence[object]) -> str:
-    return f'{text[:-1]}, "{name}": {json.dumps(listed)}}}' if listed else text
+def _with_field(text: str, name: str, value: object) -> str:
+    return f'{text[:-1]}, "{name}": {json.dumps(value)}}}' if value else text
 
 
 def read_order(context: Context, sent: object, text: str) -> Ordered:
     """Read ``data_reservation`` and ``json``. If there is a json text, it counts, as it is signed."""
+    name = None
+    if isinstance(sent, Mapping) and "name" in sent:
+        name, sent = sent["name"], {field: value for field, value in sent.items() if field != "name"}
+    ordered = _read_workloads(context, sent, text)
+    if ordered.signed is None:
+        problems = rules.check_name(name, "data_reservation.name") if name else []
+    else:
+        problems = [Problem(_DIFFERS, "data_reservation.name")] if name and name != ordered.signed.get("name") else []
+        name = ordered.signed.get("name")
+    if not (name or problems):
+        return ordered
+    return ordered._replace(name=str(name) if rules.is_name(name) else "", problems=[*ordered.problems, *problems])
+
+
+def _read_workloads(context: Context, sent: object, text: str) -> Ordered:
+    """Read the data and the options."""
     beside = None
     if isinstance(sent, Mapping) and "options" in sent:
         beside, sent = sent["options"], {name: value for name, value in sent.items() if name != "options"}

@@ -109,17 +109,23 @@ class Statuses:
             asked=requests[-1].until if requests else 0,
             asked_ends=[each.until for each in requests],
             requests=len(requests),
-            prices=self._prices(case, case.terms.prices, 0),
-            added=self._prices(case, rules.added_prices(case, until), _number_of_request(case, until)),
+            prices=self.prices(case, rules.monthly_prices(case)),
+            added=self.prices(case, rules.added_prices(case, until), _number_of_request(case, until)),
+            name=case.terms.name,
+            revision=case.revision,
+            waiting=case.proposal.number if case.proposal else 0,
             warnings=list(warnings),
             refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
             payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
         )
 
-    def _prices(self, case: rules.Case, prices: Iterable[rules.Price], number: int) -> list[object]:
+    def prices(
+        self, case: rules.Case, prices: Iterable[rules.Price], number: int = 0, revision: int = 0
+    ) -> list[object]:
+        """Return the prices of the order, of a request or of a revision, as replies have them."""
         present = [self._accounts.added_to(case, each) for each in prices]
         return [
-            self._new_price(**msgspec.structs.asdict(each), reference=rules.reference_of(case, each, number))
+            self._new_price(**msgspec.structs.asdict(each), reference=rules.reference_of(case, each, number, revision))
             for each in present
         ]
 

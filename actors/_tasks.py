@@ -18,7 +18,7 @@ REFUNDS = "reservation_refund"
 """The collection with an empty document for each reservation that is over, and has payments to return."""
 PAY = "pay"
 """The task of customers to pay what farmers have to confirm."""
-_CONFIRM = ("sign_farmer", "sign_extend_paid")
+_CONFIRM = ("sign_farmer", "sign_extend_paid", "sign_change_paid")
 _EVER = 2**63  # a time at which all tasks have begun
 _JITTER = 5  # seconds; if the clock steps back further, the table is rebuilt
 

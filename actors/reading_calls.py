@@ -12,7 +12,17 @@ from ..bcdb import Filter, Reader, Record
 from ..errors import InputError
 from ..rules import Case, NextAction, Workload, envelope, hand_out, parse_gwid, waits_for
 from ..schema import NOT_SET, brief, closest
-from ._access import Access, Caller, Role, as_seen_by, handed_out, larger_reply, own_node, with_visible_results
+from ._access import (
+    Access,
+    Caller,
+    Role,
+    as_seen_by,
+    handed_out,
+    larger_reply,
+    own_node,
+    sees_secrets,
+    with_visible_results,
+)
 from ._call import CallActor
 from ._changes import METADATA, case_of, record_of
 from ._context import Context
@@ -42,6 +52,7 @@ class ReservationGet(CallActor):
     status = (B)           # true: include the status of its workloads
     until = (T)            # a later end; the status says what it would cost
     deleted_by = (S)       # signers or operator: the status has the money as their deletion would leave it
+    current = (B)          # true: data_reservation is that of the revision that counts, not that of json
     ```
 
     ```out
@@ -52,7 +63,14 @@ class ReservationGet(CallActor):
     _access = Access.session
 
     def reservation_get(
-        self, *, reservation_id: int, history: bool = False, status: bool = False, until: int = 0, deleted_by: str = ""
+        self,
+        *,
+        reservation_id: int,
+        history: bool = False,
+        status: bool = False,
+        until: int = 0,
+        deleted_by: str = "",
+        current: bool = False,
     ) -> object:
         if deleted_by not in ("", "signers", "operator"):
             raise InputError(f"must be signers or operator, not {deleted_by[:40]!r}", path="deleted_by")
@@ -62,12 +80,12 @@ class ReservationGet(CallActor):
             entries = list(reader.history(reservation_id)) if history else []
             notes = reader.document(METADATA, reservation_id) if history else None
             case = context.documents.case(record)
-        visible = as_seen_by(self._caller, case)
+        visible = as_seen_by(self._caller, context.documents.for_reply(case, current=current))
         more: dict[str, object] = {}
         if history:
             more["history"] = [context.documents.history.decode(entry) for entry in entries]
             more["waits_for"] = waits_for(case)
-            more["metadata"] = notes.decode() if notes and visible is case else ""
+            more["metadata"] = notes.decode() if notes and sees_secrets(self._caller, case) else ""
         if status:
             readable = with_visible_results(self._caller, case)
             more["status"] = Statuses(context).of(readable, until, warnings_for(context, readable), deleted_by)
@@ -102,6 +120,8 @@ class ReservationList(CallActor):
     customer_tid = (I)   # only of this customer
     order = (S)          # oldest (first, the default) or newest
     status = (B)         # true: include statuses, with the state of the workloads of each reservation
+    name = (S)           # only with this name
+    current = (B)        # true: data_reservation is that of the revision that counts, not that of json
     ```
 
     ```out
@@ -124,6 +144,8 @@ class ReservationList(CallActor):
         customer_tid: int | None = None,
         order: str = "oldest",
         status: bool = False,
+        name: str = "",
+        current: bool = False,
     ) -> object:
         check_numbers(epoch=epoch, cursor=cursor or 0, limit=limit, customer_tid=customer_tid or 0)
         if order not in ("oldest", "newest"):
@@ -142,14 +164,17 @@ class ReservationList(CallActor):
             newest=newest,
             customer_tid=customer_tid,
         )
-        page = Page(limit, self._request.page_bytes)
+        page, documents = Page(limit, self._request.page_bytes), self._context.documents
+        wanted_name = name.encode(errors="replace")  # decoding a record takes much longer than this search
         reservations, statuses, status_maker = [], [], Statuses(self._context) if status else None
         with reading(self._context) as reader:
             found = self._of_farm(reader, wanted, farm_id) if farm_id else reader.find(wanted)
             for record in page.filled_from(found):
-                case = self._context.documents.readable(record)
-                if case is not None:
-                    reservations.append(as_seen_by(self._caller, case).reservation)
+                case = documents.readable(record) if not name or wanted_name in record.body else None
+                if case is not None and name in ("", case.terms.name):
+                    reservations.append(
+                        as_seen_by(self._caller, documents.for_reply(case, current=current)).reservation
+                    )
                     if status_maker is not None:
                         statuses.append(status_maker.of(with_visible_results(self._caller, case)))
                     page.take(1, len(record.body))

@@ -7,13 +7,14 @@ from typing import Any, cast
 
 from .. import rules
 from ..bcdb import Record, Transaction
-from ..errors import Conflict, PermissionDenied
+from ..errors import Conflict, NotFound, PermissionDenied
 from ._accepting import accept_by_rule, rules_for
 from ._access import Access, Role
 from ._changes import Cause, ChangingCall, SingleUse, case_of, change_one
+from ._revisions import revisions_of
 from .reporting_calls import StateCall, stored_line
 
-_BEFORE_FARMERS = (rules.Purpose.customer, rules.Purpose.provision, rules.Purpose.extend)
+_BEFORE_FARMERS = (rules.Purpose.customer, rules.Purpose.provision, rules.Purpose.extend, rules.Purpose.change)
 
 
 class SigningCall(ChangingCall):
@@ -65,6 +66,25 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
             return accept_by_rule(context, transaction, case, known, cause) if known else case
 
         return self._submit(change, self._progress(purpose), cause, record.id)
+
+    def _answer_revision(
+        self, purpose: rules.Purpose, record: Record, number: int, tid: int, signature: str, reason: str = ""
+    ) -> Future[object]:
+        """Verify a signature of a revision, then count it in one transaction."""
+        context = self._context
+        with context.store.read() as reader:
+            revision = (
+                next(revisions_of(reader, context.documents.case(record), [number]), None) if number > 1 else None
+            )
+        if revision is None:
+            message = f"reservation {record.id} has no revision {number}"
+            raise NotFound(message, path="number", next_step=f"reservation history {record.id}")
+        verify = partial(rules.verify, context.key_of(tid), signature, json=revision.json, purpose=purpose, tid=tid)
+        if not (found := verify(reservation_id=record.id, forms=("bound",), number=number)):
+            raise PermissionDenied(f"the signature is refused: {found.reason}", path="signature")
+        cause = self._by(tid)
+        event = rules.RevisionAnswered(purpose, rules.Answer(tid, number, signature, cause.now, reason))
+        return self._sign(record, event, purpose, cause)
 
     def _progress(self, purpose: rules.Purpose, *, decided: bool = False) -> Callable[[rules.Case], object]:
         """Return a function that makes the answer of a signing call. ``decided`` leaves out who can still sign."""
@@ -251,9 +271,10 @@ class SignExtendPaid(_AnsweringCall):
 
 
 class SignDecline(_AnsweringCall):
-    """Decline a reservation, or the later end that its customer asks for, as one of its farmers.
+    """Decline a reservation, a later end, or the room that a revision adds, as one of its farmers.
 
-    A reservation that is not deployed yet becomes ``invalid``. A running one keeps its end at this farmer's nodes.
+    A reservation that is not deployed yet becomes ``invalid``. A running one keeps its end at this farmer's nodes,
+    and its present revision. To decline a revision, name it, and sign its text and its number.
 
     Errors: ``not_found`` if there is no such reservation or signer; ``permission`` if the signature does not verify or
     the signer is not one of the farmers; ``conflict`` if there is nothing that the farmer can decline.
@@ -263,11 +284,17 @@ class SignDecline(_AnsweringCall):
     tid = (I)              # the threebot id of the farmer
     signature = (S)        # made with the farmer's private key, 128 hex digits
     reason = (S)           # why, for the customer; at most 200 characters
+    revision = (I)         # the number of the revision to decline
     ```
     """
 
-    def sign_decline(self, *, reservation_id: int, tid: int, signature: str, reason: str = "") -> Future[object]:
-        return self._answer(rules.Purpose.decline, reservation_id, tid, signature, reason=stored_line(reason))
+    def sign_decline(
+        self, *, reservation_id: int, tid: int, signature: str, reason: str = "", revision: int = 0
+    ) -> Future[object]:
+        purpose, reason = rules.Purpose.decline, stored_line(reason)
+        if revision:
+            return self._answer_revision(purpose, self._record(reservation_id), revision, tid, signature, reason)
+        return self._answer(purpose, reservation_id, tid, signature, reason=reason)
 
 
 class _CustomerCall(StateCall):

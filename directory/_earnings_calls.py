@@ -71,7 +71,7 @@ class FarmsEarnings(EntryCall):
             ids = {each for node_id in nodes for each in reader.find_ids(Filter(node_id=node_id, states=_STATES))}
             for record in reader.get_each(sorted(ids)):
                 case = context.documents.readable(record)
-                if case is not None and case.terms.prices:
+                if case is not None and (case.terms.prices or case.terms.changes):
                     yield case, [each for each in payments_of(case, now) if self._is_listed(each, farm_id)]
 
     def _is_listed(self, payment: Payment, farm_id: int) -> bool:
@@ -113,10 +113,14 @@ def _entries(case: Case, payment: Payment) -> Iterator[tuple[int, str, str]]:
         return
     yield from ((payment.confirmed, "received", payment.amount), (payment.confirmed, "owed", payment.owed))
     key = payment.farmer_tid, payment.number
-    if key in case.terms.returned:  # nobody stored when
+    if key in case.terms.returned and not payment.revision:  # nobody stored when
         yield payment.confirmed, "returned", payment.returned
     for each in case.terms.repaid:
-        if each.epoch and (each.tid, each.number, each.farm_id) == (*key, payment.farm_id):
+        if each.epoch and (each.tid, each.number, each.revision, each.farm_id) == (
+            *key,
+            payment.revision,
+            payment.farm_id,
+        ):
             yield each.epoch, "returned", each.amount
 
 

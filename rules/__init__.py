@@ -28,21 +28,10 @@ from ..models.documents import (
 )
 from ..released import Plain, VolumeFact, plainly_right
 from ._accept_rules import ACCEPTED, AcceptRule, acceptance_of, with_acceptance
-from ._case import (
-    Acceptance,
-    Answer,
-    Case,
-    Found,
-    Placement,
-    Price,
-    Progress,
-    QueueRow,
-    Step,
-    Terms,
-    placements_of,
-    workloads_of,
-)
+from ._case import Case, Found, Placement, Progress, Proposal, QueueRow, Step, placements_of, workloads_of
 from ._case import with_fields as with_fields  # for the directory alone
+from ._due import added_prices, awaited_farmers, is_free, monthly_prices
+from ._due import unpaid as unpaid
 from ._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
 from ._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ._events import (
@@ -57,9 +46,11 @@ from ._events import (
     NodeLost,
     OperatorDeleted,
     PaymentReturned,
+    Proposed,
     ProvisionSigned,
     ResultReported,
     Retried,
+    RevisionAnswered,
     WorkloadDeleted,
 )
 from ._formats import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alone
@@ -67,21 +58,29 @@ from ._formats import IMAGE_NAME as IMAGE_NAME
 from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from ._formats import is_open_secret as is_open_secret  # for drafts alone
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
-from ._networks import guests_of, node_address, node_address_beside
+from ._heading import Heading, check_name, digest_of, heading_of, is_name
+from ._networks import guests_of, members_of, node_address, node_address_beside
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
 from ._option_checks import MAX_FILES_BYTES
 from ._option_reading import are_options, options_of, read_options, unseal_options
 from ._option_words import describe_options
 from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
 from ._options import Options as Options
-from ._paying import MAX_WAIT, awaited_farmers
-from ._payments import Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
-from ._prices import Tariff, added_prices, check_prices, is_free, prices_of, recovered_rates
-from ._prices import unpaid as unpaid
+from ._payments import MAX_WAIT, Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
+from ._plan import Difference, last_id_of, plan_of
+from ._prices import Tariff, check_prices, prices_of, recovered_rates
 from ._quorum import Quorum, can_extend, quorum, signers_of
-from ._registration import check_document_size, check_json, check_registration, same_data
+from ._registration import (
+    check_document_size,
+    check_json,
+    check_nodes_take,
+    check_registration,
+    check_revision,
+    same_data,
+)
 from ._registries import is_registry, may_pull_from, registry_of
-from ._reports import report_of, without_logs
+from ._reports import report_of, reverted, without_logs
+from ._revising import changes_of, without_workloads
 from ._room import (
     NOTHING,
     Hardware,
@@ -93,9 +92,11 @@ from ._room import (
     reserving,
     rooms_of,
     root_room,
+    spare_rooms,
     total_of,
 )
 from ._settings import Settings
+from ._shares import added_rooms
 from ._signatures import (
     FORMS,
     Form,
@@ -121,6 +122,7 @@ from ._status import (
     WorkloadStatus,
     answers_at,
     ends_soon,
+    outcome_of,
     statuses_of,
     summary_of,
     tasks_of,
@@ -139,6 +141,7 @@ from ._surroundings import (
     needs,
     owners_of,
 )
+from ._terms import Acceptance, Answer, Growth, Price, Stamp, Terms
 from ._warnings import label_of, warnings_of
 
 # States and events:
@@ -162,6 +165,11 @@ __all__ += ["warnings_of", "workloads_of"]
 __all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
 __all__ += ["acceptance_of", "awaited_farmers", "first_terms", "is_free", "next_due", "payments_of", "recovered_rates"]
 __all__ += ["as_deleted", "can_extend", "reference_of", "with_acceptance"]
+# Revisions:
+__all__ += ["Difference", "Growth", "Heading", "Proposal", "Proposed", "RevisionAnswered", "Stamp", "added_rooms"]
+__all__ += ["changes_of", "check_name", "check_revision", "digest_of", "heading_of", "is_name", "last_id_of"]
+__all__ += ["monthly_prices", "outcome_of", "plan_of", "reverted", "spare_rooms", "without_workloads"]
+__all__ += ["check_nodes_take", "members_of"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]

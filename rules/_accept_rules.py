@@ -1,11 +1,17 @@
 """Whose orders start at a farm without its farmer's confirmation (``docs/money.md``, "Orders that start by rule")."""
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import reduce
 
 import msgspec
 
-from ._case import Acceptance, Case
+from ._case import Case, with_fields
+from ._due import asked_number
+from ._enums import NextAction
+from ._extending import extended
 from ._room import NOTHING, Room, reserved_by
+from ._shares import farm_prices
+from ._terms import Acceptance, Price
 
 _TRUSTED, _FREE = "accepted_as_trusted", "accepted_as_free"
 ACCEPTED = {_TRUSTED: "the farmer trusts this customer", _FREE: "the farmer accepts all orders that cost nothing"}
@@ -32,46 +38,66 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
 def acceptance_of(
     case: Case,
     farmer: int,
-    number: int,
     now: int,
     *,
     rules: Mapping[str, AcceptRule],
     others: Callable[[], Iterable[Case]],
-    fits: Callable[[set[str]], bool],
+    fits: Callable[[Mapping[str, Room]], bool],
 ) -> Acceptance | None:
-    """Return how the rules of all farms of a farmer accept an order or an extension; None if one of them does not.
+    """Return how the rules of all farms of a farmer accept what she is asked for; None if one of them does not.
 
     Arguments:
-        case: the reservation.
-        farmer: one of its `awaited_farmers`.
-        number: that of the request for a later end; 0 for the order itself.
+        case: the reservation, which waits for her with the order, a later end or more room.
+        farmer: her threebot id.
         now: the time, in seconds since 1970.
-        rules: those of the farmer's farms, by node id.
+        rules: those of her farms, by node id.
         others: returns the customer's other reservations that are not over.
-        fits: returns whether some nodes have room for it, beside everything else that is reserved there.
+        fits: returns whether nodes have the room that it newly takes, beside everything else that is reserved there.
     """
-    nodes = case.nodes_of(farmer) - case.lost_nodes()
+    number, nodes = asked_number(case), case.nodes_of(farmer) - case.lost_nodes()
     own = {rules.get(node_id, AcceptRule()) for node_id in nodes}
     distrusting = [rule for rule in own if case.reservation.customer_tid not in rule.customers]
     if not distrusting:
         return Acceptance(farmer, number, _TRUSTED, now)
-    has_price = any(each.farmer_tid == farmer for each in case.terms.prices)
-    is_agreed_elsewhere = number > 0 and farmer not in case.terms.free
-    if has_price or is_agreed_elsewhere or not all(each.everybody for each in distrusting):
+    prices = (*farm_prices(case), *(case.growth.prices if case.growth else ()))
+    is_agreed_elsewhere = case.state is NextAction.deploy and farmer not in case.terms.free
+    if is_agreed_elsewhere or any(each.farmer_tid == farmer for each in prices):
         return None
-    accepted = [each for each in others() if any((one.tid, one.rule) == (farmer, _FREE) for one in each.terms.accepted)]
-    room, end = NOTHING, case.terms.requests[-1].until if number else case.first_end
-    for each in (case.agreed_on(is_released=False), *accepted):
-        for node_id, reserved in reserved_by(each).items():
-            room = room.plus(reserved) if each.owner_of(node_id) == farmer else room
-    is_allowed = all(rule.allows(room, end - now) for rule in distrusting) and (number > 0 or fits(nodes))
-    return Acceptance(farmer, number, _FREE, now) if is_allowed else None
+    if not all(each.everybody for each in distrusting):
+        return None
+    reserved = reserved_by(case.agreed_on(is_released=False))
+    added = {node_id: Room.of(share.room) for node_id, share in case.growth.shares.items()} if case.growth else {}
+    rooms = [room for node_id, room in (*reserved.items(), *added.items()) if node_id in nodes]
+    for other in others():
+        if any((each.tid, each.rule) == (farmer, _FREE) for each in _acceptances(other)):
+            rooms += [room for node_id, room in reserved_by(other).items() if other.owner_of(node_id) == farmer]
+    end = case.terms.requests[-1].until if number else case.end_of(farmer)
+    new = {} if number else {node_id: room for node_id, room in (added or reserved).items() if node_id in nodes}
+    if all(rule.allows(reduce(Room.plus, rooms, NOTHING), end - now) for rule in distrusting) and fits(new):
+        return Acceptance(farmer, number, _FREE, now)
+    return None
+
+
+def _acceptances(case: Case) -> list[Acceptance]:
+    growths = case.terms.changes.growths if case.terms.changes else ()
+    return [*case.terms.accepted, *[each for growth in growths for each in growth.accepted]]
 
 
 def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
     """Return a reservation with the terms that follow from an acceptance. Its state stays."""
-    terms, farmer = case.terms, acceptance.tid
-    ends = {**terms.ends, farmer: terms.requests[-1].until} if acceptance.number else terms.ends
-    is_free = not acceptance.number and all(each.farmer_tid != farmer for each in terms.prices)
-    free = tuple(sorted({*terms.free, farmer})) if is_free else terms.free
-    return case.agreed_on(accepted=(*terms.accepted, acceptance), ends=ends, free=free)
+    terms, farmer, growth = case.terms, acceptance.tid, case.growth
+    if growth and terms.changes:
+        free = _with_free(growth.free, farmer, growth.prices)
+        accepted = with_fields(growth, accepted=(*growth.accepted, acceptance), free=free)
+        return case.changed(growths=(*terms.changes.growths[:-1], accepted))
+    after = case.agreed_on(accepted=(*terms.accepted, acceptance))
+    return (
+        extended(after, farmer)
+        if acceptance.number
+        else after.agreed_on(free=_with_free(terms.free, farmer, terms.prices))
+    )
+
+
+def _with_free(free: tuple[int, ...], farmer: int, prices: Iterable[Price]) -> tuple[int, ...]:
+    """Add a farmer to those at whose nodes something is free, unless she has a price for it."""
+    return free if any(each.farmer_tid == farmer for each in prices) else tuple(sorted({*free, farmer}))

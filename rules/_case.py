@@ -11,87 +11,10 @@ from ..released import with_released
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
 from ._options import Options, WorkloadOptions
+from ._terms import Answer, Growth, Stamp, Terms
 
 GRACE = 3 * 86400
 """The seconds for which workloads run on after their end while their farmer has not answered a request."""
-
-
-class Price(msgspec.Struct, frozen=True, array_like=True):
-    """What a reservation costs at one farm."""
-
-    farm_id: int
-    farmer_tid: int
-    amount: str  # a decimal number, as 12.50
-    currency: str
-    account: str  # where to pay it, in the farmer's words
-    monthly: str  # the amount for 30 days, not rounded
-
-
-class Request(msgspec.Struct, frozen=True, array_like=True):
-    """The customer's request for a later end."""
-
-    until: int
-    signature: str
-    epoch: int  # when it was accepted, as in every signature
-    without: tuple[str, ...] = ()  # the nodes that were lost then, and are not in its price
-
-
-class Answer(msgspec.Struct, frozen=True, array_like=True):
-    """What somebody signed about a request."""
-
-    tid: int
-    number: int  # of the request
-    signature: str
-    epoch: int
-    reason: str = ""  # why a farmer declined, in words
-    is_late: bool = False  # whether a payment could no longer count when it was confirmed
-
-
-class Acceptance(msgspec.Struct, frozen=True, array_like=True):
-    """An order or an extension that a farmer's rule accepted, in place of the farmer's signature."""
-
-    tid: int
-    number: int  # of the request; 0 for the order itself
-    rule: str  # a key of `ACCEPTED`
-    epoch: int
-
-
-class Repayment(msgspec.Struct, frozen=True, array_like=True):
-    """A part of a payment that the customer has back, or never had to pay."""
-
-    tid: int  # of the farmer
-    number: int  # of the request; 0 for the order itself
-    farm_id: int
-    amount: str
-    epoch: int  # when the customer had it back; 0 if it was taken off a price that was on credit
-
-
-class Terms(msgspec.Struct, frozen=True, array_like=True):
-    """What changed about a reservation after its registration. It is empty for most."""
-
-    owners: Mapping[str, int] = {}  # the farmer of each node, if there are several farmers
-    prices: tuple[Price, ...] = ()
-    requests: tuple[Request, ...] = ()
-    agreed: tuple[Answer, ...] = ()  # of co-signers, to the latest request
-    paid: tuple[Answer, ...] = ()  # of farmers; for number 0 only what came too late, the others are signatures
-    declined: tuple[Answer, ...] = ()
-    ends: Mapping[int, int] = {}  # the later end that counts, by farmer
-    stopped: Mapping[int, int] = {}  # since when the workloads at a farmer's nodes are to be deleted
-    lost: Mapping[str, tuple[int, int]] = {}  # since when a node is given up, and how many were in ``paid`` then
-    retries: tuple[tuple[str, int], ...] = ()  # nodes and workloads that are deleted first, and then run again
-    returned: tuple[tuple[int, int], ...] = ()  # farmers and numbers of payments that earlier versions got back whole
-    dropped: tuple[str, ...] = ()  # nodes that were lost, and delete everything, as the customer has the money back
-    rates: Mapping[str, tuple[int, str]] = {}  # the farm and the price for 30 days of each node that costs something
-    priced: int = 0  # from when its prices count; 0 for its epoch
-    delay: int = 0  # the seconds by which its first end moved, as it had to wait
-    free: tuple[int, ...] = ()  # the farmers at whose nodes it costs nothing
-    accepted: tuple[Acceptance, ...] = ()
-    gone: Mapping[str, int] = {}  # since when nodes were lost whose workloads are deleted, even if they come back
-    repaid: tuple[Repayment, ...] = ()
-    holds_until: int = 0  # when it stops holding room, names and ports if it is unpaid; 0 for never
-    is_released: bool = False  # whether that has happened
-    lag: int = 0  # the seconds by which deadlines were behind ``priced``, as the clock was doubted
-
 
 Document = TypeVar("Document")
 
@@ -105,6 +28,8 @@ _FAMILIES = {
 """The fields of the data that hold workloads, in the order of the model."""
 
 _STATES = tuple(NextAction)  # the states by their numbers, as calling `NextAction` is much slower
+
+_UNCHANGED = Stamp(1, 0, is_pending=False)
 
 QueueRow = tuple[str, int]
 """A row of a node's pending queue: ``(node_id, workload_id)`` of the case's reservation."""
@@ -150,17 +75,30 @@ class Found(msgspec.Struct, frozen=True):
         return f"{self.path}{resource}.node_id"
 
 
+class Proposal(msgspec.Struct, frozen=True):
+    """A revision that waits for signatures. Its text is stored apart."""
+
+    number: int
+    digest: str  # of its text
+    epoch: int  # when its customer signed it
+    data: Data
+    options: Options = ()
+    delete_data: tuple[int, ...] = ()  # the workloads whose data can go
+    agreed: tuple[Answer, ...] = ()  # of co-signers
+
+
 @with_released
 class Case(msgspec.Struct, frozen=True, gc=False):
     """A reservation, with what the server knows about it. The rules are functions of a case."""
 
-    reservation: Reservation  # is replaced, never changed
+    reservation: Reservation  # is replaced, never changed; it has the data of the revision that counts
     farmers: tuple[int, ...] = ()  # the threebot ids of the farmers whose nodes it uses, as they were at registration
     placements: tuple[Placement, ...] = ()  # every workload on every node it runs on
     reporters: tuple[str, ...] = ()  # the node that sent each result: ``reporters[i]`` sent ``reservation.results[i]``
     progress: tuple[Progress, ...] = ()  # what nodes do for pending workloads, if they said it
     terms: Terms = Terms()  # what was agreed on since its registration
-    options: Options = ()  # those of its signed text
+    options: Options = ()  # those of the revision that counts
+    proposal: Proposal | None = None
 
     @property
     def state(self) -> NextAction:
@@ -176,6 +114,30 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def holds(self) -> bool:
         """Whether it holds room, names and ports: until it is over, but not while it is unpaid for too long."""
         return not self.is_over and not (self.terms.is_released and self.state < NextAction.deploy)
+
+    @property
+    def revision(self) -> int:
+        """The number of the revision that counts; 1 for the order itself."""
+        return self.terms.changes.current if self.terms.changes else 1
+
+    @property
+    def growth(self) -> Growth | None:
+        """The room that the revision adds which waits for signatures; None if there is none."""
+        growths = self.terms.changes.growths if self.terms.changes else ()
+        return growths[-1] if self.proposal and growths and growths[-1].revision == self.proposal.number else None
+
+    @property
+    def removed(self) -> tuple[int, ...]:
+        """The workloads that a revision has removed. They stay in the data until their nodes have deleted them."""
+        return self.terms.changes.removed if self.terms.changes else ()
+
+    def stamp_of(self, node_id: str, workload_id: int) -> Stamp:
+        """Return which revision last changed a workload on a node."""
+        return self.terms.changes.stamps.get((node_id, workload_id), _UNCHANGED) if self.terms.changes else _UNCHANGED
+
+    def changed(self, **changes: object) -> Self:
+        """Return the same case with other fields in its `Terms.changes`, which it has."""
+        return self.agreed_on(changes=with_fields(self.terms.changes, **changes))
 
     def holding(self, reservation: Reservation) -> Self:
         """Return the same case with another reservation in it."""
@@ -210,12 +172,15 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         """Return whether a node still has to run or delete a workload, given its last report on it."""
         if self.state not in (NextAction.deploy, NextAction.delete):
             return False
-        return not is_deletion(result) if self.is_ending(*placement.row) else result is None
+        if self.is_ending(*placement.row):
+            return not is_deletion(result)
+        return result is None or self.stamp_of(*placement.row).is_pending
 
     def is_ending(self, node_id: str, workload_id: int) -> bool:
         """Return whether a node has to delete a workload, if it has not done so yet."""
         is_dropped = self.owner_of(node_id) in self.terms.stopped or node_id in self.terms.dropped
-        return self.state > NextAction.deploy or is_dropped or (node_id, workload_id) in self.terms.retries
+        is_removed = (node_id, workload_id) in self.terms.retries or workload_id in self.removed
+        return self.state > NextAction.deploy or is_dropped or is_removed
 
     def not_yet_deleted(self) -> list[Placement]:
         """Return the placements that their nodes have not reported as deleted."""
@@ -224,6 +189,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def failed(self) -> list[Placement]:
         """Return the placements that failed, and can be tried again."""
         errors = [each for each, result in self.reports() if result is not None and result.state == ResultState.error]
+        errors = [each for each in errors if not self.stamp_of(*each.row).is_pending]
         return [each for each in errors if not self.is_ending(*each.row) and each.node_id not in self.terms.lost]
 
     # What counts for each farmer

@@ -33,7 +33,7 @@ def stop(case: Case, farmers: list[int], now: int) -> Step:
     """Return the step that deletes everything at the nodes of some farmers."""
     stopping = [farmer for farmer in farmers if farmer not in case.terms.stopped]
     after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)})
-    return _delete_at(with_fields(after, progress=()), set[str]().union(*map(case.nodes_of, stopping)))
+    return _delete_at(with_fields(after, progress=(), proposal=None), set[str]().union(*map(case.nodes_of, stopping)))
 
 
 def drop_lost_nodes(case: Case, farmer: int, now: int) -> Step:

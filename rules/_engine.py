@@ -9,7 +9,7 @@ from ..errors import Conflict, InputError, PermissionDenied
 from ..models.documents import Reservation
 from ..words import moment
 from . import _events as events
-from ._case import Answer, Case, Placement, QueueRow, Step, Terms, is_deletion, with_fields
+from ._case import Case, Placement, QueueRow, Step, is_deletion, with_fields
 from ._enums import NextAction, Purpose
 from ._formats import format_gwid
 from ._options import Options
@@ -17,9 +17,11 @@ from ._payments import repayments_of
 from ._quorum import Quorum, quorum, signers_of
 from ._refusals import refusal
 from ._retrying import is_being_retried
+from ._revising import is_repeat
 from ._settings import Settings
 from ._states import TABLE, Row, keep_result, next_deadline
 from ._status import waits_for, what_ended
+from ._terms import Answer, Terms
 
 
 def open_case(
@@ -114,6 +116,8 @@ def _is_repeat(case: Case, event: events.Event) -> bool:
     match event:
         case events.Answered() | events.Retried() | events.PaymentReturned() | events.NodeLost() | events.NodeFound():
             return _is_known(case, event)
+        case events.Proposed() | events.RevisionAnswered():
+            return is_repeat(case, event)
         case events.FarmerSigned():
             late = [each.tid for each in case.terms.paid if not each.number]
             return event.tid in (*quorum(case, event.purpose).signed, *late)
@@ -184,6 +188,7 @@ _STEPS = (
     (Purpose.customer, Purpose.provision, Purpose.farmer),
     (Purpose.extend, Purpose.extend_paid),
     (Purpose.delete,),
+    (Purpose.change, Purpose.change_paid),
 )
 """The purposes of the signatures that are needed together, in order."""
 
@@ -202,6 +207,11 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
     requests, signature = case.terms.requests, "?"
     if purpose is Purpose.customer and tid == case.reservation.customer_tid:
         return apply(case, events.CustomerSigned(signature), now).case
+    if case.proposal and (purpose in _STEPS[3] or (purpose is Purpose.decline and case.growth)):
+        answered = events.RevisionAnswered(purpose, Answer(tid, case.proposal.number, signature, now))
+        return apply(case, answered, now).case
+    if purpose in _STEPS[3]:
+        raise refusal(case, "has no revision that waits for signatures")
     number = len(requests)
     if purpose is Purpose.extend and tid == case.reservation.customer_tid:
         if until == (requests[-1].until if quorum(case, Purpose.extend_paid).missing else case.ends):
@@ -232,12 +242,12 @@ def can_sign(case: Case, purpose: Purpose, now: int) -> tuple[int, ...]:
 def _counts(case: Case, purpose: Purpose, tid: int, now: int) -> bool:
     try:
         return with_signature(case, purpose, tid, now) is not case
-    except (Conflict, PermissionDenied):
+    except (Conflict, InputError, PermissionDenied):
         return False
 
 
 def still_needed(case: Case, purpose: Purpose) -> Iterator[tuple[Purpose, Quorum]]:
     """Yield the signatures that are missing until that happens for which one signs, by purpose."""
     for steps in _STEPS:
-        if purpose in steps and quorum(case, steps[-1]).missing:
+        if purpose in steps and (quorum(case, steps[-1]).missing or (steps is _STEPS[3] and case.proposal)):
             yield from ((step, counted) for step in steps if (counted := quorum(case, step)).missing)

@@ -50,6 +50,8 @@ class Purpose(StrEnum):
     extend = "extend"
     extend_paid = "extend-paid"
     decline = "decline"
+    change = "change"
+    change_paid = "change-paid"
 
 
 PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}

@@ -1,12 +1,15 @@
 """The events of a reservation. Signatures and reports are verified before they become events."""
 
+from collections.abc import Collection, Mapping
 from typing import ClassVar
 
 import msgspec
 
 from ..models.documents import Result, Signature
-from ._case import Acceptance, Answer
+from ._case import Proposal, is_deletion
 from ._enums import Purpose
+from ._prices import Tariff
+from ._terms import Acceptance, Answer
 
 
 class Event(msgspec.Struct, frozen=True):
@@ -76,8 +79,30 @@ class Answered(Event, frozen=True):
         return f"sign_{self.purpose.name}"
 
 
+class Proposed(Event, frozen=True):
+    """The customer signed a revision, which passed `check_revision`."""
+
+    name = "reservation_change"
+    proposal: Proposal
+    base: str  # the digest of the text that it changes
+    tariffs: Mapping[str, Tariff] = {}  # what the farms of its nodes ask for now; free nodes are absent
+    free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
+
+
+class RevisionAnswered(Event, frozen=True):
+    """A user agreed to a revision, confirmed the payment of its added room, or declined that."""
+
+    purpose: Purpose  # ``change``, ``change-paid`` or ``decline``
+    answer: Answer  # with the number of the revision
+
+    @property
+    def name(self) -> str:  # type: ignore[override]
+        """The call that takes this signature."""
+        return f"sign_{self.purpose.name}"
+
+
 class Accepted(Event, frozen=True):
-    """A farmer's rule accepts the order, or the later end that its customer asks for."""
+    """A farmer's rule accepts what waits for the farmer: the order, a later end, or more room."""
 
     name = "accept_rule"
     acceptance: Acceptance
@@ -126,6 +151,11 @@ class Reported(Event, frozen=True):
     node_id: str
     result: Result
 
+    @property
+    def is_deletion(self) -> bool:
+        """Whether it says that the workload is deleted."""
+        return isinstance(self, WorkloadDeleted) or is_deletion(self.result)
+
 
 class ResultReported(Reported, frozen=True):
     """A node sent a result, which can say that the workload is deleted."""
@@ -143,3 +173,18 @@ class DeadlinePassed(Event, frozen=True):
     """Time has passed. Has no effect if no deadline is due."""
 
     name = "deadline"
+
+
+def priced_time(event: Event, now: int, lag: int) -> int:
+    """Return the time of a signature for comparing it with that of a price, which is by the clock.
+
+    ``now`` follows the deadlines. They were ``lag`` seconds behind then, and still are unless that was confirmed.
+    """
+    match event:
+        case Accepted():
+            clock = event.acceptance.epoch
+        case Signed() | RevisionAnswered():
+            clock = event.answer.epoch
+        case _:
+            clock = now + lag
+    return max(now, min(now + lag, clock))

@@ -5,10 +5,13 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 
 from ..words import moment
 from . import _events as events
-from ._case import Answer, Case, Request, Step
+from ._case import Case, Step, with_fields
 from ._enums import Purpose
 from ._quorum import can_extend, quorum
 from ._refusals import check_signer, refusal
+from ._room import NOTHING, Room
+from ._shares import is_larger, present_shares
+from ._terms import Answer, Request
 
 # Conditions
 
@@ -56,20 +59,39 @@ def declines_later(case: Case, event: events.Answered, _now: int) -> bool:
 
 
 def _is_asked(case: Case, answer: Answer) -> bool:
-    """Return whether a farmer answers the latest request, and has not paid it yet. One who declined can still do so."""
+    """Return whether a farmer answers the latest request, and has not paid it yet.
+
+    One who declined can still do so, unless the reservation has grown since.
+    """
     if not 0 < answer.number == len(case.terms.requests):
         return False
     has_declined = answer.tid in quorum(case, Purpose.decline).signed and answer.tid in case.running_farmers()
-    return has_declined or answer.tid in quorum(case, Purpose.extend_paid).missing
+    return (has_declined and not _has_grown(case)) or answer.tid in quorum(case, Purpose.extend_paid).missing
+
+
+def _has_grown(case: Case) -> bool:
+    """Return whether a reservation needs more room than its latest request was priced with, or is about to."""
+    if (changes := case.terms.changes) is None:
+        return False
+    request, used = case.terms.requests[-1], present_shares(case)
+    if not request.shares:  # it is for the room that was ordered first
+        return case.growth is not None or any(each.since for each in changes.growths)
+    priced = {node_id: Room.of(share.room) for node_id, share in request.shares.items()}
+    is_above = any(any(Room.of(share.room).above(priced.get(node_id, NOTHING))) for node_id, share in used.items())
+    return is_above or (case.proposal is not None and is_larger(case, case.proposal))
 
 
 # Effects
 
 
 def request_later(case: Case, event: events.Answered, _now: int) -> Step:
-    """Keep the request; answers to earlier ones go."""
-    request = Request(event.until, event.answer.signature, event.answer.epoch, tuple(sorted(case.lost_nodes())))
-    return Step(case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=()))
+    """Keep the request; answers to earlier ones go, and so does a waiting revision that needs more room."""
+    answer, lost = event.answer, tuple(sorted(case.lost_nodes()))
+    request = Request(event.until, answer.signature, answer.epoch, lost, present_shares(case))
+    after = case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=())
+    if case.proposal and quorum(after, Purpose.extend_paid).missing and is_larger(case, case.proposal):
+        return Step(with_fields(after, proposal=None))
+    return Step(after)
 
 
 def count_agreement(case: Case, event: events.Answered, _now: int) -> Step:
@@ -78,7 +100,15 @@ def count_agreement(case: Case, event: events.Answered, _now: int) -> Step:
 
 
 def move_end(case: Case, event: events.Answered, _now: int) -> Step:
-    """The later end counts for the farmer's nodes."""
-    terms, farmer = case.terms, event.answer.tid
-    ends = {**terms.ends, farmer: terms.requests[-1].until}
-    return Step(case.agreed_on(paid=(*terms.paid, event.answer), ends=ends))
+    """The later end counts for the farmer's nodes, where spare room is given up."""
+    return Step(extended(case.agreed_on(paid=(*case.terms.paid, event.answer)), event.answer.tid))
+
+
+def extended(case: Case, farmer: int) -> Case:
+    """Return a reservation whose latest request counts at a farmer's nodes, for the room that it was priced with."""
+    request, changes = case.terms.requests[-1], case.terms.changes
+    after = case.agreed_on(ends={**case.terms.ends, farmer: request.until})
+    if changes is None:
+        return after
+    kept = {node_id: share for node_id, share in request.shares.items() if case.owner_of(node_id) == farmer}
+    return after.changed(confirmed={**changes.confirmed, **kept})

@@ -91,14 +91,20 @@ def _content(case: Case, found: Found, node_id: str) -> dict[str, Any]:
                 mount["volume_id"] = format_gwid(reservation_id, local)
         if case.options:
             content["hosts"] = _hosts(case, found.workload)
+    stamp = case.stamp_of(content["node_id"], found.workload.workload_id)
     if found.options:
-        content["options"] = msgspec.json.decode(msgspec.json.encode(found.options))
+        # Nodes that cannot change anything refuse the options that are about revisions.
+        options = with_fields(found.options, secrets={}, **({} if stamp.since else {"attempt": 0, "pull": 0}))
+        content["options"] = msgspec.json.decode(msgspec.json.encode(options))
+    if case.revision > 1:
+        content["revision"] = {"number": stamp.number, "since": stamp.since, "current": case.revision}
     return content
 
 
 def _hosts(case: Case, container: Container) -> dict[str, list[str]]:
     """Return the names of the containers that share a network with a container, by their addresses there."""
     names = {each.workload_id: [*filter(None, [each.name]), *each.aliases] for each in case.options}
+    names |= {number: [] for number in case.removed}
     networks, hosts = {each.network_id for each in container.network_connection}, dict[str, list[str]]()
     for other in case.reservation.data_reservation.containers:
         for connection in other.network_connection if names.get(other.workload_id) else ():

@@ -9,7 +9,7 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import PurePosixPath
 
 from ..errors import Problem
-from ..schema import brief, closest
+from ..schema import NOT_SET, brief, closest
 from ._case import Found
 from ._enums import WorkloadKind
 from ._formats import check_private_keys, read_path
@@ -19,7 +19,7 @@ from ._room import container_room
 MAX_FILES_BYTES = 128 * 1024
 """The size of all files of one container together."""
 
-_MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64}
+_MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64, "secrets": 512}
 _MAX_NAMES_BYTES = 16 * 1024  # of all names and aliases, as each container gets them all
 _MAX_COMMAND_BYTES, _MAX_LOGIN_BYTES, _MAX_PATH_BYTES = 64 * 1024, 16 * 1024, 1024
 _MAX_NAME, _MAX_ALIAS = 63, 253
@@ -35,6 +35,7 @@ _TMPFS_OPTION = re.compile(
     r"size=[1-9][0-9]{0,14}[kmgKMG]?|mode=0?[0-7]{3,4}|[ug]id=[0-9]{1,5}|ro|rw|exec|noexec|nosuid|nodev"
 )
 _SEALED_BOX = re.compile(r"[0-9a-fA-F]{96,}")  # its key and its tag have 48 bytes
+_DIGEST = re.compile(r"[0-9a-f]{32,128}")
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _OF_THE_NODE = ("/proc", "/sys", "/etc/hosts")
 
@@ -78,6 +79,12 @@ def _container(options: WorkloadOptions, path: str, found: Found) -> Iterator[Pr
     if options.millicores and not least <= options.millicores <= most:
         message = f"is {options.millicores}; with capacity.cpu {cores} it is {least} to {most}"
         yield Problem(message, f"{path}.millicores")
+    for field in ("attempt", "pull"):
+        if not 0 <= getattr(options, field) < NOT_SET:
+            yield Problem(f"must be 0 to {NOT_SET - 1}", f"{path}.{field}")
+    for name, digest in options.secrets.items():
+        if not _DIGEST.fullmatch(digest):
+            yield Problem("is not a digest: 32 to 128 hex digits", f"{path}.secrets.{brief(name)}")
     if options.registry_login:
         yield Problem("has a password, which others could read; seal it to the node", f"{path}.registry_login")
     if options.sealed and (len(options.sealed) % 2 or not _SEALED_BOX.fullmatch(options.sealed)):

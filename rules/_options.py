@@ -62,6 +62,10 @@ class WorkloadOptions(_Part, frozen=True):
     millicores: int = 0  # what it reserves and pays, if that is less than the whole cores of its capacity
     registry_login: RegistryLogin | None = None  # only inside ``sealed``
     sealed: str = ""  # a JSON object with fields of `SEALABLE`, sealed to the node
+    # These three only tell revisions apart (``docs/changing.md``):
+    attempt: int = 0  # a higher one starts it again, though nothing else has changed
+    pull: int = 0  # a higher one looks up its image's tag again
+    secrets: Mapping[str, str] = {}  # a keyed digest of each sealed value, by which the customer recognises it
 
 
 Options = tuple[WorkloadOptions, ...]
@@ -84,3 +88,4 @@ class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
     http_ports: tuple[int, ...] = ()  # where HTTP answered
     image_volumes: tuple[str, ...] = ()  # the image's VOLUME folders without a volume: their data is in its root
     done: bool = False  # whether it is a job that ended with code 0
+    reverted: bool = False  # whether another version runs than the one that counts; the result's message says why

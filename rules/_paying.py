@@ -6,15 +6,12 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 from . import _events as events
 from ._accept_rules import with_acceptance
 from ._case import Case, Step, with_fields
+from ._due import awaited_farmers
 from ._ending import drop_lost_nodes
 from ._enums import NextAction, Purpose
-from ._payments import repayments_of
+from ._payments import MAX_WAIT, repayments_of, with_waived
 from ._quorum import quorum
 from ._refusals import check_signer, refusal
-
-MAX_WAIT = 3600
-"""The seconds for which an order with a price can wait to be deployed before its end moves."""
-
 
 # Conditions
 
@@ -36,7 +33,7 @@ def pays_too_late(case: Case, event: events.Answered | events.FarmerSigned, _now
     return True
 
 
-def declines_order(case: Case, event: events.Answered, _now: int) -> bool:
+def declines_order(case: Case, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
     """A farmer does not take the order."""
     check_signer(case, event)
     return event.answer.number == 0
@@ -59,17 +56,14 @@ def hold_ends(case: Case, _event: object, now: int) -> bool:
 
 def run_all(case: Case, event: events.FarmerSigned | events.Accepted, now: int) -> Step:
     """Queue every workload; if it has a price and waited for over an hour, its end moves by that time."""
-    terms = case.terms
-    if terms.lag:  # deadlines are still behind the clock by so much, unless it was confirmed meanwhile
-        clock = event.acceptance.epoch if isinstance(event, events.Accepted) else event.entry.epoch
-        now = max(now, min(now + terms.lag, clock))
+    terms, now = case.terms, events.priced_time(event, now, case.terms.lag)
     if terms.prices and (waited := now - (terms.priced or case.reservation.epoch)) > MAX_WAIT:
         case = case.agreed_on(delay=waited)
     return Step(case, enqueue=tuple([each.row for each in case.placements]))
 
 
 def accept(case: Case, event: events.Accepted, _now: int) -> Step:
-    """The farmer need not sign; a later end counts for the farmer's nodes."""
+    """The farmer need not sign; a later end counts at once for the farmer's nodes."""
     return Step(with_acceptance(case, event.acceptance))
 
 
@@ -80,8 +74,7 @@ def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now
         paid = case.holding(with_fields(case.reservation, signatures_farmer=signatures))
     else:
         paid = case.agreed_on(paid=(*case.terms.paid, event.answer))
-    waived = [each for each in repayments_of(paid, event.answer.tid, 0) if each.number == event.answer.number]
-    return Step(paid.agreed_on(repaid=(*case.terms.repaid, *waived)))
+    return Step(with_waived(paid, event.answer.tid, event.answer.number))
 
 
 def keep_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
@@ -105,12 +98,3 @@ def note_return(case: Case, event: events.PaymentReturned, now: int) -> Step:
 def release(case: Case, _event: object, _now: int) -> Step:
     """Free its room, names and ports."""
     return Step(case.agreed_on(is_released=True))
-
-
-def awaited_farmers(case: Case) -> list[tuple[int, int]]:
-    """Return the farmers for whom a reservation waits now, each with the number of the request; 0 for the order."""
-    if case.state is NextAction.pay:
-        return [(farmer, 0) for farmer in quorum(case, Purpose.farmer).missing]
-    if case.state is NextAction.deploy and case.terms.requests and quorum(case, Purpose.extend).reached:
-        return [(farmer, len(case.terms.requests)) for farmer in quorum(case, Purpose.extend_paid).missing]
-    return []

@@ -5,16 +5,15 @@ their currency.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import ROUND_CEILING, Context, Decimal, InvalidOperation
 from typing import Any, NamedTuple
 
 from ..errors import Problem
 from ..schema import brief
-from ._case import Case, Price, with_fields, workloads_of
-from ._enums import NextAction, Purpose
-from ._quorum import quorum
+from ._case import Case, with_fields, workloads_of
 from ._room import Room, rooms_of
+from ._terms import Price
 
 MONTH = 30 * 86400  # the seconds that the prices of a farm are for
 _LONG = Context(prec=400)  # enough digits for the largest price that a farm can have
@@ -32,6 +31,11 @@ class Tariff(NamedTuple):
     hru: Decimal  # a GiB of hard disk
     sru: Decimal  # a GiB of solid-state disk
     digits: int = 2  # after the decimal point, in amounts of its currency
+
+    @property
+    def units(self) -> tuple[Decimal, ...]:
+        """The prices of a core, and of a GiB of memory, hard disk and SSD."""
+        return self.cru, self.mru, self.hru, self.sru
 
 
 def prices_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], seconds: int) -> tuple[Price, ...]:
@@ -55,9 +59,14 @@ def _monthly(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff]) -
     monthly = defaultdict[str, Decimal](Decimal)
     for node_id, room in rooms if tariffs else ():
         if tariff := tariffs.get(node_id):
-            cores, memory = Decimal(room.millicores) / 1000, Decimal(room.memory) / 1024
-            monthly[node_id] += tariff.cru * cores + tariff.mru * memory + tariff.hru * room.hdd + tariff.sru * room.ssd
+            monthly[node_id] += sum(monthly_parts(room, tariff.units))
     return {node_id: month for node_id, month in monthly.items() if month}
+
+
+def monthly_parts(room: Room, units: Sequence[Decimal]) -> list[Decimal]:
+    """Return the price for 30 days of the cores, memory, hard disk and SSD of a room, given `Tariff.units`."""
+    amounts = Decimal(room.millicores) / 1000, Decimal(room.memory) / 1024, Decimal(room.hdd), Decimal(room.ssd)
+    return [unit * amount for unit, amount in zip(units, amounts, strict=True)]
 
 
 def node_rates(case: Case, price: Price) -> dict[str, Decimal]:
@@ -89,48 +98,14 @@ def recovered_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tupl
 
 
 def rooms_in(case: Case) -> Iterator[tuple[str, Room]]:
-    """Yield the room that each workload of a reservation was ordered with, and its node."""
-    return rooms_of(workloads_of(case.reservation.data_reservation, case.options))
+    """Yield the room of each workload of the revision that counts, and its node."""
+    found = workloads_of(case.reservation.data_reservation, case.options)
+    return rooms_of(each for each in found if each.workload.workload_id not in case.removed)
 
 
-def added_price(case: Case, price: Price, seconds: int, without: Collection[str]) -> Price | None:
-    """Return what more time costs at a farm, without some nodes; None if no other node costs anything."""
-    month = Decimal(price.monthly)
-    if without and not (rates := node_rates(case, price)).keys().isdisjoint(without):
-        month = sum((rate for node_id, rate in rates.items() if node_id not in without), Decimal(0))
-    amount = _for(month, max(seconds, 0), digits_of(price))
-    return with_fields(price, amount=amount, monthly=f"{month:f}") if month else None
-
-
-def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
-    """Return what a later end costs: the same for each day as before, for the nodes that are not lost.
-
-    By default, it is the end that the customer asked for last, at the farmers who have not answered. Its price stays
-    as it was then.
-    """
-    farmers, without = tuple(case.running_farmers()), tuple(case.lost_nodes())
-    if not until and case.terms.requests:
-        request = case.terms.requests[-1]
-        farmers, until, without = quorum(case, Purpose.extend_paid).missing, request.until, request.without
-    later = [each for each in case.terms.prices if each.farmer_tid in farmers and until > case.end_of(each.farmer_tid)]
-    added = [added_price(case, each, until - case.end_of(each.farmer_tid), without) for each in later]
-    return tuple(filter(None, added))
-
-
-def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
-    """Return the farmers who have not confirmed the payment of the order or of a later end, and their prices."""
-    if case.state in (NextAction.create, NextAction.sign, NextAction.pay):
-        farmers = quorum(case, Purpose.farmer).missing
-        return farmers, tuple([each for each in case.terms.prices if each.farmer_tid in farmers])
-    return quorum(case, Purpose.extend_paid).missing, added_prices(case)
-
-
-def is_free(case: Case, farmer: int) -> bool:
-    """Return whether a reservation costs nothing at a farmer's nodes.
-
-    At a farm without prices, it is free only if the farmer's rule accepted it: else they agree on a price elsewhere.
-    """
-    return farmer in case.terms.free
+def priced_at(price: Price, month: Decimal, seconds: int) -> Price:
+    """Return a price at the same farm, for another amount for 30 days and another time."""
+    return with_fields(price, amount=_for(month, max(seconds, 0), digits_of(price)), monthly=f"{month:f}")
 
 
 def digits_of(price: Price) -> int:

@@ -42,8 +42,10 @@ class Quorum(msgspec.Struct, frozen=True):
 
 def signers_of(case: Case, purpose: Purpose) -> tuple[int, ...]:
     """Return the threebot ids of those who can sign for a purpose, each once."""
-    if purpose in (Purpose.farmer, Purpose.extend_paid, Purpose.decline):
+    if purpose in (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid, Purpose.decline):
         return case.farmers
+    if purpose is Purpose.change:
+        return tuple(dict.fromkeys((*signers_of(case, Purpose.provision), *signers_of(case, Purpose.delete))))
     request = _request(case, purpose)
     return tuple(dict.fromkeys(request.signers)) if request else (case.reservation.customer_tid,)
 
@@ -58,13 +60,20 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
     ``extend`` and ``extend-paid`` count those who signed the latest request for a later end: as many co-signers as for
     provision, and every farmer whose workloads would run longer. ``decline`` needs one farmer.
 
-    A farmer whose rule has accepted the order or the request is not needed.
+    ``change`` and ``change-paid`` count those who signed the revision that waits: the quorums of both signing requests,
+    and every farmer at whose nodes it adds room.
+
+    A farmer whose rule has accepted what is asked for is not needed.
     """
     match purpose:
         case Purpose.extend:
             return _agreement(case)
         case Purpose.extend_paid:
             return _payments(case)
+        case Purpose.change:
+            return _consent(case)
+        case Purpose.change_paid:
+            return _room_payments(case)
         case Purpose.decline:
             return Quorum(1, tuple([each.tid for each in case.terms.declined]), ())
     reservation, request, allowed = case.reservation, _request(case, purpose), signers_of(case, purpose)
@@ -100,6 +109,30 @@ def _payments(case: Case) -> Quorum:
     asked = [farmer for farmer in case.running_farmers() if farmer in paid or can_extend(case, farmer, until)]
     signed = tuple([farmer for farmer in asked if farmer in paid])
     return Quorum(len(asked), signed, tuple([farmer for farmer in asked if farmer not in paid | declined]))
+
+
+def _consent(case: Case) -> Quorum:
+    """Count the signers of the revision that waits. It can erase a disk, so those who decide on deletion sign, too."""
+    if case.proposal is None:
+        return Quorum(0, (), ())
+    signed, missing, short = (
+        (case.reservation.customer_tid, *[each.tid for each in case.proposal.agreed]),
+        list[int](),
+        0,
+    )
+    for request in filter(None, (_request(case, Purpose.provision), _request(case, Purpose.delete))):
+        if (more := request.quorum_min - len({*request.signers} & {*signed})) > 0:
+            missing, short = missing + [tid for tid in request.signers if tid not in signed], max(short, more)
+    return Quorum(len(signed) + short, signed, tuple(dict.fromkeys(missing)))
+
+
+def _room_payments(case: Case) -> Quorum:
+    """Count the farmers who confirmed the payment of the room that a waiting revision adds."""
+    if (growth := case.growth) is None:
+        return Quorum(0, (), ())
+    signed = tuple([each.tid for each in growth.paid])
+    missing = tuple([tid for tid in growth.ends if tid not in {*signed, *[each.tid for each in growth.accepted]}])
+    return Quorum(len(signed) + len(missing), signed, missing)
 
 
 def can_extend(case: Case, farmer: int, until: int) -> bool:

@@ -15,13 +15,15 @@ from ..models.documents import Capacity, Container, Data, Reservation, SigningRe
 from ..schema import NOT_SET, brief
 from ..words import moment
 from . import _formats as formats
-from ._case import Found, workloads_of
+from ._case import Case, Found, Proposal, with_fields, workloads_of
 from ._enums import WorkloadKind
 from ._networks import check_networks
-from ._offers import check_availability, check_option_support
+from ._offers import AVAILABLE, check_availability, check_option_support
 from ._option_checks import check_options
+from ._plan import plan_of
 from ._room import check_room, total_of
 from ._settings import Settings
+from ._shares import added_rooms
 from ._surroundings import KnownEntries
 
 _LONGEST_NODE_ID = 255  # the maximum length of a node id in bytes of UTF-8, as it is a key in the store
@@ -63,6 +65,52 @@ def check_registration(
         *_expirations(data, now, settings),
         *_private_keys(reservation),
     ]
+
+
+def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntries, settings: Settings) -> list[Problem]:
+    """Check the text and the data of a revision as `check_registration` would, but only the workloads that it touches.
+
+    What can change at all is checked when the revision is applied.
+    """
+    found, limit = known.needs.workloads, settings.maximum_workloads
+    touched = {each.workload_id for each in plan_of(case, proposal)}
+    # Its nodes are known, and go on with what they run while they take no new orders.
+    offers = {node_id: with_fields(each, paused=False, waits=False) for node_id, each in known.availability.items()}
+    owners = {each.node_id: case.owner_of(each.node_id) for each in case.placements}
+    known = with_fields(known, availability=offers, farmers={**known.farmers, **owners})
+    by_id = {each.workload.workload_id: each for each in found}
+    changed = [each for each in found if each.workload.workload_id in touched]
+    return [
+        *([Problem(f"{len(found)} workloads; the most is {limit}", "data_reservation")] if len(found) > limit else ()),
+        *(problem for each in changed for problem in _workload(each, by_id, known, settings)),
+        *(problem for each in found if each not in changed for problem in _mounts_left(each, by_id)),
+        *check_options(known.needs.options, by_id),
+        *check_option_support(changed, known.availability),
+        *check_networks(proposal.data),
+        *_private_keys(with_fields(case.reservation, json=text, data_reservation=proposal.data)),
+    ]
+
+
+def check_nodes_take(case: Case, proposal: Proposal, known: KnownEntries) -> Iterator[Problem]:
+    """Check that the nodes of a revision can change what runs, and give the room that it adds."""
+    touched = {node_id for each in plan_of(case, proposal) for node_id in each.node_ids} - case.lost_nodes()
+    added = added_rooms(case, proposal)
+    for node_id in sorted(touched):
+        node = known.availability.get(node_id, AVAILABLE)
+        if "change" not in node.features:
+            yield Problem(f"node {node_id!r} cannot change what runs; its farmer has to upgrade it", "data_reservation")
+        elif node_id in added and (node.paused or node.waits or known.farmers.get(node_id) != case.owner_of(node_id)):
+            why = "its farmer paused it" if node.paused else "it is not approved" if node.waits else "it was sold"
+            yield Problem(f"node {node_id!r} gives no more room, as {why}", "data_reservation")
+    if added and known.hardware:
+        yield from _room(known, [each for each in known.needs.workloads if not added.keys().isdisjoint(each.node_ids)])
+
+
+def _mounts_left(found: Found, by_id: Mapping[int, Found]) -> Iterator[Problem]:
+    """Check that the volumes of a container that does not change are still there."""
+    for place, mount in enumerate(found.workload.volumes if found.kind is WorkloadKind.container else ()):
+        if problem := _volume_problem(mount.volume_id, found.workload, by_id):
+            yield Problem(problem, f"{found.path}.volumes[{place}].volume_id")
 
 
 def check_json(text: str) -> list[Problem]:

@@ -5,7 +5,7 @@ import re
 import msgspec
 
 from ..models.documents import Result
-from ._case import Case, with_fields
+from ._case import Case, Placement, with_fields
 from ._enums import CATEGORY_OF, ResultState, WorkloadKind
 from ._formats import is_port
 from ._options import ContainerReport
@@ -33,7 +33,30 @@ def report_of(result: Result | None) -> ContainerReport:
         http_ports=tuple(filter(is_port, report.http_ports[:_MAX_LISTED])),
         image_volumes=report.image_volumes[:_MAX_LISTED],
         done=report.done,
+        reverted=report.reverted,
     )
+
+
+class _Echo(msgspec.Struct):
+    since: int = 0
+
+
+_decode_echo = msgspec.json.Decoder(_Echo).decode
+
+
+def since_of(result: Result) -> int:
+    """Return the `Stamp.since` of the version that a result is about; 0 if it names none."""
+    try:
+        return _decode_echo(result.data_json or "{}").since
+    except (ValueError, RecursionError):
+        return 0
+
+
+def reverted(case: Case) -> list[Placement]:
+    """Return the containers whose revision failed, and which run an earlier version."""
+    reports = case.reports() if case.terms.changes else ()
+    ok = [(each, result) for each, result in reports if result and result.state == ResultState.ok]
+    return [each for each, result in ok if not case.is_pending(each, result) and report_of(result).reverted]
 
 
 def without_logs(case: Case) -> Case:
@@ -43,7 +66,12 @@ def without_logs(case: Case) -> Case:
 
 
 def without_log(result: Result) -> Result:
-    """Return a result without message and data, unless it is ok or of another workload than a container."""
+    """Return a result without message and data, unless it is ok or of another workload than a container.
+
+    A container that went back to an earlier version is ok, but its message says why.
+    """
+    if report_of(result).reverted and result.state == ResultState.ok:
+        return with_fields(result, message=_FOR_PARTIES)
     if result.state == ResultState.ok or result.category != CATEGORY_OF[WorkloadKind.container]:
         return result
     return with_fields(result, message=_FOR_PARTIES if result.state == ResultState.error else "", data_json="")

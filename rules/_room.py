@@ -9,8 +9,9 @@ from typing import NamedTuple, Protocol
 from ..errors import Problem
 from ..schema import NOT_SET
 from ._case import Case, Found, workloads_of
-from ._enums import ResultState, WorkloadKind
+from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
+from ._terms import Amounts
 
 _MEMORY_OF_SIZE, _DISK_OF_SIZE = 2048, 50
 _CORES_BY_DEFAULT, _MEMORY_BY_DEFAULT = 1, 1024
@@ -38,6 +39,20 @@ class Room(NamedTuple):
     def millicores(self) -> int:
         """The cores in thousandths."""
         return round(self.cpu * 1000)
+
+    @property
+    def amounts(self) -> Amounts:
+        """The same in whole numbers, as it is stored."""
+        return self.millicores, self.memory, self.hdd, self.ssd
+
+    @classmethod
+    def of(cls, amounts: Sequence[int]) -> Room:
+        """Return the room with some `amounts`."""
+        return cls(cores_of(amounts[0]), *amounts[1:])
+
+    def above(self, other: Room) -> Room:
+        """Return by how much each amount exceeds that of another room; 0 where it does not."""
+        return Room.of([max(each, 0) for each in self.minus(other).amounts])
 
     def plus(self, other: Room, times: int = 1) -> Room:
         """Return the sum with another room, or with several of them."""
@@ -112,10 +127,28 @@ def reserved_by(case: Case) -> Mapping[str, Room]:
     It reserves room as long as it `Case.holds`. A workload that its node reported as deleted reserves nothing; a failed
     one can be tried again.
     """
-    rooms: dict[str, Room] = {}
-    for node_id, room in rooms_of(reserving(case)):
-        rooms[node_id] = rooms.get(node_id, NOTHING).plus(room)
-    return rooms
+    return by_node([*rooms_of(reserving(case)), *spare_rooms(case).items()])
+
+
+def by_node(rooms: Iterable[tuple[str, Room]]) -> dict[str, Room]:
+    """Return the sum of some rooms on each node."""
+    sums: dict[str, Room] = {}
+    for node_id, room in rooms:
+        sums[node_id] = sums.get(node_id, NOTHING).plus(room)
+    return sums
+
+
+def spare_rooms(case: Case) -> dict[str, Room]:
+    """Return the room that farmers have confirmed and a smaller revision does not use, by node. It stays reserved."""
+    if case.terms.changes is None or case.state is not NextAction.deploy:
+        return {}
+    used, running = by_node(rooms_of(reserving(case))), case.running_farmers()
+    return {
+        node_id: spare
+        for node_id, share in case.terms.changes.confirmed.items()
+        if case.owner_of(node_id) in running and node_id not in case.terms.dropped
+        if any(spare := Room.of(share.room).above(used.get(node_id, NOTHING)))
+    }
 
 
 def reserving(case: Case) -> list[Found]:

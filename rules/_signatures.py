@@ -24,7 +24,8 @@ Form: TypeAlias = Literal["bound", "id-bound", "plain"]
 FORMS: tuple[Form, ...] = ("bound", "id-bound", "plain")
 """The forms of signed bytes, the strongest first."""
 
-_ONLY_BOUND = (Purpose.extend, Purpose.extend_paid, Purpose.decline)  # purposes of which older clients know nothing
+_WITH_END = (Purpose.extend, Purpose.extend_paid)
+_ONLY_BOUND = (*_WITH_END, Purpose.decline, Purpose.change, Purpose.change_paid)  # older clients know nothing of these
 OWN_TEXTS = b"tfgrid."
 """The beginning of every text that this package creates for signing, so that none can pass as a result."""
 
@@ -71,12 +72,13 @@ def signed_bytes(
 
     Arguments:
         form: ``bound``, ``id-bound`` or ``plain``.
-        json: the reservation's json text, exactly as it was registered. It begins with ``{``, so that no form can
-            be read as another.
+        json: the reservation's json text, exactly as it was registered, or that of the revision that is signed. It
+            begins with ``{``, so that no form can be read as another.
         purpose: what the signature is for.
         reservation_id: the reservation.
         tid: the threebot id of the signer.
-        number: the number of the request for a later end, for ``extend``, ``extend-paid`` and ``decline``.
+        number: the number of the request for a later end, for ``extend``, ``extend-paid`` and ``decline``; that of the
+            revision for ``change``, ``change-paid``, and a ``decline`` of its text.
         until: the end that is asked for, for ``extend`` and ``extend-paid``.
     """
     if form not in FORMS:
@@ -85,7 +87,7 @@ def signed_bytes(
         raise InputError("a reservation's json begins with {", path="json")
     head = str(reservation_id) if form == "id-bound" else ""
     if form == "bound":
-        asked = f" {number}" if purpose == Purpose.decline else f" {number} {until}" if purpose in _ONLY_BOUND else ""
+        asked = f" {number} {until}" if purpose in _WITH_END else f" {number}" if purpose in _ONLY_BOUND else ""
         head = f"tfgrid.workloads/2 {Purpose(purpose)} {reservation_id} {tid}{asked}\n"
     try:
         return (head + json).encode()

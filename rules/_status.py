@@ -11,12 +11,12 @@ from ..errors import Conflict
 from ..models.documents import Data, Result
 from ..words import time_left
 from ._case import Case, Progress, is_deletion, with_fields
+from ._due import is_free
 from ._enums import PURPOSE_OF, NextAction, Purpose, ResultState
 from ._formats import format_gwid, is_port, is_private, parse_gwid, read_address
 from ._payments import refunds_of
-from ._prices import is_free
 from ._quorum import quorum
-from ._reports import report_of
+from ._reports import report_of, reverted
 from ._states import next_deadline
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
@@ -26,7 +26,8 @@ _SOON = 3 * 3600  # a reservation is urgent if it becomes invalid within this nu
 _LATE = 600  # it is also urgent if a node takes more seconds than this to report
 _LAST_DAYS, _LAST_PART = 7 * 86400, 10
 """A customer is told of the end in the last tenth of the time, at most seven days before."""
-_PAID = (Purpose.farmer, Purpose.extend_paid)
+_PAID = (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid)
+_CHANGING = (Purpose.change, Purpose.change_paid)
 _NODES_DO = ("set_workload_result", "workload_deleted")
 
 
@@ -108,7 +109,7 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     late = since() + _LATE if pending else 0
     tasks = [Task(*each, 0, late, total - len(pending), total) for each in dict.fromkeys(pending)]
     if case.state is NextAction.deploy:
-        if case.failed():
+        if case.failed() or reverted(case):
             tasks.append(Task(customer, "look", 0, 0))
         tasks += _signing_tasks(case)
         ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, next_deadline(case))
@@ -119,12 +120,18 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
 
 
 def _signing_tasks(case: Case) -> list[Task]:
-    """Return the tasks of those whose signatures a reservation waits for, or its request for a later end."""
-    purpose = SIGNING.get(case.state)
-    if purpose is None:
-        if not case.terms.requests or not quorum(case, Purpose.extend_paid).missing:
-            return []
-        purpose = Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend
+    """Return the tasks of those whose signatures the order, a later end or a revision waits for."""
+    if case.state in SIGNING:
+        return _tasks_for(case, SIGNING[case.state])
+    tasks = list[Task]()
+    if case.terms.requests and quorum(case, Purpose.extend_paid).missing:
+        tasks += _tasks_for(case, Purpose.extend_paid if quorum(case, Purpose.extend).reached else Purpose.extend)
+    if case.proposal:
+        tasks += _tasks_for(case, Purpose.change_paid if quorum(case, Purpose.change).reached else Purpose.change)
+    return tasks
+
+
+def _tasks_for(case: Case, purpose: Purpose) -> list[Task]:
     counted, until = quorum(case, purpose), next_deadline(case)
     does, done = f"sign_{purpose.name}", len(counted.signed)
     free = [tid for tid in counted.missing if purpose in _PAID and is_free(case, tid)]
@@ -146,6 +153,8 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
     http_ports: tuple[int, ...] = ()  # the ports at which its node saw it answer HTTP
     image_digest: str = ""  # of the image that it runs
     done: bool = False  # whether it is a job that ended with code 0; its status is ok
+    revision: int = 1  # the one that last changed it
+    reverted: bool = False  # whether that failed, and an earlier version runs; its status is ok, its message says why
 
 
 def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
@@ -165,12 +174,26 @@ def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
             status = "pending"
         else:
             status = ResultState(result.state).name
-        message = progress.get((workload_id, node_id)) or (result.message if result else "")
+        is_current = result is not None and not case.stamp_of(node_id, workload_id).is_pending
+        message = progress.get((workload_id, node_id)) or (result.message if result and is_current else "")
         address = (status == "ok" and result and _reported_address(result)) or addresses.get(workload_id, "")
         gwid, report = format_gwid(case.reservation.id, workload_id), report_of(result)
         facts = (report.ports, report.http_ports, report.image_digest, report.done and status == "ok")
-        found.append(WorkloadStatus(gwid, node_id, status, message, address, names.get(workload_id, ""), *facts))
+        version = case.stamp_of(node_id, workload_id).number, report.reverted and status == "ok"
+        name = names.get(workload_id, "")
+        found.append(WorkloadStatus(gwid, node_id, status, message, address, name, *facts, *version))
     return tuple(found)
+
+
+def outcome_of(case: Case) -> str:
+    """Return how the revision that counts is doing: ``starting``, ``ok``, ``reverted``, ``failed`` or ``ended``."""
+    if case.state > NextAction.deploy:
+        return "ended"
+    statuses = statuses_of(case)
+    words = {each.status for each in statuses}
+    if words & {"waiting", "pending"}:
+        return "starting"
+    return "failed" if "error" in words else "reverted" if any(each.reverted for each in statuses) else "ok"
 
 
 def with_progress(case: Case, progress: Progress) -> Case:
@@ -274,6 +297,10 @@ def summary_of(
     counted = Counter(each.status for each in statuses)
     first = "ok" if state is NextAction.deploy else "deleted"
     others = [f"{number} {status}" for status, number in sorted(counted.items()) if status != first]
+    if went_back := sum(each.reverted for each in statuses):
+        others.append(f"{went_back} reverted")
+    if case.proposal:
+        others.append(f"revision {case.proposal.number} waits for {_who_signs(case, name_of, _CHANGING)}")
     if offline:
         others.append(f"{offline} node{'s' * (offline > 1)} offline")
     if any(task.does == "end" for task in tasks_of(case, now=now)):
@@ -283,7 +310,11 @@ def summary_of(
 
 def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
     """Return whose signatures a reservation waits for, as ``1 of alice, bob to sign``; empty for nobody's."""
-    for purpose in filter(None, [PURPOSE_OF.get(task.does) for task in tasks_of(case)]):
+    return _who_signs(case, name_of, tuple(Purpose))
+
+
+def _who_signs(case: Case, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
+    for purpose in (PURPOSE_OF[task.does] for task in tasks_of(case) if PURPOSE_OF.get(task.does) in purposes):
         counted, does = quorum(case, purpose), "sign"
         if purpose in _PAID:
             does = "accept" if all(is_free(case, tid) for tid in counted.missing) else "confirm payment"

@@ -9,7 +9,7 @@ from ..models.documents import Container, Data, Reservation
 from ..released import warn
 from ..schema import NOT_SET
 from ._accept_rules import AcceptRule
-from ._case import Found, Price, Terms, placements_of, workloads_of
+from ._case import Found, placements_of, workloads_of
 from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
 from ._offers import Availability
@@ -17,6 +17,7 @@ from ._options import Options
 from ._prices import Tariff, rates_of
 from ._room import Hardware, Room, rooms_of, root_room
 from ._settings import Settings
+from ._terms import Price, Terms
 
 
 class Lookups(msgspec.Struct, frozen=True):
@@ -118,6 +119,7 @@ def first_terms(
         priced=now if prices else 0,
         free=tuple(sorted({*owners.values()} - by_agreement - {each.farmer_tid for each in prices})),
         holds_until=holds_until,
+        tariffs={each.farm_id: tuple([f"{unit:f}" for unit in each.units]) for each in known.tariffs.values()},
     )
 
 

@@ -55,6 +55,7 @@ _FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": 
 _STATUS = {"status": True}
 _RESERVATION = "/reservations/{reservation_id}"
 _SIGNATURES = f"{_RESERVATION}/signatures"
+_REVISIONS = f"{_RESERVATION}/revisions"
 _RESULT = "/workloads/{global_workload_id}/results/{node_id}"
 _NODE = "/nodes/{node_id}"
 _FARM = "/farms/{farm_id}"
@@ -71,14 +72,20 @@ TABLE = (
         headers={"Idempotency-Key": "idempotency_key"},
         location="/reservations/{id}",
     ),
-    _list("/reservations", "reservation_list", "reservations", _FILTERS | _SINCE | _same("order"), fixed=_STATUS),
+    _list(
+        "/reservations",
+        "reservation_list",
+        "reservations",
+        _FILTERS | _SINCE | _same("order", "name", "current"),
+        fixed=_STATUS,
+    ),
     Endpoint("GET", "/attention", "reservations_attention"),
     Endpoint("POST", "/clock/confirm", "clock_confirm"),
     Endpoint(
         "GET",
         _RESERVATION,
         "reservation_get",
-        query=_same("history", "until", "deleted_by"),
+        query=_same("history", "until", "deleted_by", "current"),
         merged="reservation",
         fixed=_STATUS,
     ),
@@ -90,6 +97,10 @@ TABLE = (
     Endpoint("PUT", f"{_SIGNATURES}/extend/{{tid}}", "sign_extend"),
     Endpoint("PUT", f"{_SIGNATURES}/extend-paid/{{tid}}", "sign_extend_paid"),
     Endpoint("PUT", f"{_SIGNATURES}/decline/{{tid}}", "sign_decline"),
+    Endpoint("POST", _REVISIONS, "reservation_change", query=_same("dry_run")),
+    Endpoint("GET", _REVISIONS, "reservation_revisions", query=_same("number", "current")),
+    Endpoint("PUT", f"{_REVISIONS}/{{number}}/signatures/change/{{tid}}", "sign_change"),
+    Endpoint("PUT", f"{_REVISIONS}/{{number}}/signatures/change-paid/{{tid}}", "sign_change_paid"),
     Endpoint("PUT", f"{_RESERVATION}/returned/{{tid}}", "payment_returned"),
     _list("/workloads", "workloads_list", "workloads", _POLL),
     _list(f"{_NODE}/workloads", "workloads_list", "workloads", _POLL, name="node_workloads"),

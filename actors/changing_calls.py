@@ -1,0 +1,263 @@
+"""The calls that change a running reservation (``docs/changing.md``)."""
+
+from concurrent.futures import Future
+from functools import partial
+
+import msgspec
+
+from .. import rules
+from ..bcdb import Reader, Transaction
+from ..errors import InputError, NotFound, PermissionDenied, Problem
+from ..rules import Case, KnownEntries, Purpose
+from ._accepting import accept_by_rule, with_accepted
+from ._access import Access, Role, sees_secrets
+from ._call import CallActor
+from ._changes import Cause, ChangingCall, change_one, current_case, record_of
+from ._claims import revision_problems
+from ._context import Context
+from ._reading import reading
+from ._revisions import KEPT, Revision, as_of, revisions_of, store_revision
+from ._room import counts_free_room
+from ._signed_text import Ordered, Problems, read_order
+from ._status import Statuses
+from .reservation_register import look_up
+from .signing_calls import SigningCall
+
+
+class ReservationChange(ChangingCall):
+    """Add a revision to a running reservation, as its customer.
+
+    ``json`` is a whole order, as in `reservation_register`. It also has ``revision``, the next number, and ``base``,
+    the SHA-256 of the text that counts. ``delete_data`` lists the ids of the volumes that it deletes. The customer
+    signs it for ``change``, with its number. It replaces a revision that waits. Sending it again changes nothing.
+
+    It counts when both quorums have signed, and each farmer at whose nodes it adds room. Only the workloads that it
+    touches are changed. A dry run needs no signature, but only the parties of the reservation can make it.
+
+    Errors: ``input`` with every mistake and its path, also for what cannot change, and for nodes that cannot change
+    anything; ``not_found`` if there is no such reservation; ``permission`` if the signature does not verify;
+    ``conflict`` if the reservation does not run, was changed meanwhile, would grow while a later end waits for
+    payment, or a touched workload is lost or being deleted.
+
+    ```in
+    reservation_id = (I)   # the reservation
+    json = (S)             # the whole new text
+    signature = (S)        # made with the customer's private key, 128 hex digits
+    dry_run = (B)          # check everything and return the plan, but store nothing
+    ```
+
+    ```out
+    !tfgrid.workloads.revision.1   # the revision without its text: its plan, its prices, and who has to sign
+    ```
+    """
+
+    _access = Access.anybody
+
+    def reservation_change(
+        self, *, reservation_id: int, json: str, signature: str = "", dry_run: bool = False
+    ) -> Future[object] | object:
+        context = self._context
+        with reading(context) as reader:
+            case = context.documents.case(record_of(reader, reservation_id))
+        if not (signature or (dry_run and sees_secrets(self._caller, case))):
+            message = "is missing; without it, the parties of the reservation can log in and make a dry run"
+            raise PermissionDenied(message, path="signature")
+        if not json:
+            raise InputError("is empty; it is the whole text of the revision", path="json")
+        ordered, cause = read_order(context, None, json), self._by(case.reservation.customer_tid)
+        heading = rules.heading_of(ordered.signed or {})
+        if signature:
+            _verify(context, case, heading.revision, json, signature)
+        proposal = rules.Proposal(
+            heading.revision, rules.digest_of(json), cause.now, ordered.data, ordered.options, heading.delete_data
+        )
+        known = look_up(context, rules.with_fields(case.reservation, data_reservation=ordered.data), ordered.options)
+        event = rules.Proposed(proposal, heading.base, known.tariffs, known.free_nodes)
+        change = _Change(
+            context, reservation_id, ordered, event, known, cause, Revision(proposal.number, cause.now, json, signature)
+        )
+        if dry_run:
+            return change.dry_run(case)
+        return self._submit(change.store, change.answer, cause, reservation_id)
+
+
+def _verify(context: Context, case: Case, number: int, text: str, signature: str) -> None:
+    """Refuse a signature of a revision that is not its customer's."""
+    reservation_id, tid = case.reservation.id, case.reservation.customer_tid
+    verify = partial(rules.verify, context.key_of(tid), signature, json=text, purpose=Purpose.change, tid=tid)
+    if not (found := verify(reservation_id=reservation_id, forms=("bound",), number=number)):
+        raise PermissionDenied(f"the signature of the customer is refused: {found.reason}", path="signature")
+
+
+class _Change(msgspec.Struct):
+    """A revision that was read and verified."""
+
+    context: Context
+    reservation_id: int
+    ordered: Ordered
+    event: rules.Proposed
+    known: KnownEntries
+    cause: Cause
+    revision: Revision
+
+    def dry_run(self, case: Case) -> object:
+        """Return the reply, as if the revision were stored and the rules of farmers had accepted what they would."""
+        with reading(self.context, rooms=counts_free_room(self.context, self.known)) as reader:
+            after = self._checked(reader, case)
+        return _reply(
+            self.context, with_accepted(self.context, after), rules.with_fields(self.revision, outcome="dry run")
+        )
+
+    def store(self, transaction: Transaction) -> Case:
+        """Store the revision, unless it is stored already."""
+        context, record = self.context, record_of(transaction, self.reservation_id)
+        before = current_case(context, transaction, record, self.cause.deadline_time)
+        if self._checked(transaction, before) is before:
+            self.revision = next(revisions_of(transaction, before, [self.revision.number]))
+            return before
+        store_revision(transaction, before, self.revision)
+        after = change_one(context, self.reservation_id, self.event, self.cause, transaction)
+        return accept_by_rule(context, transaction, after, self.known, self.cause)
+
+    def answer(self, case: Case) -> object:
+        """Return the reply for the reservation as it is stored."""
+        return _reply(self.context, case, as_of(case, self.revision))
+
+    def _checked(self, reader: Reader, case: Case) -> Case:
+        """Return the reservation with the revision, and note its plan; or refuse it with all mistakes."""
+        context, proposal, now = self.context, self.event.proposal, self.cause.deadline_time
+        problems = Problems(self.ordered.problems)
+        after = case
+        with problems:  # a conflict comes first, as the mistakes may be those of another base
+            after = rules.apply(case, self.event, now, context.settings).case
+        if after is case and not problems:
+            return case
+        problems += rules.check_revision(case, proposal, self.revision.json, self.known, context.settings)
+        if self.ordered.name != case.terms.name and self.ordered.name:
+            problems.append(Problem("cannot change; keep it as it is", "json.name"))
+        InputError.raise_if_any(problems)
+        prices = after.growth.prices if after.growth else ()
+        problems += rules.check_prices((self.ordered.signed or {}).get("prices"), prices)
+        InputError.raise_if_any([*problems, *revision_problems(context, reader, case, proposal, now)])
+        self.revision = rules.with_fields(self.revision, plan=rules.plan_of(case, proposal))
+        return after
+
+
+def _reply(context: Context, case: Case, revision: Revision, *, with_text: bool = False) -> object:
+    """Return a revision as replies have it."""
+    new, new_step = (context.registry.get(f"tfgrid.workloads.{name}.1").type for name in ("revision", "revision.step"))
+    growths = [each for each in rules.changes_of(case).growths if each.revision == revision.number]
+    is_waiting = case.proposal is not None and case.proposal.number == revision.number
+    steps = [
+        new_step(
+            **{name: getattr(each, name) for name in ("workload_id", "kind", "name", "action")},
+            fields=[*each.fields],
+            text=str(each),
+        )
+        for each in revision.plan
+    ]
+    return new(
+        number=revision.number,
+        epoch=revision.epoch,
+        since=revision.since,
+        outcome=revision.outcome,
+        reason=revision.reason,
+        plan=steps,
+        prices=Statuses(context).prices(case, growths[0].prices if growths else (), revision=revision.number),
+        signers=[*rules.quorum(case, Purpose.change).missing] if is_waiting else [],
+        farmers=[*rules.quorum(case, Purpose.change_paid).missing] if is_waiting else [],
+        images=[f"{number}={digest}" for number, digest in sorted(revision.digests.items())],
+        json=revision.json if with_text else "",
+        signature=revision.signature if with_text else "",
+    )
+
+
+class _RevisionCall(SigningCall):
+    """The base of the calls that sign a revision."""
+
+    _blocks = {  # noqa: RUF012 - as the base has it
+        **SigningCall._blocks,  # noqa: SLF001 - of its base
+        "in": """\
+reservation_id = (I)   # the reservation
+number = (I)           # the revision
+tid = (I)              # the threebot id of the signer
+signature = (S)        # of its text and its number, made with the signer's private key, 128 hex digits""",
+    }
+
+
+class SignChange(_RevisionCall):
+    """Agree to the revision that waits, as a signer of ``signing_request_provision`` or ``signing_request_delete``.
+
+    Both quorums are needed, as a new command can erase a disk. Signing again changes nothing.
+
+    Errors: ``not_found`` if there is no such reservation, revision or signer; ``permission`` if the signature does not
+    verify, or the signer is not listed; ``conflict`` if this revision does not wait, or is not possible any more.
+    """
+
+    def sign_change(self, *, reservation_id: int, number: int, tid: int, signature: str) -> Future[object]:
+        return self._answer_revision(Purpose.change, self._record(reservation_id), number, tid, signature)
+
+
+class SignChangePaid(_RevisionCall):
+    """Add the signature of a farmer, who gives the room that a revision adds, and confirms that it is paid.
+
+    Money for a revision that was replaced or declined can be confirmed too: it becomes a refund.
+
+    Errors: ``not_found`` if there is no such reservation, revision or signer; ``permission`` if the signature does not
+    verify, or the signer is not one of the farmers; ``conflict`` if the revision adds no room at this farmer's nodes,
+    co-signers have to agree first, or it is not possible any more.
+    """
+
+    def sign_change_paid(self, *, reservation_id: int, number: int, tid: int, signature: str) -> Future[object]:
+        return self._answer_revision(Purpose.change_paid, self._record(reservation_id), number, tid, signature)
+
+
+class ReservationRevisions(CallActor):
+    """Return the revisions of a reservation, oldest first. The order itself is revision 1.
+
+    The server keeps the first, the one that counts, and the last hundred. With ``number``, the reply has only that one,
+    with its text and its customer's signature. A node of the reservation can read the one that counts, to verify it.
+
+    Errors: ``not_found`` if there is no such reservation or revision; ``permission`` for users who are not a party of
+    the reservation, and for other nodes.
+
+    ```in
+    reservation_id = (I)   # the reservation
+    number = (I)           # only this revision, with its text
+    current = (B)          # true: only the one that counts, with its text
+    ```
+
+    ```out
+    revisions = (LO) !tfgrid.workloads.revision.1
+    customer_tid = (I)   # the threebot id of the customer
+    current = (I)        # the number of the revision that counts
+    next = (I)           # the number that the next one has to have
+    base = (S)           # the base that it has to have
+    last_id = (I)        # the highest id that a workload has had; new ones are above it
+    ```
+    """
+
+    _access = Access.session
+
+    def reservation_revisions(self, *, reservation_id: int, number: int = 0, current: bool = False) -> object:
+        context, caller = self._context, self._caller
+        with reading(context) as reader:
+            case = context.documents.case(record_of(reader, reservation_id))
+            changes, number = rules.changes_of(case), case.revision if current else number
+            is_its_node = caller.role is Role.node and any(each.node_id == caller.node_id for each in case.placements)
+            if not (sees_secrets(caller, case) or (is_its_node and number == case.revision)):
+                message = f"only the parties of reservation {reservation_id} can read its revisions; you are {caller}"
+                raise PermissionDenied(message, next_step="login ADDRESS --user NAME --key KEY")
+            kept = sorted({1, case.revision, *range(max(changes.latest - KEPT, 0) + 1, changes.latest + 1)})
+            found = list(revisions_of(reader, case, [number] if number else kept))
+        if not found:
+            message = f"reservation {reservation_id} has no revision {number}, or it is not kept any more"
+            raise NotFound(message, path="number", next_step=f"reservation history {reservation_id}")
+        return self._output.type(
+            revisions=[_reply(context, case, each, with_text=bool(number)) for each in found],
+            customer_tid=case.reservation.customer_tid,
+            current=case.revision,
+            next=changes.latest + 1,
+            base=changes.digest,
+            last_id=changes.last_id,
+        )

@@ -1,0 +1,140 @@
+"""What is agreed on about a reservation beside its signed text: prices, later ends, payments and revisions.
+
+These structs are stored as lists, so new fields go to their ends.
+"""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import msgspec
+
+Amounts = tuple[int, int, int, int]
+"""Thousandths of cores, MiB of memory, and GiB of hard disk and of SSD."""
+
+
+class Price(msgspec.Struct, frozen=True, array_like=True):
+    """What a reservation costs at one farm."""
+
+    farm_id: int
+    farmer_tid: int
+    amount: str  # a decimal number, as 12.50
+    currency: str
+    account: str  # where to pay it, in the farmer's words
+    monthly: str  # the amount for 30 days, not rounded
+
+
+class Share(msgspec.Struct, frozen=True, array_like=True):
+    """Room on one node, and its price."""
+
+    room: Amounts
+    farm_id: int = 0  # 0 if it has no price
+    monthly: tuple[str, ...] = ()  # the price for 30 days of each of the four amounts
+
+
+class Request(msgspec.Struct, frozen=True, array_like=True):
+    """The customer's request for a later end."""
+
+    until: int
+    signature: str
+    epoch: int  # when it was accepted, as in every signature
+    without: tuple[str, ...] = ()  # the nodes that were lost then, and are not in its price
+    shares: Mapping[str, Share] = {}  # what it is for on each node; empty for the room that was ordered first
+
+
+class Answer(msgspec.Struct, frozen=True, array_like=True):
+    """What somebody signed about a request."""
+
+    tid: int
+    number: int  # of the request
+    signature: str
+    epoch: int
+    reason: str = ""  # why a farmer declined, in words
+    is_late: bool = False  # whether a payment could no longer count when it was confirmed
+
+
+class Acceptance(msgspec.Struct, frozen=True, array_like=True):
+    """An order or an extension that a farmer's rule accepted, in place of the farmer's signature."""
+
+    tid: int
+    number: int  # of the request; 0 for the order itself
+    rule: str  # a key of `ACCEPTED`
+    epoch: int
+
+
+class Repayment(msgspec.Struct, frozen=True, array_like=True):
+    """A part of a payment that the customer has back, or never had to pay."""
+
+    tid: int  # of the farmer
+    number: int  # of the request; 0 for the order itself
+    farm_id: int
+    amount: str
+    epoch: int  # when the customer had it back; 0 if it was taken off a price that was on credit
+    revision: int = 0  # whose added room it was for
+
+
+class Growth(msgspec.Struct, frozen=True, array_like=True):
+    """The room that a revision adds to what farmers have confirmed."""
+
+    revision: int
+    begins: int  # from when its prices count
+    ends: Mapping[int, int]  # until when, by the farmers who have to confirm it
+    shares: Mapping[str, Share]  # by node
+    prices: tuple[Price, ...]
+    free: tuple[int, ...]  # the farmers at whose nodes it costs nothing
+    lag: int = 0  # the seconds by which deadlines were behind ``begins``, as the clock was doubted
+    paid: tuple[Answer, ...] = ()
+    accepted: tuple[Acceptance, ...] = ()
+    since: int = 0  # when the revision began to count; 0 if it has not
+
+
+class Stamp(NamedTuple):
+    """The revision that last changed a workload on a node."""
+
+    number: int
+    since: int  # a time that rises with each revision; a result has to repeat it
+    is_pending: bool = True  # whether the node has not reported on it yet
+
+
+class Changes(msgspec.Struct, frozen=True, array_like=True):
+    """What revisions have changed about a reservation. The order itself is revision 1."""
+
+    digest: str  # of the text that counts
+    last_id: int  # the highest id that a workload has had
+    confirmed: Mapping[str, Share]  # the room that farmers have confirmed, by node
+    current: int = 1  # the revision that counts
+    latest: int = 1  # the last one that the customer signed
+    since: int = 0  # when the current one began to count; 0 for the order itself
+    stamps: Mapping[tuple[str, int], Stamp] = {}  # by node and workload
+    removed: tuple[int, ...] = ()  # workloads that the current one lacks, and their nodes have not deleted yet
+    growths: tuple[Growth, ...] = ()
+    declined: Answer | None = None  # why the latest one does not count, if a farmer declined it
+
+
+class Terms(msgspec.Struct, frozen=True, array_like=True):
+    """What changed about a reservation after its registration. It is empty for most."""
+
+    owners: Mapping[str, int] = {}  # the farmer of each node, if there are several farmers
+    prices: tuple[Price, ...] = ()
+    requests: tuple[Request, ...] = ()
+    agreed: tuple[Answer, ...] = ()  # of co-signers, to the latest request
+    paid: tuple[Answer, ...] = ()  # of farmers; for number 0 only what came too late, the others are signatures
+    declined: tuple[Answer, ...] = ()
+    ends: Mapping[int, int] = {}  # the later end that counts, by farmer
+    stopped: Mapping[int, int] = {}  # since when the workloads at a farmer's nodes are to be deleted
+    lost: Mapping[str, tuple[int, int]] = {}  # since when a node is given up, and how many were in ``paid`` then
+    retries: tuple[tuple[str, int], ...] = ()  # nodes and workloads that are deleted first, and then run again
+    returned: tuple[tuple[int, int], ...] = ()  # farmers and numbers of payments that earlier versions got back whole
+    dropped: tuple[str, ...] = ()  # nodes that were lost, and delete everything, as the customer has the money back
+    rates: Mapping[str, tuple[int, str]] = {}  # the farm and the price for 30 days of each node that costs something
+    priced: int = 0  # from when its prices count; 0 for its epoch
+    delay: int = 0  # the seconds by which its first end moved, as it had to wait
+    free: tuple[int, ...] = ()  # the farmers at whose nodes it costs nothing
+    accepted: tuple[Acceptance, ...] = ()
+    gone: Mapping[str, int] = {}  # since when nodes were lost whose workloads are deleted, even if they come back
+    repaid: tuple[Repayment, ...] = ()
+    holds_until: int = 0  # when it stops holding room, names and ports if it is unpaid; 0 for never
+    is_released: bool = False  # whether that has happened
+    lag: int = 0  # the seconds by which deadlines were behind ``priced``, as the clock was doubted
+    name: str = ""  # of its signed text
+    tariffs: Mapping[int, tuple[str, ...]] = {}  # what its farms asked for a unit of each resource
+    changes: Changes | None = None  # None until its customer signs a revision

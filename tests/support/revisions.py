@@ -1,0 +1,127 @@
+"""An app that runs on a node which can change it, and its revisions as a customer's program writes them."""
+
+import json
+
+from support.money import DAY
+
+from workloadmanager.signing import sign
+
+FEATURES = ["options", "networks", "change"]
+
+
+def offer_change(world, machine, features=FEATURES):
+    """Let a node say what it can do."""
+    kinds = ["container", "volume", "network", "zdb"]
+    world.call("nodes_offer", node_id=machine.node_id, kinds=kinds, images=["docker"], features=features)
+
+
+def container(world, number, image="web:1", *, machine=None, **fields):
+    """A container with one core and 1 GiB in the network of `App`."""
+    return {
+        "workload_id": number,
+        "node_id": (machine or world.north).node_id,
+        "flist": f"docker://registry.example/{image}",
+        "interactive": False,
+        "network_connection": [{"network_id": "app", "ipaddress": f"10.1.1.{number + 10}"}],
+        "capacity": {"cpu": 1, "memory": 1024},
+        **fields,
+    }
+
+
+class App:
+    """A running reservation of alice on north, for 30 days: network 1, volume 2 (data), containers 3 (db) and 4 (web).
+
+    Nobody else has to sign, unless ``changes`` say so.
+    """
+
+    def __init__(self, world, **changes):
+        self.world, north = world, world.north.node_id
+        offer_change(world, world.north)
+        resource = {"node_id": north, "iprange": "10.1.1.0/24", "wireguard_listen_port": 6000}
+        data = {
+            "name": "app",
+            "networks": [{"workload_id": 1, "name": "app", "iprange": "10.1.0.0/16", "network_resources": [resource]}],
+            "volumes": [{"workload_id": 2, "node_id": north, "size": 10}],
+            "containers": [
+                container(world, 3, "db:1", volumes=[{"volume_id": "-2", "mountpoint": "/data"}]),
+                container(world, 4, environment={"MODE": "plain"}),
+            ],
+            "options": [{"workload_id": number, "name": name} for number, name in enumerate(("data", "db", "web"), 2)],
+            "signing_request_provision": {},
+            "signing_request_delete": {},
+            "expiration_reservation": world.clock.now + 30 * DAY,
+        }
+        self.reservation = one = world.register_signed(world.order(**data | changes))
+        self.id = one.id
+        if world.state(one) == "sign":
+            world.sign(one, "provision", world.bob, world.carol)
+        if world.state(one) == "pay":
+            world.sign(one, "farmer", world.frank)
+        self.work()
+
+    def history(self, **arguments):
+        """The reply of `reservation_revisions`."""
+        return self.world.call("reservation_revisions", reservation_id=self.id, **arguments)
+
+    def draft(self):
+        """The next revision as plain data, without any change yet."""
+        reply = self.history(current=True)
+        kept = {name: value for name, value in json.loads(reply.revisions[0].json).items() if name != "delete_data"}
+        return kept | {"revision": reply.next, "base": reply.base}
+
+    def edited(self, number, **fields):
+        """The next revision, in which a workload has other fields."""
+        draft = self.draft()
+        workloads = (each for family in ("containers", "volumes", "networks") for each in draft[family])
+        next(each for each in workloads if each["workload_id"] == number).update(fields)
+        return draft
+
+    def without(self, *numbers, **fields):
+        """The next revision, which lacks some workloads."""
+        draft = self.draft()
+        for name in ("containers", "volumes", "networks", "options"):
+            draft[name] = [each for each in draft[name] if each["workload_id"] not in numbers]
+        return draft | fields
+
+    def signed(self, draft, person=None):
+        """The arguments of `reservation_change`."""
+        person, text = person or self.world.alice, json.dumps(draft)
+        about = {"json": text, "reservation_id": self.id}
+        return about | {"signature": sign(person.key, "change", tid=person.tid, number=draft["revision"], **about)}
+
+    def change(self, draft, **more):
+        """Sign a revision as alice, and send it."""
+        return self.world.call("reservation_change", **self.signed(draft), **more)
+
+    def refused(self, draft):
+        """The error for a revision; a dry run has the same."""
+        errors = [self.world.refused("reservation_change", **self.signed(draft), dry_run=dry) for dry in (False, True)]
+        assert str(errors[0]) == str(errors[1])
+        return errors[0]
+
+    def answer(self, purpose, person, number=0, **more):
+        """Sign a revision, by default the latest, as a co-signer or a farmer."""
+        number = number or self.history().next - 1
+        text = self.history(number=number).revisions[0].json
+        signature = sign(person.key, purpose, json=text, reservation_id=self.id, tid=person.tid, number=number)
+        which = {"revision" if purpose == "decline" else "number": number}
+        call = f"sign_{purpose.replace('-', '_')}"
+        return self.world.call(call, reservation_id=self.id, tid=person.tid, signature=signature, **which, **more)
+
+    def queued(self):
+        """What north has to do, by workload number."""
+        polled = self.world.polled(self.world.north, self.reservation)
+        return {int(each.workload_id.partition("-")[2]): each for each in polled}
+
+    def work(self, state="ok", message="", **facts):
+        """Let north do all that is queued, and report it."""
+        for each in self.queued().values():
+            if each.to_delete:
+                self.world.gone(each.workload_id, self.world.north)
+            else:
+                data = json.dumps({"since": each.content.get("revision", {}).get("since", 0), **facts})
+                self.world.report(each.workload_id, self.world.north, state, message=message, data_json=data)
+
+    def status(self):
+        """Its status."""
+        return self.world.status(self.reservation)
