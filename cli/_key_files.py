@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 from nacl.exceptions import CryptoError
 
-from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
+from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError, printable
 from ..private_files import is_open_to_writers, replace_private_file, write_private_file
 from ..text_files import text_of
 from ._files import json_file, read_private
@@ -203,7 +203,8 @@ class Keyring:
 
 
 def _is_name(text: str) -> bool:
-    return text.isprintable() and NAME.fullmatch(text) is not None
+    spaced = text.replace("\u3000", " ").replace("\xa0", " ")  # the spaces of Japanese and French keyboards
+    return printable(spaced) == spaced and NAME.fullmatch(spaced) is not None
 
 
 def key_of(content: bytes, source: str) -> KeyFile:

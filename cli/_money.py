@@ -127,8 +127,8 @@ def after_deletion(session: Session, reply: Record, by: str) -> list[str]:
         return []
     try:
         status = session.manager.reservation_get(reservation_id=reply.reservation.id, status=True, deleted_by=by).status
-    except InputError:  # an earlier server, where a deletion earns no refund
-        return ["This server lists no refund for the rest of the paid time."]
+    except InputError:
+        return ["This server is an earlier version, which does not tell beforehand what is paid back."]
     said = [f"The farmer {session.name_of(tid)} will have to return {owed}." for tid, owed in _refunds(status.refunds)]
     if forfeited := total_of(status.payments, "forfeited"):
         said.append(f"{forfeited} are paid for time that will not run, and are not paid back.")

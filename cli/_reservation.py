@@ -218,7 +218,7 @@ def _columns(session: Session, replies: Mapping[int, Record]) -> list[Column]:
         for each in COLUMNS["tfgrid.workloads.reservation.1"]
     ]
     status = Column("status", lambda row: replies[row.id].status.summary, folds=True)
-    money = Column("payments", lambda row: summary_of(payments_in(replies[row.id])))
+    money = Column("payments", lambda row: summary_of(replies[row.id].status.payments))
     if "as_csv" in session.obj:
         return [*columns, status, money]
     return [*columns, *[money] * any(money.text(each.reservation) for each in replies.values()), status]

@@ -13,7 +13,7 @@ from workloadmanager.cli import main
 from workloadmanager.cli._key_files import parse  # no doorway: key files are the command line's own
 from workloadmanager.signing import Key
 
-from .conftest import ALICE, COMMAND, Finished, key_file, private
+from .conftest import ALICE, COMMAND, NODE, Finished, key_file, private
 
 SEED = "07" * 32
 KEY = Key.from_hex(SEED)
@@ -292,3 +292,11 @@ def test_without_a_terminal_nobody_is_asked(folder):
     finished = subprocess.run([*COMMAND, "key", "new", "alice"], capture_output=True, text=True, **options)
     assert (finished.returncode, finished.stderr.count("\n")) == (1, 1)
     assert "WORKLOADMANAGER_PASSPHRASE" in finished.stderr
+
+
+@pytest.mark.usefixtures("grid")
+@pytest.mark.parametrize("name", ["山田\u3000太郎", "\u0639\u0644\u06cc\u200c\u0631\u0636\u0627"])
+def test_a_key_has_the_name_of_its_user_as_her_keyboard_types_it(cli, name):
+    assert cli("user", "add", name, "--no-passphrase").status == 0
+    order = f"expiration_reservation: 1 day\nvolumes: [{{node_id: {NODE.node_id}, size: 1}}]"
+    assert cli("reservation", "register", "-", "--sign-with", name, stdin=order).status == 0

@@ -271,7 +271,7 @@ def test_a_path_that_the_system_refuses_is_named(cli, line):
 def test_ctrl_c_is_quiet(registered):
     watch = [*COMMAND, "reservation", "watch", "1"]
     with subprocess.Popen(watch, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=registered) as process:
-        assert "reservation_register by 1" in process.stdout.readline()
+        assert "reservation_register by alice" in process.stdout.readline()
         process.send_signal(signal.SIGINT)
         _, complaints = process.communicate(timeout=60)
     assert (process.returncode, complaints) == (130, "")
