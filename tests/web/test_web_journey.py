@@ -84,6 +84,10 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     farmer.get_by_label("Send them by").select_option("mail")
     farmer.get_by_label("Your address there").fill("ingrid@example.org")
     tap(farmer, "Save")
+    expect(farmer.get_by_text("They wait until")).to_be_visible()
+    farmer.goto(re.search(r"https://\S+", grid.mail.next()[2])[0])
+    tap(farmer, "Confirm my address")
+    tap(farmer, "Choose your messages")
     expect(farmer.get_by_text("You get them by mail")).to_be_visible()
     assert findings(farmer) == []
     tap(farmer, "account")
