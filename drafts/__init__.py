@@ -14,6 +14,20 @@ from ._options import files_in
 from ._order import Order, Sources
 from ._syntax import format_of, write_order_text
 from ._wish import Container, Wish, image_address, ssh_keys_of, variables_of
+from .compose import (
+    Choices,
+    Folder,
+    Project,
+    Reading,
+    Service,
+    Volume,
+    compose_file_in,
+    folder_at,
+    folder_of,
+    is_compose,
+    read_compose,
+    reservation_name,
+)
 
 # From wishes:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Wish", "complete", "default_image", "draft_of", "farms_with_room"]
@@ -21,5 +35,8 @@ __all__ += ["check_images", "image_address", "is_silent", "make_network", "ssh_k
 # From files:
 __all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
 __all__ += ["write_order_text"]
+# From Compose files:
+__all__ += ["Choices", "Folder", "Project", "Reading", "Service", "Volume"]
+__all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
 # Names:
 __all__ += ["farm_of", "gwid_of", "node_of", "user_of"]

@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -23,6 +23,9 @@ _LOOSE = re.compile(r",\s*[}\]]|^\s*(?://|/\*|#)", re.MULTILINE)
 """Syntax that JSON does not allow, but similar formats do."""
 
 _MOST_PARTS = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
+_MOST_CHARACTERS = 2**24  # the same for these values and their paths together
+_DEEPEST = 64
+_MERGE = "tag:yaml.org,2002:merge"
 
 
 class OrderText(NamedTuple):
@@ -32,12 +35,14 @@ class OrderText(NamedTuple):
     source: str  # the name of the file, for messages
     line: Callable[[str], int]  # returns the line of a field by its path; 0 if it is unknown
     is_json: bool = False  # whether it is JSON, in which values have types
+    tag: Callable[[str], str] = lambda _: ""  # returns the YAML tag of a field by its path, as ``!reset``
 
 
-def read_order_text(text: str, source: str) -> OrderText:
+def read_order_text(text: str, source: str, *, tags: Collection[str] = ()) -> OrderText:
     """Read a text in the format of the file's extension, or else of its content.
 
-    A text that begins like JSON is read as JSON first, whatever its extension is.
+    A text that begins like JSON is read as JSON first, whatever its extension is. Of YAML's local tags, only those in
+    ``tags`` are accepted.
     """
     if not text.strip():
         raise InputError(f"{source} is empty")
@@ -49,7 +54,7 @@ def read_order_text(text: str, source: str) -> OrderText:
             return OrderText(json.loads(text), source, line=lambda _: 0, is_json=True)
         except (ValueError, RecursionError) as error:
             if form == "yaml":  # where braces stand for a mapping as well
-                return _read_yaml(text, source)
+                return _read_yaml(text, source, tags)
             line = error.lineno if isinstance(error, json.JSONDecodeError) else 0
             reason = error.msg if isinstance(error, json.JSONDecodeError) else "it is nested too deeply"
             hint = "; JSON has no comments, and no comma after the last value" if _LOOSE.search(text) else ""
@@ -57,7 +62,7 @@ def read_order_text(text: str, source: str) -> OrderText:
     if form == "toml" or (form is None and _TOML.match(text)):
         toml = TomlText(text, source)
         return OrderText(toml.tables, source, line=toml.line)
-    return _read_yaml(text, source)
+    return _read_yaml(text, source, tags)
 
 
 def _wrong(kind: str, reason: str, text: str, source: str, line: int) -> InputError:
@@ -67,9 +72,9 @@ def _wrong(kind: str, reason: str, text: str, source: str, line: int) -> InputEr
     return InputError.of([Problem(f"this is not {kind}: {reason}{unseen_near(text, line)}", source=source, line=line)])
 
 
-def _read_yaml(text: str, source: str) -> OrderText:
+def _read_yaml(text: str, source: str, tags: Collection[str]) -> OrderText:
     try:
-        read = _YamlText(text, source)
+        read = _YamlText(text, source, tags)
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
         line = mark.line + 1 if mark else text.count("\n", 0, getattr(error, "position", 0)) + 1
@@ -81,16 +86,51 @@ def _read_yaml(text: str, source: str) -> OrderText:
         raise _wrong("YAML", f"{reason}{hint}", text, source, line) from error
     except RecursionError as error:
         raise InputError(f"{source} is nested too deeply") from error
-    return OrderText(read.data, source, line=lambda path: read.lines.get(path, 0))
+    return OrderText(read.data, source, lambda path: read.lines.get(path, 0), tag=lambda path: read.tags.get(path, ""))
+
+
+class _Loader(yaml.SafeLoader):
+    """Reads YAML as other programs do: an anchor can be defined again, and a tab can stand between words."""
+
+    _depth = 0
+
+    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+        event = self.peek_event()  # type: ignore[no-untyped-call]
+        if not isinstance(event, yaml.AliasEvent):
+            self.anchors.pop(event.anchor, None)
+        self._depth += 1
+        if self._depth > _DEEPEST:
+            raise RecursionError
+        node = super().compose_node(parent, index)
+        self._depth -= 1
+        return node
+
+    def scan_to_next_token(self) -> None:
+        super().scan_to_next_token()
+        while self.peek() == "\t" and not self._is_indentation():
+            self.forward()
+            super().scan_to_next_token()
+
+    def _is_indentation(self) -> bool:
+        """Tell whether the blanks at this place begin a line that has content."""
+        if self.flow_level or self.buffer[self.pointer - self.column : self.pointer].strip():
+            return False
+        ahead = 0
+        while self.peek(ahead) in " \t":
+            ahead += 1
+        self.forward(ahead - 1)
+        return self.peek(1) not in "#\n\0"
 
 
 class _YamlText:
     """A YAML text as plain data, with the line of each field by its path."""
 
-    def __init__(self, text: str, source: str) -> None:
-        self._source = source
+    def __init__(self, text: str, source: str, known_tags: Collection[str]) -> None:
+        self._source, self._known_tags = source, known_tags
+        self._parts = self._characters = 0
         self.lines: dict[str, int] = {}
-        loader: Any = yaml.SafeLoader(text)
+        self.tags: dict[str, str] = {}
+        loader: Any = _Loader(text)
         root = loader.get_node() if loader.check_node() else None
         if loader.check_node():
             raise yaml.MarkedYAMLError(
@@ -102,9 +142,15 @@ class _YamlText:
         """Return the data of a node, and note the line of each field in it."""
         if node is None:
             return None
-        if len(self.lines) > _MOST_PARTS:
+        self._parts += 1
+        self._characters += len(path) + len(node.value)
+        if self._parts > _MOST_PARTS:
             raise self._refused(f"has more than {_MOST_PARTS} values", node)
-        if node.tag.startswith("!"):
+        if self._characters > _MOST_CHARACTERS:
+            raise self._refused(f"has more than {_MOST_CHARACTERS // 2**20} MiB of values", node)
+        if node.tag in self._known_tags:
+            self.tags[path] = node.tag
+        elif node.tag.startswith("!"):
             raise self._refused(f"the tag {node.tag} is not supported; write the value itself", node)
         self.lines.setdefault(path, node.start_mark.line + 1)
         if isinstance(node, yaml.SequenceNode):
@@ -117,16 +163,18 @@ class _YamlText:
         """Do the same for a mapping. Its own fields take precedence over those merged with ``<<``."""
         fields: dict[str, Any] = {}
         merged: dict[str, Any] = {}
-        for key, value in node.value:
+        for key, value in sorted(node.value, key=lambda pair: pair[0].tag != _MERGE):  # own fields have the last line
             if key.id != "scalar":
                 raise self._refused("a name is expected here, not a list or a mapping", key)
             if key.value in fields:
                 raise self._refused(f"{key.value} is given twice", key)
             place = f"{path}.{key.value}" if path else key.value
-            if key.tag == "tag:yaml.org,2002:merge":  # there may be several
+            if key.tag == _MERGE:  # there may be several
                 bases = self._plain(value, path)
                 for base in bases if isinstance(bases, list) else [bases]:
-                    merged = {**(base if isinstance(base, dict) else {}), **merged}
+                    if not isinstance(base, dict):
+                        raise self._refused("<< merges only mappings, as in <<: *defaults", key)
+                    merged |= {name: each for name, each in base.items() if name not in merged}
             else:
                 self.lines[place] = key.start_mark.line + 1
                 fields[key.value] = self._plain(value, place)

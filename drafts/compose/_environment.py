@@ -1,0 +1,87 @@
+"""The environment of a service: ``env_file`` and ``environment``."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ...rules import Settings
+from ...schema import brief
+from . import _keys as keys
+from ._interpolation import Value
+from ._project import Reading, Service
+from ._reader import Reader
+from ._tree import Part
+
+_LIMITS = Settings()
+_LONGEST = _LIMITS.maximum_environment_bytes // 2 - 48  # a sealed box has 48 bytes more, and is written in hex
+
+_Entry = tuple[Part, Value | None]  # where a variable is written, and its value; None if it is only named
+
+
+def read_environment(reader: Reader, service: Service) -> None:
+    """Set the environment of a service. ``environment`` wins over the files, and a later file over an earlier one."""
+    entries, of_files = dict[str, _Entry](), dict[str, Value]()
+    files, listed = service.part.get("env_file"), service.part.get("environment")
+    with reader.at(files):
+        for part in [files] if isinstance(files.content, dict) else files.items():
+            with reader.at(part):
+                entries |= _of_file(reader, service, part, of_files)
+    with reader.at(listed):
+        entries |= _listed(reader, listed)
+    for name, (part, value) in entries.items():
+        with reader.at(part):
+            _set(reader, service, name, part, value)
+    if (count := len(service.environment)) > (most := _LIMITS.maximum_environment_entries):
+        reader.refuse(listed, f"has {count} variables; the most is {most}: mount the others as a file")
+
+
+def _of_file(reader: Reader, service: Service, part: Part, known: dict[str, Value]) -> dict[str, _Entry]:
+    """Return the variables of an entry of ``env_file``, and add them to the ``known`` ones."""
+    is_long = bool(isinstance(part.content, dict) and reader.table(part, keys.ENV_FILE))
+    written, form = reader.text(part.get("path") if is_long else part), reader.text(part.get("format"))
+    if form not in ("", "raw"):
+        raise part.get("format").error("must be raw, or left out")
+    name = reader.folder.inside(written.replace("\\", "/"))
+    if name is None or reader.folder.kind(name) != "file":
+        where = "is not in the project's folder" if name else "is outside the project's folder"
+        reading = Reading(service.name, "env_file", written=written, unset=(written,))
+        if reader.truth(part.get("required"), default=True):
+            reader.lacks(reading, part.problem(f"the file {brief(written)} {where}; put it there"))
+        else:
+            reader.project.readings.append(reading)
+            reader.note(part, f"is left out: {brief(written)} {where}")
+        return {}
+    before = dict(known)
+    alone = reader.read_variables(name, known, is_raw=bool(form))
+    own: dict[str, _Entry] = {each: (part, None) for each in alone if each not in known}
+    return own | {each: (part, value) for each, value in known.items() if value is not before.get(each)}
+
+
+def _listed(reader: Reader, listed: Part) -> Iterator[tuple[str, _Entry]]:
+    if isinstance(listed.content, dict):
+        for name, part in listed.content.items():
+            with reader.at(part):
+                yield name, (part, None if part.content is None else reader.value(part))
+        return
+    for part in listed.items():
+        with reader.at(part):
+            if isinstance(part.content, dict):
+                raise part.error("must be NAME=VALUE after a dash, in quotes if it has a colon and a space")
+            value = reader.value(part)
+            name, equals, text = value.text.partition("=")
+            if value.text or value.demand:
+                own = replace(value, text=text, written=value.written.removeprefix(f"{name}="))
+                yield name, (part, own if equals or value.demand else None)
+
+
+def _set(reader: Reader, service: Service, name: str, part: Part, written: Value | None) -> None:
+    """Set a variable. One that is only named is passed on, if this computer has it."""
+    if not name or "=" in name or not name.isprintable() or name != name.strip():
+        raise part.error("is not a variable: write NAME=VALUE after a dash, or NAME: VALUE, with no space after NAME")
+    value = reader.used(part, written) if written else reader.passed_on(part, name)
+    if (size := len(value.text.encode())) > _LONGEST:
+        raise part.error(f"{brief(name)} has {size:,} bytes; the most is {_LONGEST:,}: mount it as a file")
+    reader.sealed(part, service.name, "environment", value, name)
+    if written or name in value.given:
+        service.environment[name] = value.text
+    else:
+        reader.empty.setdefault(name, part)

@@ -1,0 +1,144 @@
+"""The files of a project, on this computer or in memory. Nothing outside its folder is read."""
+
+import posixpath
+import stat
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from itertools import islice
+from pathlib import Path
+from typing import Literal
+
+from ...errors import InputError
+from ...rules import File
+from ...schema import brief
+
+COMPOSE_FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+OVERRIDE_FILES = (
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+)
+"""The files that Docker looks for, in its order."""
+
+_MOST_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
+_KEEPERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini")
+"""Files that git or a file manager puts into a folder, which counts as empty with them."""
+
+Kind = Literal["file", "folder", "missing"]
+
+
+class Folder(ABC):
+    """A way to read the files of a project. Names are normalized and relative, as ``conf/app.ini`` or ``.``.
+
+    All methods raise `InputError` for what is there and cannot be read, or leads outside.
+    """
+
+    def inside(self, written: str) -> str | None:
+        """Return the name of a path as a Compose file writes it; None if that is outside the folder."""
+        name = posixpath.normpath(written)
+        return None if written.startswith(("/", "~")) or name.partition("/")[0] == ".." else name
+
+    @abstractmethod
+    def kind(self, name: str) -> Kind:
+        """Tell what has a name."""
+
+    @abstractmethod
+    def read(self, name: str, most: int) -> File:
+        """Return a file. Of one that is larger than ``most`` bytes, one byte more is enough."""
+
+    @abstractmethod
+    def entries(self, name: str) -> Iterator[str]:
+        """Yield the names in a folder, without their path."""
+
+    def files_below(self, name: str) -> list[str]:
+        """Return the paths of all files in a folder and below it, relative to it."""
+        found, waiting, room = list[str](), [""], _MOST_ENTRIES
+        while waiting:
+            inner = waiting.pop()
+            entries = list(islice(self.entries(joined(name, inner)), room + 1))
+            if (room := room - len(entries)) < 0:
+                raise InputError(f"{brief(name)} has more than {_MOST_ENTRIES} entries; put them into the image")
+            for path in (posixpath.join(inner, each) for each in entries if each not in _KEEPERS):
+                kind = self.kind(joined(name, path))
+                if kind == "missing":
+                    raise InputError(f"{brief(joined(name, path))} is a link to nothing; remove it")
+                (waiting if kind == "folder" else found).append(path)
+        return sorted(found)
+
+
+def joined(folder: str, name: str) -> str:
+    """Return the normalized path of a name in a folder. An empty name stands for the folder itself."""
+    return posixpath.normpath(posixpath.join(folder, name))
+
+
+def folder_at(path: Path) -> Folder:
+    """Return the files in a folder of this computer. Links are followed only inside of it."""
+    return _OnDisk(path)
+
+
+def folder_of(files: Mapping[str, bytes]) -> Folder:
+    """Return files in memory, such as uploaded ones, by their paths in the project."""
+    return _InMemory(files)
+
+
+def compose_file_in(path: Path) -> Path | None:
+    """Return the Compose file that Docker would take in a folder."""
+    return next((path / name for name in COMPOSE_FILES if (path / name).is_file()), None)
+
+
+class _OnDisk(Folder):
+    def __init__(self, path: Path) -> None:
+        self._root, self._as_typed = path.resolve(), path.absolute()
+
+    def inside(self, written: str) -> str | None:
+        path = Path(posixpath.normpath(written))
+        roots = (each for each in (self._root, self._as_typed) if path.is_relative_to(each) and each != each.parent)
+        return next((path.relative_to(each).as_posix() for each in roots), super().inside(written))
+
+    @contextmanager
+    def _opening(self, name: str) -> Iterator[Path]:
+        try:
+            path = (self._root / name).resolve()
+            if not path.is_relative_to(self._root):
+                raise InputError(f"{brief(name)} is a link that leads out of the project's folder; copy what it needs")
+            yield path
+        except (OSError, ValueError, RuntimeError) as error:  # also a zero byte, and links that make a loop
+            reason = getattr(error, "strerror", "") or "it is not a valid path"
+            raise InputError(f"{brief(name)} cannot be read: {reason}") from error
+
+    def kind(self, name: str) -> Kind:
+        with self._opening(name) as path:
+            try:
+                mode = path.stat().st_mode
+            except (FileNotFoundError, NotADirectoryError):
+                return "missing"
+        if not (stat.S_ISREG(mode) or stat.S_ISDIR(mode)):
+            raise InputError(f"{brief(name)} is a socket, a pipe or a device, which cannot be copied")
+        return "folder" if stat.S_ISDIR(mode) else "file"
+
+    def read(self, name: str, most: int) -> File:
+        with self._opening(name) as path, path.open("rb") as stream:
+            return File(stream.read(most + 1), 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644)
+
+    def entries(self, name: str) -> Iterator[str]:
+        with self._opening(name) as path:
+            yield from (each.name for each in path.iterdir())
+
+
+class _InMemory(Folder):
+    def __init__(self, files: Mapping[str, bytes]) -> None:
+        self._files = {name: content for path, content in files.items() if (name := self.inside(path))}
+
+    def kind(self, name: str) -> Kind:
+        return "file" if name in self._files else "folder" if any(self.entries(name)) else "missing"
+
+    def read(self, name: str, most: int) -> File:
+        content = self._files[name]
+        return File(content[: most + 1], 0o755 if content.startswith(b"#!") else 0o644)
+
+    def entries(self, name: str) -> Iterator[str]:
+        start = "" if name == "." else f"{name}/"
+        below = (each.removeprefix(start) for each in self._files if each.startswith(start))
+        return iter(dict.fromkeys(each.partition("/")[0] for each in below))

@@ -1,0 +1,149 @@
+"""Variables as Compose reads them: ``$NAME``, ``${NAME:-default}`` and their kin, and files such as ``.env``."""
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import TypeAlias
+
+from ...errors import InputError, Problem
+from ...schema import brief
+from ...text_files import unseen_near
+
+_DOLLAR = re.compile(r"\$(?:\$|(?P<name>[A-Za-z_]\w*)|\{)", re.ASCII)
+_BRACED = re.compile(r"([A-Za-z_]\w*)(?:(:?)([-+?])(.*))?", re.ASCII | re.DOTALL)
+_BRACE = re.compile("[{}]")
+_DEEPEST = 16  # defaults inside of defaults
+_LONGEST = 256 * 1024  # characters of a value; a few variables that repeat each other could fill the memory
+
+_BLANK = re.compile(r"\s*(?:#.*\s*)*")
+_ASSIGNMENT = re.compile(r"(?:export[ \t]+)?([\w.\[\]-]+)[ \t]*(?:(?P<sign>[=:])(?P<gap>[ \t]*)|(?=#|$))", re.MULTILINE)
+_QUOTED = re.compile(r"""(?:'((?:\\.|[^'\\])*)'|"((?:\\.|[^"\\])*)")[ \t]*(?=#|$)""", re.DOTALL | re.MULTILINE)
+_REST = re.compile(".*")
+_ESCAPES = {"n": "\n", "r": "\r", "t": "\t", '"': '"', "\\": "\\", "$": "$$"}
+
+
+@dataclass
+class Value:
+    """A text whose variables were read."""
+
+    text: str = ""
+    written: str = ""  # as it was before
+    given: dict[str, str] = field(default_factory=dict)  # the variables that it read, with their values
+    unset: dict[str, bool] = field(default_factory=dict)  # those that are not set, and whether a default stands in
+    of_shell: dict[str, None] = field(default_factory=dict)  # those that come from the shell
+    demand: str = ""  # the refusal, if it has ``${NAME:?}`` and that is not set
+
+    def read(self, other: "Value") -> str:
+        """Return the text of a value that becomes a part of this one."""
+        self.given |= other.given
+        self.unset |= {name: has and self.unset.get(name, True) for name, has in other.unset.items()}
+        self.of_shell |= other.of_shell
+        self.demand = self.demand or other.demand
+        return other.text
+
+
+Lookup: TypeAlias = Callable[[str], Value | None]
+"""Returns a variable; None if it is not set."""
+
+
+def interpolated(text: str, lookup: Lookup, depth: int = 0) -> Value:
+    """Replace the variables in a text. Errors never quote the text, which can be a secret."""
+    if depth > _DEEPEST:
+        raise InputError(f"has variables that are nested more than {_DEEPEST} levels deep")
+    value, pieces, at, length = Value(written=text), list[str](), 0, 0
+    while found := _DOLLAR.search(text, at):
+        pieces.append(text[at : found.start()])
+        inner, at = found["name"], found.end()
+        if found[0] == "${":
+            end = _closing_brace(text, at)
+            inner, at = text[at:end], end + 1
+        pieces.append("$" if inner is None else _replacement(inner, value, lookup, depth))
+        if (length := length + len(pieces[-1])) > _LONGEST:
+            raise InputError(f"has variables with more than {_LONGEST // 1024} KiB together")
+    value.text = "".join((*pieces, text[at:]))
+    return value
+
+
+def _closing_brace(text: str, start: int) -> int:
+    """Return where a ``${`` ends: at the brace that matches, or else at the last one."""
+    opened, end = 1, -1
+    for brace in _BRACE.finditer(text, start):
+        opened, end = (opened + 1, end) if brace[0] == "{" else (opened - 1, brace.start())
+        if not opened:
+            break
+    if end < 0:
+        raise InputError("has a ${ that is not closed; write $$ for a dollar sign")
+    return end
+
+
+def _replacement(inner: str, value: Value, lookup: Lookup, depth: int) -> str:
+    """Return what stands for ``${inner}``, and note in the value what that reads."""
+    if not (parts := _BRACED.fullmatch(inner)):
+        raise InputError("has a ${ without a variable such as ${NAME} or ${NAME:-default}; write $$ for a dollar sign")
+    name, colon, sign, other = parts.groups()
+    variable = lookup(name)
+    text = value.read(variable or Value(unset={name: bool(sign)}))
+    if variable:
+        value.given[name] = text
+    is_set = bool(text if colon else variable)
+    if sign == "?" and not is_set:
+        demand = f"needs the variable {name}{f' ({brief(other, 100)})' if other else ''}; set it in .env, or export it"
+        if variable and not variable.unset:
+            raise InputError(demand.replace("; ", ", which is empty; "))
+        value.demand = value.demand or demand
+    if sign == ("+" if is_set else "-"):
+        return value.read(interpolated(other, lookup, depth + 1))
+    return "" if sign == "+" else text
+
+
+def assignments(text: str, source: str, lookup: Lookup) -> Iterator[tuple[str, Value | None]]:
+    """Yield the variables of a file such as ``.env``. A name alone has None. ``lookup`` is asked line by line."""
+    at = 0
+    while (at := _end_of(_BLANK, text, at)) < len(text):
+        try:
+            name, value, end = _assignment(text, at, lookup)
+        except InputError as error:
+            line = text.count("\n", 0, at) + 1
+            raise InputError.of([Problem(error.message + unseen_near(text, line), "", source, line)]) from error
+        yield name, value
+        at = end
+
+
+def _assignment(text: str, at: int, lookup: Lookup) -> tuple[str, Value | None, int]:
+    """Return the name and the value of the line that begins at a position, and where it ends."""
+    if not (head := _ASSIGNMENT.match(text, at)):
+        raise InputError("is not NAME=VALUE; begin a comment with #")
+    name, at = head[1], head.end()
+    if not head["sign"]:
+        return name, None, at
+    if not text.startswith(("'", '"'), at):
+        end = _end_of(_REST, text, at)
+        return name, interpolated(re.split(r"[ \t]#", head["gap"] + text[at:end])[0].strip(), lookup), end
+    if not (quoted := _QUOTED.match(text, at)):
+        raise InputError(f"the quotation mark of {name} is not closed, or the line goes on after it")
+    if quoted[1] is not None:
+        return name, Value(quoted[1].replace("\\'", "'"), quoted[1]), quoted.end()
+    unescaped = re.sub(r"\\(.)", lambda sign: _ESCAPES.get(sign[1], sign[0]), quoted[2])
+    return name, interpolated(unescaped, lookup), quoted.end()
+
+
+def _end_of(pattern: re.Pattern[str], text: str, at: int) -> int:
+    return found.end() if (found := pattern.match(text, at)) else at
+
+
+def raw_assignments(text: str) -> Iterator[tuple[str, Value | None]]:
+    """Do the same for the format ``raw``, in which quotes and dollar signs mean nothing."""
+    for line in map(str.lstrip, text.split("\n")):
+        if line and not line.startswith("#"):
+            name, equals, value = line.partition("=")
+            yield name.rstrip(), Value(value, value) if equals else None
+
+
+def together(values: Iterable[Value]) -> Value:
+    """Return what several values read, without their texts."""
+    whole, written = Value(), []
+    for each in values:
+        whole.read(each)
+        written.append(each.written)
+    whole.written = "\0".join(written)
+    return whole

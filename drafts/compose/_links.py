@@ -1,0 +1,105 @@
+"""What services say about each other: their names, and what they wait for."""
+
+from collections.abc import Collection, Iterator
+from graphlib import CycleError, TopologicalSorter
+
+from ...schema import brief, near_miss
+from .._options import CONDITIONS
+from . import _keys as keys
+from ._names import LONGEST_ALIAS, LONGEST_NAME, name_problem
+from ._project import Service
+from ._reader import Reader
+from ._tree import Part
+
+_STARTED, _HEALTHY, _COMPLETED = CONDITIONS
+
+
+def read_links(reader: Reader, left_out: Collection[str]) -> None:
+    """Give the services their aliases and dependencies. ``left_out`` are those of other profiles."""
+    links, services = _Links(reader, left_out), reader.project.services
+    for service in services.values():
+        for read in (links.names, links.networks, links.links, links.depends_on):
+            with reader.at(service.part):
+                read(service)
+    try:
+        TopologicalSorter({name: each.settings.get("depends_on", ()) for name, each in services.items()}).prepare()
+    except CycleError as error:
+        cycle = error.args[1][::-1]
+        reader.refuse(services[cycle[0]].part.get("depends_on"), f"none would start: {' waits for '.join(cycle)}")
+
+
+class _Links:
+    def __init__(self, reader: Reader, left_out: Collection[str]) -> None:
+        self._reader, self._services, self._left_out = reader, reader.project.services, left_out
+        self._owners: dict[str, str] = {name.lower(): "" for name in reader.project.volumes}  # services, by each name
+        for name, service in self._services.items():
+            if reason := name_problem(name, LONGEST_NAME):
+                reader.refuse(service.part, f"rename this service: its name {reason}")
+            elif (other := self._owners.setdefault(name.lower(), name)) != name:
+                reader.refuse(service.part, f"rename this service: {other or 'a disk'} has its name, but for the case")
+
+    def _alias(self, service: Service, part: Part, alias: str) -> None:
+        if reason := alias and name_problem(alias, LONGEST_ALIAS):
+            self._reader.note(part, f"is ignored: {brief(alias, 40)} {reason}")
+        elif alias and alias.lower() not in self._owners:
+            self._owners[alias.lower()] = service.name
+            service.settings.setdefault("aliases", []).append(alias)
+        elif alias and not (owner := self._owners[alias.lower()]):
+            self._reader.refuse(part, f"a volume has the name {alias}, too; rename one of them")
+        elif alias and owner != service.name:
+            self._reader.note(part, f"is ignored: {alias} is a name of the service {owner}")
+
+    def names(self, service: Service) -> None:
+        for part in map(service.part.get, ("container_name", "hostname")):
+            self._alias(service, part, self._reader.text(part))
+
+    def networks(self, service: Service) -> None:
+        networks = service.part.get("networks")
+        for network in networks.named().values():
+            for part in self._reader.table(network, keys.NETWORK).get("aliases", Part(None)).items():
+                self._alias(service, part, self._reader.text(part))
+        if networks.named().keys() - {"default"}:
+            self._reader.note(networks, "all services share one network, and no other project is in it")
+
+    def links(self, service: Service) -> None:
+        for part in service.part.get("links").items():
+            with self._reader.at(part):
+                name, _, alias = self._reader.text(part).partition(":")
+                self._alias(self._other(part, name), part, alias)
+                service.settings.setdefault("depends_on", {})[name] = _STARTED
+
+    def depends_on(self, service: Service) -> None:
+        for name, part in self._dependencies(service.part.get("depends_on")):
+            with self._reader.at(part):
+                self._reader.table(part, keys.DEPENDENCY)
+                condition = self._reader.text(part.get("condition")) or _STARTED
+                if condition not in CONDITIONS:
+                    raise part.get("condition").error(f"must be {_STARTED}, {_HEALTHY} or {_COMPLETED}")
+                if name not in self._services and not self._reader.truth(part.get("required"), default=True):
+                    self._reader.note(part, f"is ignored: the service {brief(name)} does not run")
+                else:
+                    self._wait(part, self._other(part, name), condition)
+                    service.settings.setdefault("depends_on", {})[name] = condition
+
+    def _dependencies(self, listed: Part) -> Iterator[tuple[str, Part]]:
+        if isinstance(listed.content, dict):
+            yield from listed.content.items()
+        else:
+            for part in listed.items():
+                yield self._reader.text(part), Part(None, part.path, part.source, part.line)
+
+    def _other(self, part: Part, name: str) -> Service:
+        if name in self._left_out:
+            raise part.error(f"{brief(name)} is left out for its profiles; remove them, or add required: false here")
+        if name not in self._services:
+            raise part.error(f"there is no service {brief(name)}{near_miss(name, self._services)}")
+        return self._services[name]
+
+    def _wait(self, part: Part, other: Service, condition: str) -> None:
+        """See to it that another service can meet a condition."""
+        if condition == _HEALTHY and other.settings.get("healthcheck", {}).get("test") == ["NONE"]:
+            raise part.error(f"{other.name} never becomes healthy, as its health check is off; wait for {_STARTED}")
+        if condition == _COMPLETED and "restart" not in other.settings:
+            other.settings["restart"] = "on-failure" if other.part.get("restart").content else "no"
+            if other.part.get("restart").content:
+                self._reader.note(other.part.get("restart"), "it runs only once, as another service waits for its end")

@@ -1,0 +1,264 @@
+"""What a service mounts: volumes and folders become disks; local files, configs and secrets are copied."""
+
+import posixpath
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple
+
+from ...amounts import bytes_in
+from ...errors import InputError
+from ...rules import MAX_FILES_BYTES, File
+from ...schema import brief, near_miss
+from . import _keys as keys
+from ._folder import joined
+from ._names import volume_names
+from ._project import Reading, Service, Volume
+from ._reader import Reader
+from ._tree import Part
+
+_SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
+_WINDOWS = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
+_SYSTEM = re.compile(
+    r"/(?:etc|home|root|var|var/lib|tmp)?|~|.*\.sock|/etc/(?:passwd|group|shadow|hosts|machine-id|os-release)"
+    r"|/(?:dev|proc|sys|run|boot|bin|sbin|lib|lib64|usr|pipe|\./pipe|var/(?:run|log|lib/docker))(?:/.*)?"
+)
+_CLOCK = re.compile(r"/etc/(?:localtime|timezone)|/usr/share/zoneinfo/.*")
+_FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|\.(?:env|ht[a-z]+|[a-z]+rc)")
+"""The name of a file, as nginx.conf or Caddyfile. Of a source that is missing, nothing else tells what it is."""
+_OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
+_TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put these into the image, or use a volume"
+
+
+class _Mount(NamedTuple):
+    part: Part
+    add: Callable[[str], None]  # adds it to the service, at its path in the container
+
+
+class Mounts:
+    """Reads the mounts of all services, which share disks and the room for files."""
+
+    def __init__(self, reader: Reader) -> None:
+        self._reader, self._text, self._room = reader, reader.text, MAX_FILES_BYTES
+        self._disks: dict[str, Volume] = {}  # by how they are written
+
+    def read(self, service: Service) -> None:
+        """Add the mounts of a service. As in Docker, a later one replaces one at its path, and hides what is below."""
+        mounts: dict[str, _Mount] = {}
+        for target, mount in self._mounts_of(service):
+            if target in mounts and (earlier := mounts[target].part).source == mount.part.source:
+                self._reader.note(earlier, f"is ignored: {mount.part.path} mounts {brief(target)}, too")
+            mounts[target] = mount
+        for target in sorted(mounts):
+            with self._reader.at(mounts[target].part):
+                for hidden in [each for each in service.files if f"{each}/".startswith(f"{target}/")]:
+                    del service.files[hidden]
+                mounts[target].add(target)
+
+    def finish(self) -> None:
+        """Check the disks together, and note the volumes that nothing mounts."""
+        for written, volume in self._disks.items():
+            folders = (written[: end.start()] or "/" for end in re.finditer("/", written))
+            if outer := next((each for each in folders if each in self._disks), None):
+                message = f"{brief(written)} is inside {brief(outer)}, which is a disk, too; use folders side by side"
+                self._reader.refuse(volume.part, message)
+        with self._reader.at(declared := self._reader.top.get("volumes")):
+            for name, part in declared.fields().items():
+                if name not in self._disks and not name.startswith("x-"):
+                    self._reader.note(part, "gets no disk: no service mounts it")
+
+    def _mounts_of(self, service: Service) -> Iterator[tuple[str, _Mount]]:
+        for key in ("tmpfs", "volumes", "configs", "secrets"):
+            with self._reader.at(listed := service.part.get(key)):
+                for part in listed.items():
+                    with self._reader.at(part):
+                        self._reader.spend(part, 256)
+                        target, add = self._entry(service, key, part)
+                        path = posixpath.normpath(f"/{target.lstrip('/')}")
+                        if not target.startswith("/") or path == "/" or not path.isprintable():
+                            raise part.error("needs an absolute path in the container, as in data:/var/lib/data")
+                        yield path, _Mount(part, add)
+
+    def _entry(self, service: Service, key: str, part: Part) -> tuple[str, Callable[[str], None]]:
+        """Return where an entry of a list of mounts goes, and a function that adds it."""
+        is_long = isinstance(part.content, dict)
+        if key == "tmpfs":
+            target, _, options = self._text(part).partition(":")
+            return target, partial(self._tmpfs, service, options.split(","))
+        if key != "volumes":
+            self._reader.table(part if is_long else Part(None), keys.CONFIG_USE)
+            name = self._text(part.get("source") if is_long else part)
+            folder = "/run/secrets" if key == "secrets" else "/"
+            target = posixpath.join(folder, self._text(part.get("target")) or name)
+            return target, partial(self._config, service, part, key, name)
+        kind, source, target, is_read_only = self._long(part) if is_long else self._short(part)
+        if kind == "tmpfs":
+            return target, partial(self._tmpfs, service, self._tmpfs_options(part.get("tmpfs")))
+        if kind == "bind":
+            return target, partial(self._bind, service, part, source, is_read_only=is_read_only)
+        return target, partial(self._volume, service, part, source)
+
+    def _short(self, part: Part) -> tuple[str, str, str, bool]:
+        """Split a mount after its variables were read, since their defaults have colons, too."""
+        found = _SHORT.fullmatch(self._text(part))
+        if not found:
+            raise part.error("is not SOURCE:PATH or SOURCE:PATH:ro, as in data:/var/lib/data")
+        source, target, options = found.groups()
+        if source == "":
+            raise part.error("has nothing before its colon; is a variable not set?")
+        if source and source.startswith("/") and target in ("ro", "rw"):
+            source, target = None, source
+        is_folder = bool(source and (source.startswith((".", "/", "~")) or _WINDOWS.match(source)))
+        return "bind" if is_folder else "volume", source or "", target, "ro" in (options or "").split(",")
+
+    def _long(self, part: Part) -> tuple[str, str, str, bool]:
+        fields = part.fields()
+        if len(fields) == 1 and not fields.keys() & {*keys.MOUNT.taken}:
+            raise part.error("has a space after its colon; write SOURCE:PATH")
+        self._reader.table(part, keys.MOUNT)
+        self._reader.table(part.get("volume"), keys.MOUNT_VOLUME)
+        kind, source, target = (self._text(part.get(key)) for key in ("type", "source", "target"))
+        if kind not in ("volume", "bind", "tmpfs"):
+            raise part.get("type").error("must be volume, bind or tmpfs")
+        if kind == "bind" and not source:
+            raise part.get("source").error("is empty; is a variable not set?")
+        return kind, source, target, self._reader.truth(part.get("read_only"))
+
+    def _tmpfs_options(self, part: Part) -> list[str]:
+        self._reader.table(part, keys.MOUNT_TMPFS)
+        size, mode = self._text(part.get("size")), self._text(part.get("mode"))
+        amount = int(size) if re.fullmatch("[0-9]{1,15}", size) else bytes_in(size or "0")
+        return [f"size={amount}" if amount else "", f"mode={_mode(mode):03o}" if mode else ""]
+
+    def _tmpfs(self, service: Service, options: list[str], target: str) -> None:
+        listed = ",".join(filter(None, map(str.strip, options)))
+        service.settings.setdefault("tmpfs", []).append(f"{target}:{listed}" if listed else target)
+
+    def _volume(self, service: Service, part: Part, name: str, target: str) -> None:
+        if not name:
+            return self._disk(service, part, f"{service.name}:{target}", target)
+        declared = self._reader.top.get("volumes").fields()
+        if name not in declared:
+            advice = f"; for a folder, write ./{brief(name)}" if "/" in name else near_miss(name, declared)
+            raise part.error(f"{brief(name)} is not among the volumes at the top level{advice or '; add it there'}")
+        if name not in self._disks:
+            about = declared[name]
+            self._reader.table(about, keys.VOLUME)
+            if self._is_external(about):
+                self._reader.refuse(
+                    about.get("external"), "a node has none of your volumes; leave it out for a new disk"
+                )
+            if self._text(about.get("driver")) not in ("", "local"):
+                self._reader.refuse(about.get("driver"), keys.VOLUME.refused["driver_opts"])
+        return self._disk(service, part, name, target)
+
+    def _is_external(self, part: Part) -> bool:
+        external = part.get("external")
+        return isinstance(external.content, dict) or self._reader.truth(external)
+
+    def _disk(self, service: Service, part: Part, written: str, target: str) -> None:
+        volumes = self._reader.project.volumes
+        if written not in self._disks:
+            name, other_name = volume_names(written, self._reader.project.services)
+            if taken := next((each for each in volumes.values() if each.name.lower() == name.lower()), None):
+                raise part.error(f"{brief(written)} and {brief(taken.written)} would have one name; rename one")
+            self._disks[written] = volumes[name] = Volume(name, written, part, other_name)
+        service.volumes[target] = self._disks[written].name
+
+    def _bind(self, service: Service, part: Part, source: str, target: str, *, is_read_only: bool) -> None:
+        if _WINDOWS.match(source):
+            source = re.sub("^([A-Za-z]):", r"/\1", source.replace("\\", "/"))
+        name = self._reader.folder.inside(source)
+        written = (
+            re.sub("^//", "/", posixpath.normpath(source))
+            if name is None
+            else f"./{name}".replace("./.", ".", name == ".")
+        )
+        if name is None and _CLOCK.fullmatch(written):
+            return self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
+        if written.endswith(".sock") or (name is None and _SYSTEM.fullmatch(written)):
+            raise part.error(f"{brief(written)}: {keys.SHARED}")
+        kind = "missing" if name is None else self._reader.folder.kind(name)
+        paths = self._reader.folder.files_below(name) if name and kind == "folder" else [""] * (kind == "file")
+        if name and paths:
+            self._copy(service, name, paths, target)
+            service.copies[target] = written
+            if kind == "folder" and not is_read_only:
+                self._reader.note(part, f"{brief(written)} is copied, and is no disk: for data, use a named volume")
+        elif kind == "missing" and _is_file_name(source, target):
+            self._missing(service, part, written, target)
+        else:
+            self._disk(service, part, written, target)
+            self._reader.note(part, f"{brief(written)} becomes a new disk, {service.volumes[target]}")
+        return None
+
+    def _missing(self, service: Service, part: Part, written: str, target: str) -> None:
+        advice = "put it there, or end it with / if it is a folder" if ".volumes[" in part.path else "put it there"
+        refusal = part.problem(f"the file {brief(written)} is not in the project's folder; {advice}")
+        self._reader.lacks(Reading(service.name, "files", target, written, unset=(written,)), refusal)
+
+    def _copy(self, service: Service, name: str, paths: list[str], target: str) -> None:
+        """Copy the files at some paths in a folder. An empty path stands for a single file."""
+        files, room = dict[str, File](), self._room
+        for path in paths:
+            file = files[joined(target, path)] = self._reader.folder.read(joined(name, path), room)
+            self._reader.spend(service.part, 256 + len(file.content) // 16)
+            if (room := room - len(file.content)) < 0:
+                raise InputError(_TOO_MUCH)
+        self._room = room
+        service.files |= files
+        self._reader.project.files += [joined(name, path) for path in paths]
+
+    def _config(self, service: Service, part: Part, key: str, name: str, target: str) -> None:
+        declared = self._reader.top.get(key).fields()
+        if name not in declared:
+            advice = near_miss(name, declared) or "; add it there"
+            raise part.error(f"{brief(name)} is not among the {key} at the top level{advice}")
+        about = declared[name]
+        given = self._reader.table(about, keys.CONFIG)
+        if self._is_external(about) or len(given.keys() & {"file", "content", "environment"}) != 1:
+            raise about.error("needs one of file, content and environment; a node has no external ones")
+        if "file" in given:
+            written = self._text(given["file"]).replace("\\", "/")
+            local = self._reader.folder.inside(written)
+            if local is None or self._reader.folder.kind(local) != "file":
+                return self._missing(service, given["file"], written, target)
+            self._copy(service, local, [""], target)
+        else:
+            self._write(service, about, target)
+        service.copies[target] = f"{key}.{name}"
+        if (mode := self._text(part.get("mode"))) and not (part.get("uid").content or part.get("gid").content):
+            service.files[target] = File(service.files[target].content, _mode(mode) & 0o777)
+        return None
+
+    def _write(self, service: Service, about: Part, target: str) -> None:
+        """Add a file with the ``content`` of a config, or with the variable that its ``environment`` names."""
+        part = about.get("content")
+        if part.content is None:
+            part = about.get("environment")
+            value = self._reader.passed_on(part, variable := self._text(part))
+            if variable in value.unset:
+                value = replace(value, demand=f"needs the variable {brief(variable)}; set it in .env, or export it")
+        else:
+            value = self._reader.value(part)
+        if len(content := value.text.encode()) > self._room:
+            raise part.error(_TOO_MUCH)
+        self._room -= len(content)
+        self._reader.sealed(part, service.name, "files", value, target)
+        service.files[target] = File(content)
+
+
+def _is_file_name(source: str, target: str) -> bool:
+    """Guess whether a source that is missing is a file. A domain, as in ``./example.org:/srv/www``, is a folder."""
+    name, inner = posixpath.basename(source), posixpath.basename(target)
+    is_domain = name.endswith((".com", ".org", ".net", ".io")) and "." not in inner
+    return bool(_FILE_NAME.fullmatch(name)) and not is_domain
+
+
+def _mode(text: str) -> int:
+    if _OCTAL.fullmatch(text):
+        return int(text, 8)
+    if not re.fullmatch("[0-9]{1,4}", text) or int(text) > 0o1777:
+        raise InputError("has a mode that is not octal, as 0440")
+    return int(text)

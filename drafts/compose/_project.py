@@ -1,0 +1,163 @@
+"""What a Compose file says, and the data of the reservation that runs it."""
+
+import dataclasses
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from math import ceil
+from typing import Any, Literal
+
+from ...errors import Problem
+from ...rules import File
+from .._options import WrittenOptions
+from ._tree import Part
+
+MILLICORES, MEMORY, VOLUME_SIZE = 250, 1024, 5
+"""The sizes that a file does not state: thousandths of a core, MiB and GiB."""
+
+_WORKLOAD = re.compile(r"data_reservation\.(containers|volumes)\[([0-9]+)\](?:\.(\w+)(.*))?")
+_KEYS = {"flist": "image", "secret_environment": "environment", "files": "volumes"}
+"""The keys of a service, by the fields of a container that have other names."""
+
+Sealed = Literal["environment", "env_file", "command", "entrypoint", "healthcheck", "files", "image"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Choices:
+    """What the customer says beside the file, as typed, by the names of services and volumes. It wins over the file."""
+
+    images: Mapping[str, str] = field(default_factory=dict)
+    cpus: Mapping[str, str] = field(default_factory=dict)
+    memory: Mapping[str, str] = field(default_factory=dict)
+    volume_sizes: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Reading:
+    """A part of a service that depends on what another computer may lack: a variable, a file or an option."""
+
+    service: str
+    field: Sealed
+    name: str = ""  # of the variable in the container, or the path of the file there
+    written: str = ""  # the text before its variables were read
+    given: Mapping[str, str] = dataclasses.field(
+        default_factory=dict, repr=False
+    )  # the variables that are set, also if empty
+    unset: tuple[str, ...] = ()  # the variables that are not set here, or the file that is missing
+    refusal: Problem | None = None  # why the project cannot be ordered, unless a reservation has this part already
+
+
+@dataclass
+class Service:
+    """A container."""
+
+    name: str
+    part: Part = field(repr=False)  # where the file has it
+    image: str = ""  # its full address
+    millicores: int = MILLICORES
+    memory: int = MEMORY  # MiB
+    stated: set[str] = field(default_factory=set)  # which of "cpu" and "memory" are no defaults
+    environment: dict[str, str] = field(default_factory=dict, repr=False)
+    ports: list[str] = field(default_factory=list)  # those of the container, as 80/tcp
+    volumes: dict[str, str] = field(default_factory=dict)  # the names of volumes, by where it mounts them
+    copies: dict[str, str] = field(default_factory=dict)  # the local files, configs and secrets, likewise
+    files: dict[str, File] = field(default_factory=dict, repr=False)  # their content, by its paths in the container
+    settings: dict[str, Any] = field(default_factory=dict, repr=False)  # further fields of `WorkloadOptions`
+    outline: dict[str, Any] = field(default_factory=dict)  # those of them that read variables, as they are written
+
+    def container(self) -> dict[str, Any]:
+        """Return its fields in the model, with open secrets. Podman has no empty secrets."""
+        return {
+            "flist": self.image,
+            "interactive": False,
+            "capacity": {"cpu": ceil(self.millicores / 1000), "memory": self.memory},
+            "environment": {name: "" for name, value in self.environment.items() if not value},
+            "secret_environment": {name: value for name, value in self.environment.items() if value},
+            "volumes": [{"volume_id": name, "mountpoint": target} for target, name in self.volumes.items()],
+        }
+
+    def options(self) -> WrittenOptions:
+        """Return its options. Files are secret, and so is what reads a variable."""
+        public = {name: value for name, value in self.settings.items() if name not in self.outline}
+        public |= {"millicores": self.millicores} if self.millicores % 1000 else {}
+        secret = {name: self.settings[name] for name in self.outline}
+        options = WrittenOptions({"name": self.name, **public}, secret, dict(self.outline))
+        if self.files:
+            options.secret["files"] = dict(self.files)
+            options.outline["files"] = {target: file.mode for target, file in self.files.items()}
+        return options
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return it as plain data. None stands for what the image says."""
+        return {
+            "image": self.image.removeprefix("docker://"),
+            "entrypoint": None,
+            "command": None,
+            **self.settings,
+            "environment": self.environment,
+            "ports": self.ports,
+            "volumes": {**self.volumes, **self.copies},
+            "cpu": self.millicores / 1000,
+            "memory": self.memory,
+        }
+
+
+@dataclass
+class Volume:
+    """A disk."""
+
+    name: str  # in the reservation
+    written: str  # in the file: the name of a volume, a folder, or SERVICE:PATH for one without a name
+    part: Part = field(repr=False)  # where the file mounts it first
+    other_name: str = ""  # what an earlier version of the file may have made its name
+    size: int = VOLUME_SIZE  # GiB
+    is_stated: bool = False  # whether the size is no default
+
+
+@dataclass
+class Project:
+    """A Compose file that can be ordered."""
+
+    name: str = ""  # of its reservation; empty if the file has none
+    wishes: dict[str, str] = field(default_factory=dict)  # "for", "farm" and "node" of ``x-workloadmanager``
+    services: dict[str, Service] = field(default_factory=dict)
+    volumes: dict[str, Volume] = field(default_factory=dict)
+    notes: list[Problem] = field(default_factory=list)  # what works otherwise than in Docker
+    shell_variables: list[str] = field(default_factory=list)  # the names of those that it used
+    files: list[str] = field(default_factory=list)  # the local files that it read, beside the Compose file
+    readings: list[Reading] = field(default_factory=list)
+
+    def data(self) -> dict[str, Any]:
+        """Return the containers and volumes of ``data_reservation``, unsealed. Mounts name their volumes."""
+        containers = [each.container() for each in self.services.values()]
+        return {"containers": containers, "volumes": [{"size": each.size} for each in self.volumes.values()]}
+
+    def options(self) -> dict[tuple[str, int], WrittenOptions]:
+        """Return the options of the workloads in `data`, by their list and their position in it."""
+        options = {("containers", at): each.options() for at, each in enumerate(self.services.values())}
+        return options | {("volumes", at): WrittenOptions({"name": name}) for at, name in enumerate(self.volumes)}
+
+    def placed(self, problem: Problem) -> Problem:
+        """Move a mistake in `data` to its place in the file."""
+        found = _WORKLOAD.fullmatch(problem.path)
+        owners = list((self.services if found and found[1] == "containers" else self.volumes).values())
+        if not found or int(found[2]) >= len(owners):
+            return problem
+        part = owners[int(found[2])].part
+        inner = part.get(_KEYS.get(found[3], found[3] or ""))
+        if inner.content is not None:
+            deeper = inner.get((found[4] or "").removeprefix("."))
+            part = inner if deeper.content is None else deeper
+        return replace(problem, path=part.path, source=part.source, line=part.line)
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return it as plain data. This has the values of variables, but not the content of files."""
+        return {
+            "name": self.name,
+            **self.wishes,
+            "services": {name: each.as_dict() for name, each in self.services.items()},
+            "volumes": {name: {"source": each.written, "size": each.size} for name, each in self.volumes.items()},
+            "shell_variables": self.shell_variables,
+            "files": self.files,
+            "notes": [each.as_dict() for each in self.notes],
+        }

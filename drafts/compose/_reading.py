@@ -1,0 +1,233 @@
+"""Reads a whole Compose project: its files, its services, and what the customer says beside them."""
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import PurePath
+from unicodedata import normalize
+
+from ...amounts import millicores_in, size_in
+from ...errors import InputError, Problem
+from ...rules import Settings
+from ...schema import brief, near_miss
+from .._syntax import read_order_text
+from .._wish import image_address
+from . import _keys as keys
+from ._checks import check_project
+from ._environment import read_environment
+from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
+from ._links import read_links
+from ._mounts import Mounts
+from ._project import Choices, Project, Reading, Service, Volume
+from ._reader import PastLimit, Reader
+from ._services import read_settings, set_memory, set_millicores
+from ._tree import MOST_TEXT, TAGS, Part, merged, read_tree
+
+_OWN = "x-workloadmanager"
+_MOST_WORKLOADS = Settings().maximum_workloads - 1  # beside the network
+_LARGEST_VOLUME = 2**20  # GiB
+_SERVICES = re.compile(r"""^["']?(?:services|include)["']?[ \t]*:""", re.MULTILINE)
+
+
+def is_compose(text: str, source: str) -> bool:
+    """Tell a Compose file from an order file, also if it has mistakes."""
+    if PurePath(source).name in COMPOSE_FILES or _SERVICES.search(text):
+        return True
+    with suppress(InputError):  # which the reader of order files reports
+        data = read_order_text(text, source, tags=TAGS).data if "services" in text[:MOST_TEXT] else None
+        return isinstance(data, dict) and "services" in data
+    return False
+
+
+def reservation_name(text: str) -> str:
+    """Make the name of a reservation from that of a project or a folder, as Docker does. It can be empty."""
+    return re.sub("[^a-z0-9_-]", "", normalize("NFKD", text).lower()).lstrip("_-")[:63]
+
+
+def read_compose(
+    text: str,
+    source: str,
+    folder: Folder | None = None,
+    shell: Mapping[str, str] | None = None,
+    choices: Choices | None = None,
+    *,
+    merges_override: bool = False,
+    may_keep: bool = False,
+) -> Project:
+    """Read a Compose file (``docs/compose.md``).
+
+    Args:
+        text: its content.
+        source: its name, for messages.
+        folder: the files beside it; by default there are none.
+        shell: the variables of the shell. Only those that the project names are read.
+        choices: images and sizes that win over those of the file.
+        merges_override: whether ``compose.override.yaml`` is merged into it. Otherwise that gets a note.
+        may_keep: whether a reservation may have what this computer lacks. Then a missing file or variable is not
+            refused here, but is among the project's ``readings`` with its refusal.
+
+    Raises:
+        InputError: with all refusals, each with its line.
+    """
+    reader = Reader(read_tree(text, source), folder or folder_of({}), shell or {}, may_keep=may_keep)
+    try:
+        _read_files(reader, merges_override=merges_override)
+        _read_project(reader, choices or Choices())
+    except PastLimit as error:
+        raise InputError.of(error.args) from None
+    project = reader.project
+    if reader.problems:
+        raise InputError.of(_in_order(reader.problems, source))
+    for name, part in reader.empty.items():
+        if not any(each.refusal and name in each.unset for each in project.readings):
+            reader.note(part, f"the variable {brief(name)} is not set, neither in .env nor in the shell")
+    project.notes = _in_order(project.notes, source)
+    project.shell_variables, project.files = sorted({*project.shell_variables}), list(dict.fromkeys(project.files))
+    return project
+
+
+def _in_order(problems: list[Problem], source: str) -> list[Problem]:
+    return sorted(dict.fromkeys(problems), key=lambda each: (each.source != source, each.source, each.line))
+
+
+def _read_files(reader: Reader, *, merges_override: bool) -> None:
+    """Read what Docker reads beside a Compose file: ``.env``, and the override file."""
+    whole, folder = replace(reader.top, line=0), reader.folder
+    if not isinstance(whole.content, dict) or not whole.content.keys() & {"services", "include"}:
+        guess = next((key for key in whole.content or () if isinstance(key, str) and near_miss(key, ["services"])), "")
+        advice = f"; is {brief(guess)} meant to be that?" if guess else ""
+        raise whole.error(f"is not a Compose file, which has its containers under services{advice}")
+    with reader.at(whole):
+        if folder.kind(".env") == "file":  # a folder of this name is a virtual environment of Python
+            reader.read_variables(".env", reader.dotenv)
+    if "COMPOSE_FILE" in reader.dotenv:
+        reader.note(Part(None, "COMPOSE_FILE", ".env"), f"is ignored: only {whole.source} is ordered")
+    if PurePath(whole.source).name in COMPOSE_FILES:
+        with reader.at(whole):
+            name = next((each for each in OVERRIDE_FILES if folder.kind(each) == "file"), None)
+            if name and not merges_override:
+                reader.note(whole, f"{name} is not merged into it: as in Docker, that happens only if no file is named")
+            elif name and re.search(r"(?m)^\s*[^\s#]", text := reader.text_file(name)):
+                override = read_tree(text, name)
+                reader.top = merged(reader.top, replace(override, content=override.fields()))
+                reader.note(whole, f"{name} is merged into it; to leave that out, name the file: up {whole.source}")
+
+
+def _read_project(reader: Reader, choices: Choices) -> None:
+    top, project = reader.top, reader.project
+    reader.table(top, keys.TOP)
+    with reader.at(top.get(_OWN)):
+        _read_wishes(reader)
+    left_out = _choose_services(reader)
+    mounts = Mounts(reader)
+    for service in project.services.values():
+        read_settings(reader, service)
+        read_environment(reader, service)
+        mounts.read(service)
+        if len(project.services) + len(project.volumes) > _MOST_WORKLOADS:
+            raise PastLimit(top.get("services").problem(f"a project has at most {_MOST_WORKLOADS} services and disks"))
+        if service.part.get(_OWN).content:
+            reader.refuse(service.part.get(_OWN), "belongs at the top level, beside services")
+    mounts.finish()
+    read_links(reader, left_out)
+    _apply_choices(reader, choices, left_out)
+    reader.problems += check_project(project)
+
+
+def _read_wishes(reader: Reader) -> None:
+    """Read the name of the project, and what ``x-workloadmanager`` says of the reservation."""
+    own, project = reader.top.get(_OWN), reader.project
+    given = reader.table(own, keys.WISHES)
+    project.wishes = {key: text for key in ("for", "farm", "node") if (text := reader.text(own.get(key)))}
+    named = given.get("name", reader.top.get("name"))
+    typed = reader.text(named)
+    if not typed and (variable := reader.dotenv.get("COMPOSE_PROJECT_NAME")):
+        typed = reader.used(named, variable).text
+    project.name = reservation_name(typed)
+    if typed and not project.name:
+        raise named.error("needs letters from a to z, or digits")
+
+
+def _choose_services(reader: Reader) -> set[str]:
+    """Add the services that run to the project, and return the names of those that their profiles leave out."""
+    listed, left_out = reader.top.get("services"), set[str]()
+    variable = reader.dotenv.get("COMPOSE_PROFILES")
+    chosen = {each.strip() for each in reader.used(listed, variable).text.split(",")} if variable else set()
+    count = len(reader.problems)
+    with reader.at(listed):
+        for name, part in listed.fields().items():
+            with reader.at(part):
+                profiles = {reader.text(each) for each in part.get("profiles").items()} - {""}
+                if profiles and not chosen & {"*", *profiles}:
+                    left_out.add(name)
+                    reader.note(
+                        part.get("profiles"), "the service is left out: COMPOSE_PROFILES in .env has none of these"
+                    )
+                elif name.startswith("x-") and not part.get("image").content:
+                    reader.note(part, "is ignored: it is no service")
+                elif not part.fields():
+                    raise part.error("is empty; indent its keys, such as image, further than its name")
+                else:
+                    reader.project.services[name] = Service(name, part)
+    if not reader.project.services and len(reader.problems) == count and not reader.top.get("include").content:
+        reader.refuse(listed, "has no service that would run")
+    return left_out
+
+
+def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None:
+    """Set the images and sizes of ``x-workloadmanager``, and then those of the options."""
+    services, volumes = reader.project.services, reader.project.volumes
+    disks = {name: each for each in volumes.values() for name in (each.written.removeprefix("./"), each.name)}
+    disks |= {each.written: each for each in volumes.values()}
+    setters: list[tuple[str, str, Mapping[str, str], Callable[[str, str], None]]] = [
+        ("images", "--image", choices.images, lambda name, text: setattr(services[name], "image", image_address(text))),
+        ("cpu", "--cpu", choices.cpus, lambda name, text: set_millicores(services[name], millicores_in(text))),
+        ("memory", "--memory", choices.memory, lambda name, text: set_memory(services[name], size_in(text, "MiB"))),
+        ("volume_size", "--volume-size", choices.volume_sizes, lambda name, text: _set_size(disks[name], text)),
+    ]
+    with_image = set[str]()
+    for key, option, given, apply in setters:
+        noun, known = ("volume", [*disks]) if key == "volume_size" else ("service", [*services])
+        for name, part in _chosen(reader, reader.top.get(_OWN).get(key), option, given):
+            with reader.at(part):
+                if name in known:
+                    with_image |= {name} if key == "images" else set()
+                    apply(name, reader.text(part))
+                elif not (name in left_out and part.source):
+                    advice = near_miss(name, known) or f"; there are {', '.join(known) or 'none'}"
+                    raise part.error(f"there is no {noun} {brief(name)}{advice}")
+    for service in services.values():
+        if service.name not in with_image:
+            with reader.at(service.part.get("image")):
+                _read_image(reader, service)
+
+
+def _chosen(reader: Reader, table: Part, option: str, given: Mapping[str, str]) -> Iterator[tuple[str, Part]]:
+    with reader.at(table):
+        yield from ((name, part) for name, part in table.fields().items() if name not in given)
+    yield from ((name, Part(text.replace("$", "$$"), option)) for name, text in given.items())
+
+
+def _set_size(volume: Volume, text: str) -> None:
+    if not 0 < (size := size_in(text, "GiB")) <= _LARGEST_VOLUME:
+        raise InputError(f"must be 1 to {_LARGEST_VOLUME} GiB")
+    volume.size, volume.is_stated = size, True
+
+
+def _read_image(reader: Reader, service: Service) -> None:
+    build, image = service.part.get("build"), service.part.get("image")
+    if build.content is not None:
+        refusal = build.problem(f"nodes build nothing; push the image, and give --image {service.name}=IMAGE")
+        reader.lacks(Reading(service.name, "image", unset=("--image",)), refusal)
+        reader.note(build, f"nothing is built: for a new version, push it, and give --image {service.name}=IMAGE")
+    elif image.content is not None:
+        value = reader.value(image)
+        try:
+            service.image = image_address(reader.text(image))
+        except InputError:
+            if unset := [name for name, has_default in value.unset.items() if not has_default]:
+                raise image.error(f"needs the variable {unset[0]}; set it in .env, or export it") from None
+            raise
+    elif not service.part.get("extends").content:
+        raise service.part.error("has no image; add one, as in image: nginx:1.27")

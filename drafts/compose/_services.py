@@ -1,0 +1,248 @@
+"""The keys of a service that say what it runs, and how. `_environment`, `_mounts` and `_links` read the others."""
+
+import re
+from collections.abc import Callable, Mapping
+from fractions import Fraction
+from math import ceil
+from typing import Any
+
+from ...amounts import bytes_in, seconds_in
+from ...errors import InputError
+from ...schema import brief
+from . import _keys as keys
+from ._interpolation import Value, together
+from ._project import Sealed, Service
+from ._reader import Reader
+from ._tree import Part
+
+_PIECE = re.compile(r"""'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)|([^\s'"\\;&|<>]+)|(\s+)|(.)""", re.DOTALL)
+_ESCAPES = {"n": "\n", "t": "\t"}
+_PORT = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
+_CORES = re.compile(r"[0-9]{1,6}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}")
+_RESTARTS = {"always": "", "unless-stopped": "", "any": "", "no": "no", "false": "no", "none": "no"}
+_RESTARTS |= {"on-failure": "on-failure"}
+_LAST_PORT = 65535
+_LEAST_MILLICORES, _MOST_CORES = 10, 1024
+_LEAST_MEMORY, _MOST_MEMORY = 6, 2**24  # MiB; the least is Docker's
+
+
+def read_settings(reader: Reader, service: Service) -> None:
+    """Read the keys of a service that need no other service and no file."""
+    own = _Settings(reader, service)
+    for key, part in reader.table(service.part, keys.SERVICE).items():
+        if key in _READERS:
+            with reader.at(part):
+                _READERS[key](own, part)
+
+
+def set_millicores(service: Service, millicores: int) -> None:
+    """State the cores of a service."""
+    if not _LEAST_MILLICORES <= millicores <= _MOST_CORES * 1000:
+        raise InputError(f"must be {_LEAST_MILLICORES / 1000} to {_MOST_CORES} cores")
+    service.millicores = millicores
+    service.stated.add("cpu")
+
+
+def set_memory(service: Service, mebibytes: int) -> None:
+    """State the memory of a service."""
+    if not _LEAST_MEMORY <= mebibytes <= _MOST_MEMORY:
+        raise InputError(f"must be {_LEAST_MEMORY} MiB to {_MOST_MEMORY // 2**20} TiB")
+    service.memory = mebibytes
+    service.stated.add("memory")
+
+
+def _words(text: str) -> list[str]:
+    """Split a command as Compose does: unlike in a shell, a backslash escapes each sign in double quotes."""
+    words, is_open = list[str](), False
+    for single, double, escaped, plain, space, other in (each.groups() for each in _PIECE.finditer(text)):
+        if other in ("'", '"', "\\"):
+            raise InputError("has a quotation mark that is not closed, or ends with a backslash")
+        if other:  # Compose drops the rest without a word
+            raise InputError(f"has {other}, which only a shell understands; write it as sh -c '…'")
+        if space or escaped == "\n":
+            is_open = is_open and not space
+            continue
+        unquoted = re.sub(r"(?s)\\(.)", lambda sign: _ESCAPES.get(sign[1], sign[1]), double or "")
+        words += [] if is_open else [""]
+        words[-1] += single or plain or unquoted or _ESCAPES.get(escaped, escaped or "")
+        is_open = True
+    return words
+
+
+class _Settings:
+    """Reads the keys of one service, each by the method of its name."""
+
+    def __init__(self, reader: Reader, service: Service) -> None:
+        self._reader, self._service, self._text = reader, service, reader.text
+
+    def _set(self, name: str, value: object) -> None:
+        if value:
+            self._service.settings[name] = value
+
+    def _set_sealable(self, part: Part, name: Sealed, setting: object, values: list[Value]) -> None:
+        self._service.settings[name] = setting
+        if self._reader.sealed(part, self._service.name, name, together(values)):
+            self._service.outline[name] = [each.written for each in values]
+
+    def _arguments(self, part: Part, name: Sealed) -> None:
+        if isinstance(part.content, list):
+            values = [self._reader.value(each) for each in part.content]
+            self._set_sealable(part, name, [each.text for each in values], values)
+        else:
+            value = self._reader.value(part)
+            self._set_sealable(part, name, _words(value.text), [value])
+
+    def command(self, part: Part) -> None:
+        self._arguments(part, "command")
+
+    def entrypoint(self, part: Part) -> None:
+        self._arguments(part, "entrypoint")
+
+    def healthcheck(self, part: Part) -> None:
+        table, check = self._reader.table(part, keys.HEALTHCHECK), dict[str, Any]()
+        test = table.pop("test", Part(None))
+        if self._reader.truth(table.pop("disable", Part(None))):
+            return self._set("healthcheck", {"test": ["NONE"]})
+        for key, each in table.items():
+            with self._reader.at(each):
+                if text := self._text(each):
+                    check[key] = _whole(text) if key == "retries" else seconds_in(text)
+        values = [self._reader.value(each) for each in test.items()]
+        words = ["CMD-SHELL"] * bool(values and isinstance(test.content, str)) + [each.text for each in values]
+        if words[:1] == ["CMD-SHELL"]:
+            words = [words[0], *words[1:2]] if len(words) < 3 else ["CMD", "/bin/sh", "-c", *words[1:]]
+        if words or check:
+            self._set_sealable(
+                test, "healthcheck", {"test": ["NONE"] if words[:1] == ["NONE"] else words, **check}, values
+            )
+        return None
+
+    def user(self, part: Part) -> None:
+        user = self._text(part)
+        if user == ":" or (user.endswith(":") and "$" in part.typed()):  # as from ${UID}:${GID}, which no shell exports
+            user = user.removesuffix(":")
+        self._set("user", user)
+
+    def working_dir(self, part: Part) -> None:
+        self._set("working_dir", self._text(part))
+
+    def init(self, part: Part) -> None:
+        self._set("init", self._reader.truth(part))
+
+    def shm_size(self, part: Part) -> None:
+        self._set("shm_size", bytes_in(self._text(part) or "0"))
+
+    def restart(self, part: Part) -> None:
+        word, _, attempts = self._text(part).lower().partition(":")
+        if word and word not in _RESTARTS:
+            raise part.error(f'"{brief(word, 40)}" is none of no, always, on-failure and unless-stopped')
+        if attempts:
+            self._reader.note(part, f"the number of attempts is ignored: {keys.OF_THE_NODE}")
+        self._set("restart", _RESTARTS.get(word))
+
+    def ports(self, part: Part) -> None:
+        ports = dict[str, None]()
+        for each in part.items():
+            with self._reader.at(each):
+                ports |= dict.fromkeys(self._ports_of(each))
+        self._service.ports = list(ports)
+        if ports:
+            self._reader.note(part, "nothing becomes public: they answer in your network, at the container's own port")
+
+    def _ports_of(self, part: Part) -> list[str]:
+        """Return the ports of the container. Those of the machine mean nothing on a node."""
+        if isinstance(part.content, dict):
+            self._reader.table(part, keys.PORT)
+            text = f"{self._text(part.get('target'))}/{self._text(part.get('protocol')) or 'tcp'}"
+        else:
+            text = self._text(part)
+        found = _PORT.fullmatch(text.rpartition(":")[2].lower())
+        first, last = (int(found[1]), int(found[2] or found[1])) if found else (0, 0)
+        if not found or not 0 < first <= last <= _LAST_PORT:
+            raise part.error(f'"{brief(text, 40)}" is not a port; examples: "80", "8080:80", "53:53/udp"')
+        self._reader.spend(part, 10 * (last - first))
+        return [f"{port}/{found[3] or 'tcp'}" for port in range(first, last + 1)]
+
+    def cpus(self, part: Part) -> None:
+        if not _CORES.fullmatch(text := self._text(part) or "0"):
+            raise part.error(f'"{brief(text, 40)}" is not a number of cores; examples: 2, 0.25')
+        if millicores := ceil(Fraction(text) * 1000):  # Compose writes 0 for no limit
+            set_millicores(self._service, max(millicores, _LEAST_MILLICORES))
+
+    def mem_limit(self, part: Part) -> None:
+        text = self._text(part)
+        if text not in ("", "-1") and (size := bytes_in(text)):
+            set_memory(self._service, ceil(size / 2**20))
+
+    def deploy(self, part: Part) -> None:
+        table = self._reader.table
+        table(part, keys.DEPLOY)
+        resources, policy = part.get("resources"), part.get("restart_policy")
+        limits = resources.get("limits")
+        for inner, known in (
+            (resources, keys.RESOURCES),
+            (limits, keys.LIMITS),
+            (resources.get("reservations"), keys.RESERVATIONS),
+            (policy, keys.RESTART_POLICY),
+        ):
+            with self._reader.at(inner):
+                table(inner, known)
+        for inner, read in (
+            (limits.get("cpus"), self.cpus),
+            (limits.get("memory"), self.mem_limit),
+            (policy.get("condition"), self.restart),
+            (part.get("replicas"), self.scale),
+        ):
+            with self._reader.at(inner):
+                read(inner)
+
+    def scale(self, part: Part) -> None:
+        if (count := self._text(part)) == "0":
+            raise part.error("is 0; to leave the service out, give it a profile, as in profiles: [off]")
+        if count not in ("", "1"):
+            raise part.error(keys.ONE_CONTAINER)
+
+    def cap_add(self, part: Part) -> None:
+        more = {self._text(each).upper().removeprefix("CAP_") for each in part.items()} - keys.USUAL_RIGHTS
+        if refused := more - keys.DISPENSABLE_RIGHTS:
+            raise part.error(f"{brief(', '.join(sorted(refused)))}: {keys.SHARED}")
+        if more:
+            self._reader.note(part, f"{', '.join(sorted(more))} is ignored: the container keeps the usual rights")
+
+    def security_opt(self, part: Part) -> None:
+        if not all(self._text(each).startswith("no-new-privileges") for each in part.items()):
+            raise part.error(keys.SHARED)
+        if part.content:
+            self._reader.note(part, f"is ignored: {keys.OF_THE_NODE}")
+
+    def privileged(self, part: Part) -> None:
+        if self._reader.truth(part):
+            raise part.error(keys.SHARED)
+
+    def ipc(self, part: Part) -> None:
+        if self._text(part) not in ("", "private", "shareable"):
+            raise part.error(f"{keys.SHARED}; for more shared memory, use shm_size")
+
+    def network_mode(self, part: Part) -> None:
+        mode = self._text(part)
+        if mode == "host":
+            raise part.error(f"{keys.SHARED}, or leave it out if its ports only have to answer you")
+        if mode not in ("", "bridge", "default"):
+            raise part.error("all services share one network; leave it out, and reach the others by their names")
+
+    def platform(self, part: Part) -> None:
+        if (system := self._text(part).lower().partition("/")[0]) in ("windows", "darwin", "wasi"):
+            raise part.error("nodes run Linux; use an image for it")
+        if system:
+            self._reader.note(part, "is ignored: a node pulls the image for its own processor")
+
+
+def _whole(text: str) -> int:
+    if not re.fullmatch("[0-9]{1,9}", text):
+        raise InputError("must be a whole number")
+    return int(text)
+
+
+_READERS: Mapping[str, Callable[[_Settings, Part], None]] = {
+    key: getattr(_Settings, key) for key in keys.SERVICE.taken if hasattr(_Settings, key)
+}

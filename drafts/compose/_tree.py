@@ -1,0 +1,109 @@
+"""A Compose file as a tree in which each value knows its place, and how an override file changes it."""
+
+import json
+import re
+from dataclasses import dataclass, replace
+from typing import TypeAlias
+
+from ...errors import InputError, Problem
+from .._syntax import OrderText, read_order_text
+
+MOST_TEXT = 256 * 1024  # characters of a Compose file, and bytes of a file of variables
+_DEEPEST = 32
+TAGS = ("!reset", "!override")
+_REPLACED = re.compile(r"services\..+\.(command|entrypoint|healthcheck\.test)")
+_NAMED = re.compile(r"services\..+\.(environment|depends_on|networks)")
+_LISTED = re.compile(r"services\..+\.(env_file|tmpfs)")
+
+Content: TypeAlias = "str | list[Part] | dict[str, Part] | None"
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """A value of a file as it was typed, or of an option."""
+
+    content: Content
+    path: str = ""
+    source: str = ""
+    line: int = 0
+    tag: str = ""
+
+    def problem(self, message: str) -> Problem:
+        """Return a mistake or a note at this place."""
+        return Problem(message, self.path, self.source, self.line)
+
+    def error(self, message: str) -> InputError:
+        """Return the refusal of this value."""
+        return InputError.of([self.problem(message)])
+
+    def get(self, key: str) -> "Part":
+        """Return a field. One that is missing has no content, and the line of this part."""
+        found = self.content.get(key) if isinstance(self.content, dict) else None
+        return found or Part(None, f"{self.path}.{key}".removeprefix("."), self.source, self.line)
+
+    def fields(self) -> dict[str, "Part"]:
+        """Return the fields of a mapping."""
+        if self.content and not isinstance(self.content, dict):
+            raise self.error("must have names with values, each as name: value, with a space after the colon")
+        return self.content if isinstance(self.content, dict) else {}
+
+    def items(self) -> list["Part"]:
+        """Return the entries of a list. A single text needs no dash."""
+        if self.content and isinstance(self.content, dict):
+            raise self.error("must be a list, with a dash before each entry")
+        return self.content if isinstance(self.content, list) else [self] if self.content else []
+
+    def named(self) -> dict[str, "Part"]:
+        """Return the fields of a mapping, or of a list of ``NAME`` and ``NAME=VALUE``."""
+        if isinstance(self.content, dict):
+            return self.content
+        split = [(each, *each.typed().partition("=")) for each in self.items()]
+        return {name: replace(each, content=value if equals else None) for each, name, equals, value in split}
+
+    def typed(self) -> str:
+        """Return a text before its variables are read."""
+        if isinstance(self.content, dict):
+            raise self.error("must be a text; put it into quotes if it has a colon and a space, or begins with {")
+        if isinstance(self.content, list):
+            raise self.error("must be a text, not a list; put it into quotes if it begins with [")
+        return self.content or ""
+
+
+def read_tree(text: str, source: str) -> Part:
+    """Read a file. One that is too large or too deep is refused at once."""
+    if len(text) > MOST_TEXT:
+        raise Part(None, source=source).error(f"is larger than {MOST_TEXT // 1024} KiB, the most for a Compose file")
+    read = read_order_text(text, source, tags=TAGS)
+    return _part(read, read.data, "", 0)
+
+
+def _part(text: OrderText, data: object, path: str, depth: int) -> Part:
+    content: Content
+    if depth > _DEEPEST:
+        raise Part(None, "", text.source, text.line(path)).error(f"is nested more than {_DEEPEST} levels deep")
+    if isinstance(data, dict):
+        content = {key: _part(text, each, f"{path}.{key}" if path else key, depth + 1) for key, each in data.items()}
+    elif isinstance(data, list):
+        content = [_part(text, each, f"{path}[{place}]", depth + 1) for place, each in enumerate(data)]
+    else:
+        content = data if isinstance(data, str | None) else json.dumps(data, default=str)
+    return Part(content, path, text.source, text.line(path), text.tag(path))
+
+
+def merged(base: Part, override: Part) -> Part:
+    """Return a part with its override, by Docker's rules: mappings are merged, lists are joined, all else replaced."""
+    if override.tag == "!override" or _REPLACED.fullmatch(base.path):
+        return merged(Part(None), replace(override, tag=""))
+    if _NAMED.fullmatch(base.path):
+        base, override = (replace(each, content=each.named()) for each in (base, override))
+    elif _LISTED.fullmatch(base.path):
+        base, override = (replace(each, content=each.items()) for each in (base, override))
+    if isinstance(override.content, dict):
+        fields = dict(base.content) if isinstance(base.content, dict) else {}
+        for key, each in override.content.items():
+            fields[key] = merged(fields.get(key, Part(None)), each)
+        kept = {key: each for key, each in fields.items() if override.get(key).tag != "!reset"}
+        return replace(base if base.content else override, content=kept)
+    if isinstance(base.content, list) and isinstance(override.content, list):
+        return replace(base, content=[*base.content, *override.content])
+    return base if override.content is None and isinstance(base.content, dict | list) else override
