@@ -45,12 +45,13 @@ class Meter:
 class Polls:
     """When each node polled last, by `time.monotonic`.
 
-    ``left_out`` counts polls of further nodes after the limit was reached.
+    ``left_out`` counts polls of further nodes after the limit was reached. ``waiting`` is the number of polls that
+    wait for work now.
     """
 
     def __init__(self, most: int = 100_000, clock: Callable[[], float] = monotonic) -> None:
         self.seen: dict[str, float] = {}
-        self.left_out = 0
+        self.left_out = self.waiting = 0
         self._most = most
         self._clock = clock
         self._store_at: dict[str, tuple[float, int]] = {}  # when to store the next poll; the Unix time of the last
@@ -165,6 +166,10 @@ class Feed:
         """
         self._wakes.append(listener)
 
+    def forget(self, listener: Callable[[], object]) -> None:
+        """Call a function that was given to `wake` no more."""
+        self._wakes.remove(listener)
+
     def catch_up(self) -> int:
         """Read the new events, and return the number of the latest."""
         if self._store is not None:
@@ -200,5 +205,5 @@ class Feed:
                 self._latest.append(Happened(self.number, reservation_id, entry))
 
     def _wake_all(self) -> None:
-        for wake in self._wakes:
+        for wake in tuple(self._wakes):
             wake()

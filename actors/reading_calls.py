@@ -29,6 +29,9 @@ from ._context import Context
 from ._lost_nodes import hear_of_node
 from ._reading import Page, check_numbers, reading
 from ._status import Statuses, warnings_for
+from ._waiting import MAX_WAIT, WaitingPolls
+from ._waiting import WaitingRequest as WaitingRequest  # for the server
+from ._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
 
 
 class ReservationGet(CallActor):
@@ -237,9 +240,12 @@ class WorkloadsList(CallActor):
     cursor is the highest reservation id + 1. For a node, the duration of what runs is ten years, as only the manager
     ends it; ``ends`` and `workload_get` have the real end.
 
+    With ``wait``, a reply that would be empty comes as soon as the node has work, or empty when the time is over or the
+    server stops.
+
     For logged-in users, workloads of other people's reservations have no secrets, environment, options and signature.
 
-    Errors: ``input`` for a negative number; ``permission`` for a node that names another one.
+    Errors: ``input`` for a negative number, or ``wait`` without a node; ``permission`` for a node that names another.
 
     ```in
     node_id = (S)   # the node; left out: the logged-in node, or else all nodes
@@ -247,6 +253,7 @@ class WorkloadsList(CallActor):
     cursor = (I)    # only of reservations with this id or a higher one
     limit = (I)     # the maximum number from the cursor on, but at least one whole reservation; 0 for all
     ends = (B)      # true: include ends, which says until when each workload is paid
+    wait = (F)      # the seconds to wait for work if there is none, at most 60
     ```
 
     ```out
@@ -256,27 +263,65 @@ class WorkloadsList(CallActor):
 
     _access = Access.session
 
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._waiting = WaitingPolls(context)
+
+    def on_stop(self) -> None:
+        """Answer the polls that wait."""
+        self._waiting.stop()
+
+    def on_failure(self, *_: object, **__: object) -> None:
+        """Answer the polls that wait, as the next actor does not know them."""
+        self._waiting.stop()
+
     def workloads_list(
-        self, *, node_id: str = "", epoch: int = 0, cursor: int = 0, limit: int = 0, ends: bool = False
+        self, *, node_id: str = "", epoch: int = 0, cursor: int = 0, limit: int = 0, ends: bool = False, wait: float = 0
     ) -> object:
         check_numbers(epoch=epoch, cursor=cursor, limit=limit)
-        context, caller = self._context, self._caller
+        context, caller, request = self._context, self._caller, self._request
         node_id = own_node(caller, node_id)
+        if wait:
+            _check_wait(wait, node_id)
         if node_id and caller.role not in (Role.operator, Role.user):
             if context.meters.polls.note(node_id, context.clock()):  # health checks name silent nodes
                 hear_of_node(context, node_id, self._call.name, is_proved=caller.role in (Role.node, Role.host))
             if context.timekeeper:
                 context.timekeeper.note_poll()
-        found: list[tuple[Case, Workload]] = []
-        if not node_id or context.store.has_work(node_id, _HANDED_OUT, cursor, now=context.deadline_time()):
-            page = Page(limit, self._request.page_bytes)
+
+        def look() -> object | None:
+            if node_id and not context.store.has_work(node_id, _HANDED_OUT, cursor, now=context.deadline_time()):
+                return None
+            page = Page(limit, request.page_bytes)
             with reading(context) as reader:
                 found = _poll(context, reader, caller, page, node_id=node_id, epoch=epoch, cursor=cursor)
+            return self._reply(found, node_id, ends=ends) if found else None
+
+        since = self._waiting.round
+        if (reply := look()) is not None:
+            return reply
+        empty = self._reply([], node_id, ends=ends)
+        if not wait:
+            return empty
+        answer, end = self._waiting.add(node_id, wait, look, empty, since=since)
+        if isinstance(request, WaitingRequest):
+            request.ended.add_done_callback(lambda _: end())
+        return answer
+
+    def _reply(self, found: list[tuple[Case, Workload]], node_id: str, *, ends: bool) -> object:
         workloads = [workload for _, workload in found]
         if not ends:
             return self._output.type(workloads=workloads)
         paid = [case.end_of_workload(parse_gwid(each.workload_id).workload_id, node_id) for case, each in found]
-        return context.registry.get(larger_reply(self._call.name, {"ends": ends})).type(workloads=workloads, ends=paid)
+        schema = self._context.registry.get(larger_reply(self._call.name, {"ends": ends}))
+        return schema.type(workloads=workloads, ends=paid)
+
+
+def _check_wait(seconds: float, node_id: str) -> None:
+    if not 0 <= seconds <= MAX_WAIT:
+        raise InputError(f"must be from 0 to {MAX_WAIT} seconds, not {seconds:g}", path="wait")
+    if not node_id:
+        raise InputError("only the poll of one node can wait: give its node_id", path="wait")
 
 
 def _poll(

@@ -97,7 +97,8 @@ async def _all_workloads(arguments: Mapping[str, Any], read_page: ReadPage) -> A
     """Read all pages of a poll.
 
     Each page repeats the pending workloads below the cursor. They are returned once, and do not count towards the
-    limit. The limit never splits a reservation, and the first reservation is always complete.
+    limit. The limit never splits a reservation, and the first reservation is always complete. Only the first
+    page waits for work.
     """
     cursor, limit = _number(arguments, "cursor"), _number(arguments, "limit")
     found: dict[str, Any] = {}
@@ -116,7 +117,8 @@ async def _all_workloads(arguments: Mapping[str, Any], read_page: ReadPage) -> A
                 reply.ends = [ends[each.workload_id] for each in reply.workloads]
             return reply
         cursor = max(ahead) + 1
-        page = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - taken)})
+        at_once = {name: value for name, value in arguments.items() if name != "wait"}
+        page = await read_page({**at_once, "cursor": cursor, "limit": max(0, limit - taken)})
 
 
 def _reservation_of(workload: Any) -> int:  # noqa: ANN401 - an object of a generated type

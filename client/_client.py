@@ -13,6 +13,7 @@ from typing import Any, cast
 
 import msgspec
 
+from ..actors.reading_calls import seconds_to_wait
 from ..directory import FarmEntry, NodeEntry, Proof, UserEntry, errors_by_argument, same_name
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ..host import Health, call_method
@@ -138,6 +139,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
         """Make a call, with one request for each page of the reply."""
         place, call = str(self._address), NAMES.get(name, name)
         repeatable = is_repeatable(call, arguments)
+        deadline += seconds_to_wait(call.rpartition(".")[2], arguments)
         if "." in name:
             parts = (name.encode(), msgspec.json.encode(arguments), _AS_JSON)
             return read_json(await self._connections.send(deadline, name, *parts, repeatable=repeatable), place)

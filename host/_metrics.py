@@ -86,6 +86,7 @@ class _Snapshot(Collector):
         longest = [(round(silence, 3), {"node": node_id}) for silence, node_id in nlargest(_MOST_NODES, silences)]
         help_text = f"Seconds since a node polled; only for the {_MOST_NODES} nodes with the oldest polls."
         yield _gauge("node_silence_seconds", help_text, longest)
+        yield _gauge("polls_waiting", "Polls that wait for work.", polls.waiting)
         yield _counter("polls_left_out", "Polls that were not recorded, as there were too many nodes.", polls.left_out)
 
     def _calls(self) -> Iterator[Metric]:

@@ -11,6 +11,7 @@ from typing import Any, Self
 import pykka
 
 from ..actors import Context, Inbox, Meters, Reply, Request, ask_async, ask_into
+from ..actors.reading_calls import seconds_to_wait
 from ..bcdb import is_database
 from ..errors import NotFound, Overloaded, Unavailable
 from ..schema import near_miss
@@ -62,7 +63,7 @@ class Calls:
     """Asks actors by the name of their call. The meters count the calls that no actor answered."""
 
     def __init__(self, actors: Mapping[str, ActorRef], timeout: float, meters: Meters | None = None) -> None:
-        self.timeout = timeout  # seconds to wait for an answer
+        self.timeout = timeout  # seconds to wait for an answer, after the time that a poll asks to wait
         self._actors = actors
         self._meters = meters or Meters()
         self._process = os.getpid()
@@ -81,7 +82,7 @@ class Calls:
             WorkloadManagerError: the actor refused.
         """
         try:
-            return self._find(name).ask(arguments, timeout=self.timeout)
+            return self._find(name).ask(arguments, timeout=self.timeout + seconds_to_wait(name, arguments))
         except pykka.Timeout as error:
             raise self.timeout_error(name) from error
         except (pykka.ActorDeadError, Overloaded) as error:
@@ -92,7 +93,7 @@ class Calls:
         import asyncio  # here, so that other programs start faster
 
         answer = ask_async(self._find(name), arguments)
-        limit = asyncio.timeout(self.timeout)
+        limit = asyncio.timeout(self.timeout + seconds_to_wait(name, arguments))
         try:
             async with limit:
                 return await answer

@@ -17,6 +17,7 @@ from ..schema import NOT_SET, near_miss, shown
 SESSION_SECONDS = 12 * 3600
 """The lifetime of a session token."""
 
+_MAX_SESSIONS = 100_000  # each node that polls over HTTP has one
 _CHALLENGE_BYTES = 32
 _CHALLENGE_SECONDS = 60
 _MOST_WRONG = 5
@@ -162,7 +163,8 @@ class Access:
     def open_session(self, caller: Caller) -> str:
         """Open a session, and return its token."""
         token = random.token_urlsafe(32)
-        remember(self._sessions, self._digest(token.encode()), (caller, self._monotonic() + SESSION_SECONDS))
+        session = caller, self._monotonic() + SESSION_SECONDS
+        remember(self._sessions, self._digest(token.encode()), session, most=_MAX_SESSIONS)
         return token
 
     def by_token(self, token: str) -> Caller | None:

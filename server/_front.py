@@ -11,6 +11,7 @@ from typing import Any
 import pykka
 
 from ..actors import CALLS, Call, CallActor, Caller, Context, Role, call_of
+from ..actors.reading_calls import WaitingRequest
 from ..address import Address
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import NotFound
@@ -118,6 +119,7 @@ class Front:
     figures: ServerFigures = field(default_factory=ServerFigures)
     polls: OrderedDict[str, OrderedDict[str, int]] = field(default_factory=OrderedDict)  # times, by host and node
     deletions: OrderedDict[tuple[str, str], int] = field(default_factory=OrderedDict)  # when old nodes were first told
+    waiting: dict[int, WaitingRequest] = field(default_factory=dict)  # polls over HTTP that wait, by number
     descriptions: dict[tuple[str, object], bytes] = field(default_factory=dict)  # cached replies of system.api_meta
     access: Access = field(init=False)
     limits: Limits = field(init=False)

@@ -23,7 +23,7 @@ from ._options import Gedis
 
 logger = logging.getLogger(__name__)
 
-_BACKLOG = 512  # connections that wait for accept(); the system may allow fewer
+_BACKLOG = 4096  # connections that wait for accept(); the system may allow fewer
 _MISSING = (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT)
 """The errors for an address that this machine does not have."""
 _ONLY_OWNER = 0o600

@@ -53,7 +53,7 @@ class Limits:
     maximum_arguments: int = 16
     maximum_page: int = 1000
     maximum_page_bytes: int = 1024**2
-    maximum_connections: int = 1000
+    maximum_connections: int = 16_000
     maximum_outstanding: int = 128
     maximum_waiting_bytes: int = 4 * 1024**2
     maximum_total_waiting_bytes: int = 64 * 1024**2

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-_OWN_FILES = 20  # the least number of files that a process has open besides its connections
+_OWN_FILES = 128  # open files besides the connections: the store, the log, listening sockets, rejected connections
 _LOG_INTERVAL = 60.0  # seconds between log lines for the same problem
 _PAUSE = 1.0  # seconds between checks of the timeouts, and before accept() is tried again
 _MOST_HALF_CLOSED = 64  # rejected connections that stay half open, so that their clients can read the error
@@ -54,6 +54,7 @@ class Server:
         self.gedis = Connections(front)  # those of the Redis protocol
         self.web: Web | None = None  # handles HTTP; set before the start if there are addresses for it
         self._pause = pause
+        self._most = front.limits.maximum_connections  # lower if the process cannot open as many files
         self._certificate = Certificate(front.gedis)
         self._listeners: list[Listener] = []
         self._connecting: dict[asyncio.Task[None], asyncio.Protocol] = {}  # being set up, as by a TLS handshake
@@ -72,10 +73,7 @@ class Server:
         self._listeners = listen((*self.front.gedis.addresses, *self.front.http.addresses))
         self.front.bound = tuple(listener.address for listener in self._listeners)
         _running.add(self)
-        files, most = resource.getrlimit(resource.RLIMIT_NOFILE)[0], self.front.limits.maximum_connections
-        if files != resource.RLIM_INFINITY and files < most + _OWN_FILES:
-            message = "this process can open %d files, too few for maximum_connections of %d: %s"
-            logger.warning(message, files, most, f"raise the limit (ulimit -n {most + _OWN_FILES})")
+        self._most = _room_for(self._most)
         self._thread.start()
         if failure := self._ready.exception():
             self._thread.join()
@@ -98,7 +96,7 @@ class Server:
         """Return the counters since the start. Can be called from any thread."""
         return replace(
             self.front.figures,
-            most_connections=self.front.limits.maximum_connections,
+            most_connections=self._most,
             runs=self._thread.is_alive(),
             connections=len(self.gedis.open),
             certificate_until=self._certificate.until,
@@ -180,14 +178,15 @@ class Server:
 
     def _is_full(self) -> bool:
         """Return whether the limit of connections is reached. One can be open before its task has ended."""
+        if len(self._connecting) + len(self.gedis.open) + (self.web.count() if self.web else 0) < self._most:
+            return False
         groups = (self._connecting.values(), self.gedis.open, self.web.connections() if self.web else ())
-        most = self.front.limits.maximum_connections
-        return sum(map(len, groups)) >= most and len(set[object]().union(*groups)) >= most
+        return len(set[object]().union(*groups)) >= self._most
 
     def _reject(self, client: socket.socket, address: Address) -> None:
         """Reject a connection above the limit, with an error unless TLS would be needed for it."""
         self.front.figures.refused += 1
-        most = self.front.limits.maximum_connections
+        most = self._most
         if (others := self._rejections.take()) is not None:
             logger.warning("rejected %d connections: the limit is %d", others + 1, most)
         error = Overloaded(f"the server has reached its limit of {most} connections; try again later")
@@ -233,6 +232,21 @@ class Server:
         for listener in listeners:
             listener.close()
         _running.discard(self)
+
+
+def _room_for(connections: int) -> int:
+    """Raise the limit on open files to what the connections need. Return how many of them the system allows."""
+    needed, (soft, hard) = connections + _OWN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft == resource.RLIM_INFINITY or soft >= needed:
+        return connections
+    with contextlib.suppress(OSError, ValueError):  # a sandbox can forbid it
+        allowed = needed if hard == resource.RLIM_INFINITY else min(needed, hard)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, hard))
+        soft = allowed
+    if soft < needed:
+        message = "this process can open %d files, too few for maximum_connections of %d: %s"
+        logger.warning(message, soft, connections, f"raise the limit (ulimit -n {needed})")
+    return min(connections, max(soft - _OWN_FILES, soft // 2))
 
 
 def _log_fault(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

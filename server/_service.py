@@ -4,7 +4,6 @@ import gc
 import logging
 import os
 import queue
-import resource
 import signal
 import socket
 import sys
@@ -32,7 +31,6 @@ releases the GIL at every read and write, and has to get it back."""
 _COLLECTION_THRESHOLD = 50_000
 """New objects before the garbage collector runs. Most objects of a request are freed without it."""
 _FIRST_READING = 60  # seconds that the service waits for its dashboard before it is ready; systemd allows 90
-_SPARE_FILES = 64  # open files besides the connections: the store, the log, the listening sockets
 
 
 class Ready:
@@ -82,7 +80,6 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
     with ExitStack() as stack:
         requests = _stop_requests(stack)
         _tune(stack)
-        _raise_file_limit(gedis.limits.maximum_connections)
         starter = server_starter(gedis, checked.http, _FIRST_READING)
         manager = start_host(
             configuration.store, configuration.settings, packages=configuration.packages, start_server=starter
@@ -170,13 +167,3 @@ def _tune(stack: ExitStack) -> None:
     stack.callback(gc.unfreeze)
     sys.setswitchinterval(_SWITCH_INTERVAL)
     gc.set_threshold(_COLLECTION_THRESHOLD)
-
-
-def _raise_file_limit(connections: int) -> None:
-    """Raise the limit on open files to what the connections need, as far as the system allows."""
-    needed = connections + _SPARE_FILES
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft != resource.RLIM_INFINITY and soft < needed:
-        allowed = needed if hard == resource.RLIM_INFINITY else min(needed, hard)
-        with suppress(OSError, ValueError):  # a sandbox can forbid it
-            resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, hard))

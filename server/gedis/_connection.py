@@ -10,6 +10,7 @@ from time import perf_counter
 from typing import cast
 
 from ...actors import Role
+from ...actors.reading_calls import WaitingRequest
 from ...address import Address
 from ...errors import InputError, Overloaded, WorkloadManagerError
 from .._front import STOP_SECONDS, Front
@@ -104,6 +105,7 @@ class Connection(asyncio.Protocol):
         self._buffer = bytearray()  # received, but not started
         self._pending: deque[Pending] = deque()  # commands without a reply, all of one call
         self._command = b""  # the name of that call
+        self._waiting: WaitingRequest | None = None  # the last of these commands, if it is a poll that can wait
         self._most_pending = 0
         self._pending_bytes = 0
         self._written = 0  # the bytes of all replies
@@ -136,6 +138,7 @@ class Connection(asyncio.Protocol):
     def connection_lost(self, error: Exception | None) -> None:
         """Forget the connection. Later answers are dropped."""
         self._pending.clear()
+        self._end_wait()
         self._all.open.discard(self)
         self._all.hold(self, 0)
         logger.debug("%s disconnected%s", self._peer, f": {error}" if error else "")
@@ -168,11 +171,18 @@ class Connection(asyncio.Protocol):
                 del buffer[:size]  # only moves the beginning
         except InputError as error:
             self._refuse(error)
+        if session.is_closing or self._has_eof:
+            self._end_wait()
         if not self._pending and (session.is_closing or (self._has_eof and not self._is_stuck())):
             self._end()
         self._update_flow_control()
 
     resume_writing = process_commands  # the client has read most of its replies
+
+    def _end_wait(self) -> None:
+        """Have a poll that waits for work answered now."""
+        if self._waiting is not None:
+            self._waiting.end()
 
     def _is_stuck(self) -> bool:
         """Return whether the client has to read replies first."""
@@ -182,6 +192,7 @@ class Connection(asyncio.Protocol):
     def _can_start(self, command: list[bytes], size: int) -> bool:
         return not self._pending or (
             command[0] == self._command
+            and self._waiting is None
             and len(self._pending) < min(self._most_pending, self._limits.maximum_outstanding)
             and self._pending_bytes + size <= self._limits.maximum_waiting_bytes
         )
@@ -196,6 +207,7 @@ class Connection(asyncio.Protocol):
             self._most_pending = _FIRST_BATCH if pending.actor == pending.call else 1
         self._pending_bytes += size
         self._pending.append(pending)
+        self._waiting = pending.message if isinstance(pending.message, WaitingRequest) else None
         if pending.reply:
             self._send()
             return
@@ -254,6 +266,8 @@ class Connection(asyncio.Protocol):
 
     def sweep(self, now: float) -> int:
         """Apply the timeouts, and return how many bytes of replies the client has not read."""
+        if self._pending and self._pending[0].since > perf_counter() and not self.transport.get_write_buffer_size():
+            return 0  # a poll waits for work, as thousands do
         oldest = perf_counter() - self._front.calls.timeout
         for pending in [each for each in self._pending if not each.reply and each.since <= oldest]:
             logger.warning("%s did not answer in time; its later answer is dropped", pending.actor)

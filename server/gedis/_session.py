@@ -15,6 +15,7 @@ from typing import Any
 import msgspec
 
 from ...actors import Caller, ErrorDetails, Request, Role, check_access
+from ...actors.reading_calls import WaitingRequest, seconds_to_wait
 from ...directory import LONGEST_NODE_ID
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
@@ -41,7 +42,7 @@ class Pending(msgspec.Struct, eq=False):
     encode: Encode = json_reply  # for the reply
     call: str = ""  # the name of the command in errors
     size: int = 0  # the bytes of the command
-    since: float = msgspec.field(default_factory=perf_counter)
+    since: float = msgspec.field(default_factory=perf_counter)  # when its timeout begins: after a poll's wait
     deliver: Callable[..., None] = lambda *_: None  # takes this command, and the value or the error
 
     def set(self, value: object = None) -> None:
@@ -101,11 +102,12 @@ class Session:
             caller = Caller(Role.guest, nodes=self._likely_nodes())
         if command[0].lower() == _FIRST_POLL and (node_id := arguments.get("node_id") or caller.node_id):
             encode = partial(self._assume_deletions, str(node_id), encode)
-        request = Request(arguments, caller, page_bytes=page_bytes)
+        wait = seconds_to_wait(route.name, arguments)
+        request = (WaitingRequest if wait else Request)(arguments, caller, page_bytes=page_bytes)
         if logger.isEnabledFor(logging.DEBUG):
             facts = {"request": request.name, "connection": self.number, "caller": str(caller)}
             logger.debug("calling %s", route.call.name, extra=facts)
-        return Pending(b"", route.name, request, encode, route.name, since=request.since)
+        return Pending(b"", route.name, request, encode, route.name, since=request.since + wait)
 
     def reply(self, pending: Pending, value: object, error: BaseException | None) -> bytes:
         """Return the reply for an actor's answer: a value or an error."""

@@ -4,15 +4,18 @@ import asyncio
 import logging
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
+from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
 
 from ... import actors
 from ...actors import NAMED, Caller, Role, check_access
+from ...actors.reading_calls import WaitingRequest, seconds_to_wait
 from ...errors import InputError, NotFound, Problem, WorkloadManagerError
 from ...rules import node_key
 from ...schema import brief, near_miss
@@ -39,12 +42,39 @@ def call_routes(front: Front) -> Iterator[Line]:
     yield "POST", f"{BASE}/calls/{{name}}", partial(_call_by_name, front)
 
 
-async def ask_actor(front: Front, name: str, arguments: Mapping[str, object], caller: Caller, **more: Any) -> Any:  # noqa: ANN401 - the reply is the call's own
-    """Make a call for a client. ``more`` are additional fields of the message to the actor."""
-    message = actors.Request(arguments, caller, page_bytes=front.limits.maximum_page_bytes, **more)
+async def ask_actor(
+    front: Front,
+    name: str,
+    arguments: Mapping[str, object],
+    caller: Caller,
+    request: Request | None = None,
+    **more: Any,  # noqa: ANN401 - as the fields
+) -> Any:  # noqa: ANN401 - the reply is the call's own
+    """Make a call for a client. ``more`` are additional fields of the message to the actor.
+
+    A poll waits for work only while the client of the ``request`` is there, and the server runs.
+    """
+    kind = WaitingRequest if seconds_to_wait(name, arguments) else actors.Request
+    message = kind(arguments, caller, page_bytes=front.limits.maximum_page_bytes, **more)
     if logger.isEnabledFor(logging.DEBUG):
         logger.debug("%s is called over HTTP", name, extra={"request": message.name, "caller": str(caller)})
-    return await front.calls.ask_async(name, message)
+    if request is None or not isinstance(message, WaitingRequest):
+        return await front.calls.ask_async(name, message)
+    front.waiting[message.number] = message
+    watch = asyncio.create_task(_end_with_client(request, message, front.stopping))
+    try:
+        return await front.calls.ask_async(name, message)
+    finally:
+        watch.cancel()
+        del front.waiting[message.number]
+
+
+async def _end_with_client(request: Request, poll: WaitingRequest, stopping: asyncio.Event) -> None:
+    """End a poll when its client disconnects, or sends a body past the limits."""
+    with suppress(HTTPException):
+        while not stopping.is_set() and (await request.receive())["type"] != "http.disconnect":
+            pass
+    poll.end()
 
 
 async def _call_by_name(front: Front, request: Request) -> Response:
@@ -62,7 +92,7 @@ async def _call_by_name(front: Front, request: Request) -> Response:
             arguments = front.one_page(arguments)
         elif "limit" in route.call.optional:
             arguments = {"limit": front.limits.maximum_page, **arguments}
-        reply = await ask_actor(front, route.name, arguments, caller)
+        reply = await ask_actor(front, route.name, arguments, caller, request)
         return await asyncio.to_thread(lambda: reply_with(request, human(reply)))  # it can be large
     except WorkloadManagerError as error:
         error.call = error.call or route.name
@@ -104,7 +134,7 @@ class EndpointHandler:
         arguments = {**given, **body}
         try:
             sent = {**arguments, **endpoint.fixed}
-            reply = await ask_actor(self._front, self._route.name, sent, caller, named=named, earlier=earlier)
+            reply = await ask_actor(self._front, self._route.name, sent, caller, request, named=named, earlier=earlier)
         except (InputError, NotFound) as error:
             if not problems:
                 raise
@@ -166,7 +196,8 @@ class EndpointHandler:
         path = None
         if cursor is not None:
             here = request.scope.get("app_root_path", "") + request.scope["raw_path"].decode()
-            path = f"{here}?{urlencode({**request.query_params, 'cursor': cursor})}"
+            query = {name: value for name, value in request.query_params.items() if name != "wait"}
+            path = f"{here}?{urlencode({**query, 'cursor': cursor})}"
 
         def write() -> Response:
             items = [human(entry) for entry in entries]
@@ -190,7 +221,7 @@ class EndpointHandler:
         repeats = self._endpoint.entries == "workloads"  # unreported workloads are in every page
         if repeats:
             cursor = max(cursor, int(arguments.get("cursor") or 0))
-            arguments = {**arguments, "node_id": arguments.get("node_id") or caller.node_id}
+            arguments = {**arguments, "node_id": arguments.get("node_id") or caller.node_id, "wait": 0}
             caller = Caller(Role.operator)  # does not count as another poll of the node
         further = await ask_actor(self._front, self._route.name, {**arguments, "cursor": cursor, "limit": 1}, caller)
         found = getattr(further, self._endpoint.entries)

@@ -141,6 +141,7 @@ def reply_with(request: Request, data: object, *, status: int = 200, location: s
 _SMALL = 64 * 1024  # bytes; larger bodies are decoded in a thread
 USUAL_PAGE, LARGEST_PAGE = 50, 1000  # entries
 _QUOTED = re.compile(r'"(.+)"')  # the draft standard for idempotency keys quotes them, and many clients do not
+_SECONDS = re.compile(r"[0-9]{1,9}(\.[0-9]{1,17})?")
 _TRUTHS = {"true": True, "false": False}
 
 
@@ -176,7 +177,11 @@ def _value(name: str, text: str, front: Front) -> object:
         if not (text.isascii() and text.isdecimal() and len(text) < 10 and 1 <= int(text) <= most):
             raise InputError(f"must be a number from 1 to {most}")
         return int(text)
-    if name in ("history", "dry_run", "lost", "ends", "status"):
+    if name == "wait":
+        if not _SECONDS.fullmatch(text):
+            raise InputError("must be a number of seconds, such as 5 or 0.5")
+        return float(text)
+    if name in ("history", "dry_run", "lost", "ends", "status", "current"):
         if text not in _TRUTHS:
             raise InputError("must be true or false")
         return _TRUTHS[text]

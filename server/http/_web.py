@@ -52,6 +52,7 @@ class Web:
 
     def __init__(self, front: Front) -> None:
         self._limits = front.limits
+        self._waiting = front.waiting
         self._configs: dict[str, uvicorn.Config] = {}  # by the path of an address
         for path, app in {"": http_app(front), PAGES: _pages_app(front)}.items():
             self._configs[path] = config = uvicorn.Config(
@@ -81,13 +82,19 @@ class Web:
         """Return the open connections."""
         return [each for each in self._server.server_state.connections if isinstance(each, H11Protocol)]
 
+    def count(self) -> int:
+        """Return the number of open connections."""
+        return len(self._server.server_state.connections)
+
     async def serve(self) -> None:
         """Run until `close` is called and all requests are answered."""
         await self._server.serve(sockets=[])
 
     def close(self) -> None:
-        """Close each connection after its current request."""
+        """Close each connection after its current request. Polls that wait for work are answered now."""
         self._server.should_exit = True
+        for poll in self._waiting.values():
+            poll.end()
 
     def sweep(self, now: float) -> None:
         """Disconnect clients that do not finish their headers or do not read. Uvicorn would wait forever.
