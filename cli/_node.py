@@ -21,7 +21,7 @@ from ._entries import KEPT, refuse_nothing
 from ._lazy import client, drafts, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
 from ._session import Session
-from ._simulation import offer_everything, simulated_report
+from ._simulation import offer_everything, simulated_change, simulated_report
 from ._text import NOT_SET, Column, Record, describe
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
@@ -233,7 +233,8 @@ def simulate(
     offer_everything(manager, pair.node_id, images=["docker", "flist"], public_ip6=True)
     following = session.command_line("reservation new order.yaml")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
-    with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, interval=every) as agent:
+    change = simulated_change(deploy)
+    with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, change=change, interval=every) as agent:
         if once:
             agent.run_once()
         else:

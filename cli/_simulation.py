@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
@@ -15,7 +16,7 @@ def offer_everything(manager: host.WorkloadManager, node_id: str, **offer: objec
     offer |= {"node_id": node_id, "kinds": list(rules.WorkloadKind.__members__)}
     with suppress(NotFound):  # a server without offers
         try:
-            manager.nodes_offer(**offer, features=["options", "networks"])
+            manager.nodes_offer(**offer, features=["options", "networks", "change"])
         except InputError:  # a server without features
             manager.nodes_offer(**offer)
 
@@ -28,3 +29,8 @@ def simulated_report(workload: Record) -> dict[str, Any] | None:
         return None
     report = rules.ContainerReport(done=rules.options_in(workload.content).restart != "always")
     return msgspec.to_builtins(report) or None
+
+
+def simulated_change(deploy: Callable[[Record], object]) -> Callable[[Record, Record], object]:
+    """Return the ``change`` of a node agent that simply deploys the new version. If that raises, it goes back."""
+    return lambda _, workload: deploy(workload)

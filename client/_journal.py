@@ -1,10 +1,9 @@
-"""What a node agent knows of its workloads: the journal, from which it continues after a restart, and its attempts."""
+"""The journal of a node agent, from which it continues after a restart."""
 
 import fcntl
 import os
 import weakref
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
@@ -16,20 +15,25 @@ from ..schema import brief
 
 _VERSION = 1
 _NEVER = 2**40  # a time that does not come, in seconds since 1970
-_FIRST, _LAST = 10.0, 300.0
-"""The seconds for which a workload has to run again before it counts as running. Each failure doubles them."""
-_STABLE = 3600.0  # seconds after which earlier failures no longer count
 
 
 class Entry(msgspec.Struct):
     """A workload that the node has deployed, deleted or failed to deploy."""
 
-    workload: dict[str, Any]  # as the server sent it, as plain data
+    workload: dict[str, Any]  # the last good version, or else the latest one, as plain data
     state: Literal["runs", "failed", "deleted"]
     until: int = _NEVER  # not used; earlier versions delete the workload then
     pending: bool = True  # whether it still has to be reported
     result: dict[str, Any] | None = None  # the signed result to report; None for a deletion or after the report
     data_json: str = ""  # of its last result
+    failure: str = ""  # why it failed
+    has_run: bool = False  # whether `workload` has ever run, so that a change can go back to it
+    is_verified: bool = True  # False for a workload that was refused at its arrival: it must not be deployed
+    wanted: dict[str, Any] | None = None  # the version to which it is changing
+    step: Literal["", "waits", "changes", "returns"] = ""  # of a change; nothing is reported meanwhile
+    newest: int = 0  # the highest ``since`` that the node has taken
+    asked: int = 0  # the ``since`` that the server has, and that results repeat
+    reverted: str = ""  # why another version runs than that one
 
     def __repr__(self) -> str:
         """Leave out the workload, which has secrets."""
@@ -104,34 +108,3 @@ class Journal:
         if content.node_id != self._node_id:
             raise Conflict(f"{self._name} belongs to node {content.node_id}")
         self.cursor, self.workloads = content.cursor, content.workloads
-
-
-@dataclass(slots=True)
-class RestartState:
-    """What an agent remembers of a workload until it ends: above all, the attempts to start it again."""
-
-    ended: bool = False  # whether it ran before; then it has to run for a whole pause to count as running again
-    result: dict[str, Any] | None = None  # the report of the last attempt, if it succeeded
-    is_starting: bool = False  # whether an attempt is in progress
-    restoring: bool = False  # whether it ran before the machine restarted; then it is no failure that it does not run
-    workload: Any = None  # that of its entry, as an object
-    told: str = ""  # what its customer was told while it was in progress
-    _since: float = 0.0  # the time of the last attempt, in seconds since 1970
-    _pause: float = 0.0  # the seconds until the next one
-
-    def note(self, now: float) -> None:
-        """Begin the next pause, after an attempt."""
-        self._since, self._pause = now, min(max(2 * self._pause, _FIRST), _LAST)
-
-    def is_waiting(self, now: float) -> bool:
-        """Return whether it is too early for the next attempt. A clock that jumps ends the pause."""
-        return 0 <= now - self._since < self._pause
-
-    def is_hopeless(self) -> bool:
-        """Return whether it failed so often that another failure is no news."""
-        return self._pause == _LAST
-
-    def forgive(self, now: float) -> None:
-        """Forget earlier failures of a workload that runs, after some time."""
-        if now - self._since > _STABLE:
-            self._pause = 0.0

@@ -26,6 +26,7 @@ class Node:
         self.broken = set()
         self.lost = set()
         self.losses = 0
+        self.can_wait = False
 
     def agent(self, **options):
         """An agent of the node."""
@@ -36,6 +37,11 @@ class Node:
             self.losses += 1
             raise Unavailable(f"{name} does not get through")
         return getattr(self._calls, name)
+
+    def workloads_list(self, **arguments):
+        if "wait" in arguments and not self.can_wait:
+            raise InputError("is no argument of this call", path="wait")
+        return self.__getattr__("workloads_list")(**arguments)
 
     def _deploy(self, workload):
         self._do("deploy", workload)

@@ -40,9 +40,9 @@ FAULTS = {
             "test_a_signed_registration_is_made_once_whatever_breaks",
         ),
         "a node saves a deployment only after its report": Fault(
-            "client/_node_agent.py",
-            "workload_id] = entry\n        self._journal.save()",
-            "workload_id] = entry",
+            "client/_agent_reports.py",
+            "[gwid] = entry\n        self.journal.save()",
+            "[gwid] = entry",
             "test_a_crash_at_any_step_loses_nothing",
         ),
         "the writes of a refused change are kept": Fault(

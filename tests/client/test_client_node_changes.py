@@ -1,0 +1,280 @@
+"""The node agent carries out revisions: it changes what they touch, goes back if that fails, and says which runs."""
+
+import json
+
+import pytest
+from support.revisions import App, container
+
+from workloadmanager.client import InProgress, NodeAgent
+from workloadmanager.errors import PermissionDenied, Unavailable
+
+
+class Host:
+    """A machine on which images can be broken or slow, and its line to the server, on which answers can be forged."""
+
+    def __init__(self, world, path):
+        self.world, self.path = world, path
+        self.runs, self.hosts, self.did = {}, {}, []
+        self.broken, self.slow = set(), set()
+        self.forged = None
+        self.polls = []
+
+    def agent(self, **options):
+        functions = {name: getattr(self, name) for name in ("deploy", "delete", "check", "change", "refresh")}
+        about = {"key": self.world.north.key, "clock": self.world.clock, "journal": self.path}
+        return NodeAgent(self, **about | functions | options)
+
+    def __getattr__(self, name):
+        return getattr(self.world.manager, name)
+
+    def workloads_list(self, **arguments):
+        self.polls.append(arguments)
+        return self.forged or self.world.manager.workloads_list(**arguments)
+
+    def deploy(self, workload):
+        version = version_of(workload)
+        if version in self.slow:
+            raise InProgress(f"pulling {version}")
+        if version in self.broken:
+            self.runs.pop(workload.workload_id, None)
+            raise RuntimeError(f"{version} is broken")
+        if self.runs.get(workload.workload_id) != version:
+            self.did.append(version)
+        self.runs[workload.workload_id] = version
+        return {"done": True} if version.startswith("migrate") else None
+
+    def change(self, _earlier, workload):
+        return self.deploy(workload)
+
+    def delete(self, workload):
+        self.runs.pop(workload.workload_id, None)
+
+    def check(self, workload):
+        return "" if self.runs.get(workload.workload_id) == version_of(workload) else "it does not run"
+
+    def refresh(self, workload):
+        self.hosts[version_of(workload)] = sorted(name for each in workload.content["hosts"].values() for name in each)
+
+
+def version_of(workload):
+    return str(workload.content.get("flist") or workload.content.get("size", "network")).rpartition("/")[2]
+
+
+@pytest.fixture
+def app(world):
+    """A reservation that runs."""
+    world.new_node()
+    return App(world, name=f"app-{world.orders}")
+
+
+@pytest.fixture
+def host(app, tmp_path):
+    """Its machine, whose agent has deployed it."""
+    host = Host(app.world, tmp_path / "journal")
+    with host.agent() as agent:
+        agent.run_once()
+    host.did.clear()
+    return host
+
+
+def image(name):
+    return {"flist": f"docker://registry.example/{name}"}
+
+
+def result(app, number):
+    """State and message of the result of a workload, and whether it went back."""
+    results = app.world.get(app.reservation).reservation.results
+    (found,) = (each for each in results if each.workload_id == f"{app.id}-{number}")
+    return str(found.state), found.message, (json.loads(found.data_json) or {}).get("reverted", False)
+
+
+def outcome(app):
+    return max(app.history().revisions, key=lambda each: each.number).outcome
+
+
+def test_only_what_a_revision_touches_is_changed(app, host):
+    with host.agent() as agent:
+        agent.run_once()
+        app.change(app.edited(4, **image("web:2")))
+        assert agent.run_once().changed == [f"{app.id}-4"]
+        assert (host.did, outcome(app), app.queued()) == (["web:2"], "ok", {})
+        host.runs.clear()
+        agent.run_once()
+        assert result(app, 4) == ("error", "it does not run", False)  # later results count, too
+    assert host.runs[f"{app.id}-4"] == "web:2"
+
+
+def test_a_version_that_fails_goes_back_and_is_not_tried_again(world, app, host):
+    host.broken = {"web:2"}
+    app.change(app.edited(4, **image("web:2")))
+    for _ in range(2):
+        with host.agent() as agent:
+            agent.run_once()
+        assert (result(app, 4), outcome(app)) == (("ok", "web:2 is broken", True), "reverted")
+        world.clock.now += 3600
+    assert host.did == ["web:1"]
+    app.change(app.edited(4, **image("web:3")))
+    with host.agent() as agent:
+        agent.run_once()
+    assert (result(app, 4), outcome(app)) == (("ok", "", False), "ok")
+
+
+def test_nothing_is_reported_until_the_earlier_version_is_back_also_by_the_next_agent(app, host):
+    host.broken, host.slow = {"web:2"}, {"web:1"}
+    app.change(app.edited(4, **image("web:2")))
+    with host.agent() as agent:
+        agent.run_once()
+    assert outcome(app) == "starting"
+    host.broken, host.slow = {"web:1"}, set()
+    with host.agent() as agent:
+        agent.run_once()
+    state, message, _ = result(app, 4)
+    assert (state, "web:2 is broken" in message, "web:1 is broken" in message) == ("error", True, True)
+
+
+def test_a_change_is_finished_while_the_server_is_away(app, host):
+    host.slow = {"web:2"}
+    app.change(app.edited(4, **image("web:2")))
+    with host.agent() as agent:
+        assert agent.run_once().in_progress == [f"{app.id}-4"]
+
+    def away(**_):
+        raise Unavailable("it is away")
+
+    host.slow, host.workloads_list = set(), away
+    with host.agent() as agent:
+        with pytest.raises(Unavailable):
+            agent.run_once()
+        assert host.did == ["web:2"]
+        del host.workloads_list
+        agent.run_once()
+    assert outcome(app) == "ok"
+
+
+def test_a_revision_overtakes_one_that_is_in_progress(app, host):
+    host.slow, host.broken = {"web:2"}, {"web:3"}
+    with host.agent() as agent:
+        for name in ("web:2", "web:3"):
+            app.change(app.edited(4, **image(name)))
+            agent.run_once()
+    assert (result(app, 4), host.did) == (("ok", "web:3 is broken", True), ["web:1"])
+
+
+def test_what_never_ran_fails_until_a_revision_repairs_it(world, app, host):
+    host.broken, draft = {"new:1", "new:2"}, app.draft()
+    app.change(draft | {"containers": [*draft["containers"], container(world, 5, "new:1")]})
+    app.answer("change-paid", world.frank)
+    with host.agent() as agent:
+        agent.run_once()
+        for name, expected in (("new:2", ("error", "new:2 is broken", False)), ("new:3", ("ok", "", False))):
+            app.change(app.edited(5, **image(name)))
+            agent.run_once()
+            assert result(app, 5) == expected
+
+
+def test_a_volume_that_cannot_grow_fails_and_is_tried_again(world, app, host):
+    host.broken = {"20"}
+    app.change(app.edited(2, size=20))
+    app.answer("change-paid", world.frank)
+    with host.agent() as agent:
+        agent.run_once()
+        assert result(app, 2) == ("error", "20 is broken", False)
+        host.broken = set()
+        world.clock.now += 10
+        agent.run_once()
+    assert (result(app, 2), outcome(app)) == (("ok", "", False), "ok")
+
+
+def with_migration(app, number):
+    """A revision in which db is a job that web waits for, and both have a new image."""
+    draft = app.edited(4, **image(f"web:{number}"))
+    draft["containers"][0] |= image(f"migrate:{number}")
+    draft["options"][1] |= {"restart": "no"}
+    draft["options"][2] |= {"depends_on": {"db": "service_completed_successfully"}}
+    return draft
+
+
+def test_an_app_changes_only_after_its_migration(app, host):
+    host.slow = {"migrate:2"}
+    app.change(with_migration(app, 2))
+    with host.agent() as agent:
+        agent.run_once()
+        assert host.did == []
+        host.slow = set()
+        agent.run_once()
+        assert host.did == ["migrate:2", "web:2"]
+        host.broken = {"migrate:3"}
+        app.change(with_migration(app, 3))
+        agent.run_once()
+    assert (result(app, 4)[2], "depends on db" in result(app, 4)[1]) == (True, True)
+    assert host.runs[f"{app.id}-4"] == "web:2"
+
+
+def test_containers_that_are_not_touched_learn_added_and_removed_names(world, app, host):
+    draft = app.draft()
+    draft["options"].append({"workload_id": 5, "name": "cache"})
+    with host.agent() as agent:
+        agent.run_once()
+        app.change(draft | {"containers": [*draft["containers"], container(world, 5, "cache:1")]})
+        app.answer("change-paid", world.frank)
+        agent.run_once()
+        assert host.hosts["web:1"] == ["cache", "db", "web"]
+        app.change(app.without(5))
+        agent.run_once()
+    assert (host.hosts["web:1"], host.did) == (["db", "web"], ["cache:1"])
+
+
+def test_an_older_version_is_never_taken(world, app, host):
+    """As from a server whose backup was restored. A poll from cursor 0 finds that within ten minutes."""
+    app.change(app.edited(4, **image("web:2")))
+    backup, results = world.manager.workloads_list(node_id=world.north.node_id), []
+    app.change(app.edited(4, **image("web:3")))
+    with host.agent() as agent:
+        agent.run_once()
+        agent.run_once()
+        world.clock.now += 600
+        host.forged, host.set_workload_result = backup, lambda **arguments: results.append(arguments["result"])
+        agent.run_once()
+    assert [each["cursor"] for each in host.polls[-3:]] == [0, app.id + 1, 0]
+    since = backup.workloads[-1].content["revision"]["since"]
+    assert [(each["state"], json.loads(each["data_json"])) for each in results] == [
+        (1, {"since": since, "reverted": True})
+    ]
+    assert (host.did, "later version" in results[0]["message"]) == (["web:3"], True)
+
+
+def test_what_does_not_verify_never_runs_until_it_does(world, app, host):
+    errors = [Unavailable("it is away")]
+
+    def verify(workload):
+        if errors and version_of(workload) in ("web:2", "new:1"):
+            raise errors[0]
+        return workload
+
+    draft = app.edited(4, **image("web:2"))
+    app.change(draft | {"containers": [*draft["containers"], container(world, 5, "new:1")]})
+    app.answer("change-paid", world.frank)
+    with host.agent(verify=verify) as agent, pytest.raises(Unavailable):
+        agent.run_once()
+    assert outcome(app) == "starting"
+    errors[0] = PermissionDenied("its customer did not sign it")
+    for _ in range(2):
+        with host.agent(verify=verify) as agent:
+            agent.run_once()
+            world.clock.now += 3600
+            agent.run_once()
+    assert (result(app, 4), host.did) == (("ok", "its customer did not sign it", True), [])
+    assert result(app, 5) == ("error", "its customer did not sign it", False)
+    with host.agent(verify=verify) as agent:
+        agent.run_once()
+        errors.clear()
+        world.clock.now += 60
+        agent.run_once()
+    assert (sorted(host.did), outcome(app)) == (["new:1", "web:2"], "ok")
+
+
+def test_an_agent_without_a_function_for_changes_leaves_them_alone(app, host):
+    app.change(app.edited(4, **image("web:2")))
+    with host.agent(change=None) as agent:
+        assert agent.run_once().reported == 0
+    assert (host.did, outcome(app)) == ([], "starting")
