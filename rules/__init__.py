@@ -61,7 +61,7 @@ from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secret
 from ._heading import Heading, check_name, digest_of, heading_of, is_name
 from ._networks import guests_of, members_of, node_address, node_address_beside
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
-from ._option_checks import MAX_FILES_BYTES
+from ._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
 from ._option_reading import are_options, options_of, read_options, unseal_options
 from ._option_words import describe_options
 from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
@@ -173,6 +173,7 @@ __all__ += ["check_nodes_take", "members_of"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
+__all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]
 # Nodes:
 __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Room", "check_room"]
 __all__ += ["container_room", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]

@@ -22,7 +22,7 @@ MAX_FILES_BYTES = 128 * 1024
 _MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64, "secrets": 512}
 _MAX_NAMES_BYTES = 16 * 1024  # of all names and aliases, as each container gets them all
 _MAX_COMMAND_BYTES, _MAX_LOGIN_BYTES, _MAX_PATH_BYTES = 64 * 1024, 16 * 1024, 1024
-_MAX_NAME, _MAX_ALIAS = 63, 253
+MAX_NAME, MAX_ALIAS = 63, 253
 _MAX_SECONDS, _MAX_RETRIES, _MAX_SHM_SIZE = 86400, 10_000, 2**44
 _MIN_MILLICORES = 10
 
@@ -199,10 +199,10 @@ def _names(entries: Sequence[_Entry]) -> Iterator[Problem]:
     """Check that names and aliases are host names, and that each is used once."""
     taken: dict[str, str] = {}
     for path, options, _ in entries:
-        names = [(f"{path}.name", options.name, _MAX_NAME)] if options.name else []
-        names += [(f"{path}.aliases[{at}]", alias, _MAX_ALIAS) for at, alias in enumerate(options.aliases)]
+        names = [(f"{path}.name", options.name, MAX_NAME)] if options.name else []
+        names += [(f"{path}.aliases[{at}]", alias, MAX_ALIAS) for at, alias in enumerate(options.aliases)]
         for where, name, most in names:
-            if reason := _name_problem(name, most):
+            if reason := name_problem(name, most):
                 yield Problem(f"{brief(name, 40)!r} {reason}", where)
             elif (earlier := taken.setdefault(name.lower(), where)) != where:
                 yield Problem(f"{earlier} has the name {name!r} already; case makes no difference", where)
@@ -210,7 +210,8 @@ def _names(entries: Sequence[_Entry]) -> Iterator[Problem]:
         yield Problem(f"names and aliases have {size} bytes together; the most is {_MAX_NAMES_BYTES}", OPTIONS_PATH)
 
 
-def _name_problem(name: str, most: int) -> str:
+def name_problem(name: str, most: int) -> str:
+    """Return why a text cannot be a name or an alias of at most some characters; empty if it can."""
     if len(name) > most or not _HOST_NAME.fullmatch(name):
         return f"is not a host name: up to {most} letters and digits, with - _ or . between them"
     if _NUMERIC.fullmatch(name):

@@ -50,7 +50,7 @@ def _list(path: str, call: str, entries: str, query: Mapping[str, str], **more: 
 _ROOM = ("cpu", "memory", "hdd", "ssd")
 _PLACE = _same("city", "country")
 _SINCE = {"registered_after": "epoch"}
-_POLL = _SINCE | _same("ends")
+_POLL = _SINCE | _same("ends", "wait")
 _FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": "customer_tid"}
 _STATUS = {"status": True}
 _RESERVATION = "/reservations/{reservation_id}"
