@@ -25,6 +25,7 @@ INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT
 CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 128 + SIGPIPE
 
 ALONE = (
+    "up",
     "explain",
     "login",
     "whoami",

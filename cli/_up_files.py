@@ -1,0 +1,86 @@
+"""The file of ``up`` and ``down``: finds it as Docker does, and reads a Compose file with what this computer has."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from ..errors import InputError, NotFound, printable
+from ..words import count
+from ._files import STANDARD, read_text
+from ._lazy import drafts
+from ._session import Session
+from ._text import Column, Look, table
+
+
+class File(NamedTuple):
+    """A Compose file or an order file."""
+
+    source: str  # its name in messages
+    text: str
+    path: Path | None  # None for stdin
+    is_found: bool = False  # whether nobody named it
+
+    def project(self, choices: drafts.Choices | None = None, *, may_keep: bool) -> drafts.Project | None:
+        """Return what a Compose file says; None for an order file."""
+        if not drafts.is_compose(self.text, self.source):
+            if choices and any(vars(choices).values()):
+                raise InputError(
+                    f"--image, --cpu, --memory and --volume-size are for Compose files: edit {self.source}"
+                )
+            return None
+        folder = self.path and drafts.folder_at(self.path.parent)
+        return drafts.read_compose(
+            self.text, self.source, folder, os.environ, choices, merges_override=self.is_found, may_keep=may_keep
+        )
+
+
+def open_file(typed: str) -> File:
+    """Read a file, or the Compose file of a folder. By default it is that of this folder, or of the nearest above."""
+    if typed == STANDARD:
+        return File("stdin", read_text(typed), None)
+    if typed and not Path(typed).is_dir():
+        if not os.path.lexists(typed):
+            raise NotFound(f"there is no file {printable(typed)}")
+        return File(typed, read_text(typed), Path(typed))
+    folders = [Path(typed)] if typed else [Path(), *Path.cwd().parents]
+    path = next(filter(None, map(drafts.compose_file_in, folders)), None)
+    if path is None:
+        where = f"in {printable(typed)}" if typed else "in this folder or above it"
+        error = NotFound(f"there is no compose.yaml {where}; write one, or name a Compose file or an order file")
+        error.add_note("This one runs a web server: services: {web: {image: nginx}}")
+        raise error
+    return File(str(path), read_text(str(path)), path, is_found=True)
+
+
+def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[str, str]:
+    """Return the values of an option that is repeated as ``NAME=VALUE``."""
+    values = {}
+    for text in texts or ():
+        name, _, value = (part.strip() for part in text.partition("="))
+        if not (name and value):
+            raise InputError(f'"{printable(text)}" needs a name and a value, as in {example}', path=option)
+        if name in values:
+            raise InputError(f"names {printable(name)} twice", path=option)
+        values[name] = value
+    return values
+
+
+def say_project(session: Session, file: File, project: drafts.Project) -> None:
+    """Show what a Compose file would order."""
+    columns = (
+        Column("service", lambda each: each.name),
+        Column("image", lambda each: each.image.removeprefix("docker://")),
+        Column("cores", lambda each: f"{each.millicores / 1000:g}", right=True),
+        Column("memory", lambda each: f"{each.memory} MiB", right=True),
+        Column("volumes", lambda each: ", ".join(f"{name}:{place}" for place, name in each.volumes.items())),
+    )
+    session.result(project.as_dict(), table(columns, list(project.services.values())))
+    for note in project.notes:
+        session.note(str(note), Look.WARNING)
+    if project.shell_variables:
+        session.note(f"It reads these variables of your shell: {', '.join(project.shell_variables)}.")
+    parts = f"{count(len(project.services), 'service')} and {count(len(project.volumes), 'volume')}"
+    session.note(f"{file.source} can be ordered: {parts}.")
