@@ -7,14 +7,31 @@ from urllib.parse import quote
 
 from ..actors import APPROVE, Context, NodeTask, payments_for
 from ..directory import Wishes
-from ..rules import PURPOSE_OF, Case, Payment, PaymentState, Task, is_free, refunds_of
+from ..rules import (
+    PURPOSE_OF,
+    Case,
+    NextAction,
+    Payment,
+    PaymentState,
+    Proposal,
+    Task,
+    changes_of,
+    is_free,
+    plan_of,
+    refunds_of,
+)
 from ..schema import brief
-from ..web import FREE_TASK_WORDS, TASK_WORDS, sign_path
+from ..web import FREE_TASK_WORDS, TASK_WORDS, WENT_BACK, task_path
 from ..words import count, date
 from ._news import DECLINED, DELETED, EXPIRED, LOST, NOT_EXTENDED, RUNS
+from ._revision_news import CHANGED, NOT_CHANGED, ON_CREDIT
 from ._sent import News
 
 _MOST_PARTS = 50
+_MAX_STEPS = 10  # of the plan of a revision
+OF_REVISION = ("sign_change", "sign_change_paid")
+"""The tasks that are about the revision that waits."""
+_IF_PAID = "If you have paid for it, ask the farmer to confirm that: it is then owed to you."
 _NEWS = {
     RUNS: "It runs",
     DELETED: "{who} deleted it",
@@ -22,6 +39,9 @@ _NEWS = {
     DECLINED: "The farmer declined it",
     EXPIRED: "It was not signed and {paid} in time",
     NOT_EXTENDED: "The later end was declined",
+    CHANGED: "Revision {revision} runs",
+    NOT_CHANGED: "Revision {revision} was declined",
+    ON_CREDIT: "Pay for the room that revision {revision} added",
 }
 
 
@@ -39,17 +59,35 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     """Return what a person has to do about a reservation."""
     number, purpose, tid = case.reservation.id, PURPOSE_OF.get(task.does), int(task.who)
     words = (FREE_TASK_WORDS if task.is_free else TASK_WORDS)[task.does][1]
-    details = list[str]()
-    if task.does in ("pay", "sign_farmer", "sign_extend_paid"):
+    facts, details = [f"Deadline: {date(task.until)}"] * bool(task.until), list[str]()
+    if task.does == "look" and not case.failed():
+        words, facts = WENT_BACK, ["Its new version failed. Data does not go back."]
+    if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
+        details += _plan(case, case.proposal)
+    if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):
         due = [each for each in payments_for(context, case) if each.state is PaymentState.due]
-        details += _payments(context, (each for each in due if task.does == "pay" or each.farmer_tid == tid))
+        if task.does == "sign_change":
+            details += _payments(context, (each for each in due if each.revision))
+        else:
+            details += _payments(context, (each for each in due if task.does == "pay" or each.farmer_tid == tid))
     elif task.does in ("refund", "payment_returned"):
         details += _refunds(context, case, tid if task.does == "refund" else 0)
     if task.does in ("sign_extend", "sign_extend_paid"):
         details.append(f"New end: {date(case.terms.requests[-1].until)}")
     title = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
-    path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"
-    return Part(title, [f"Deadline: {date(task.until)}"] * bool(task.until), path, details)
+    return Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
+
+
+def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
+    """Yield what a revision does, in short. It names variables and files, and never has their values."""
+    plan = plan_of(case, proposal)
+    yield f"Revision {proposal.number}:"
+    yield from (f"- {brief(str(each), 1000)}" for each in plan[:_MAX_STEPS])
+    yield from [f"- and {len(plan) - _MAX_STEPS} more"] * (len(plan) > _MAX_STEPS)
+    if lost := [
+        f"{each.kind} {each.name or each.workload_id}" for each in plan if each.workload_id in proposal.delete_data
+    ]:
+        yield f"It deletes the data of {brief(', '.join(lost), 1000)}."
 
 
 def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
@@ -62,19 +100,20 @@ def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
 
 def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
     """Yield the lines that say what a farmer has to return; with 0, what all farmers have to."""
-    reasons = {(each.farmer_tid, each.number): each.reason for each in refunds_of(case)}
+    reasons = {(each.farmer_tid, each.number, each.revision): each.reason for each in refunds_of(case)}
     for each in _owed(case, payments_for(context, case)):
         if farmer_tid in (0, each.farmer_tid):
             yield f"Amount: {_amount(each, each.owed)}, from {brief(context.name_of(each.farmer_tid))}"
             yield from [f"It was paid to the account: {brief(each.account, 1000)}"] * bool(each.account)
             yield f"Reference: {each.reference}"
-            yield f"Reason: {brief(reasons[each.farmer_tid, each.number])}"
+            yield f"Reason: {brief(reasons[each.farmer_tid, each.number, each.revision])}"
 
 
 def _owed(case: Case, payments: Iterable[Payment]) -> list[Payment]:
     """Return the payments of which something has to be returned."""
-    keys = {(each.farmer_tid, each.number) for each in refunds_of(case)}
-    return [each for each in payments if (each.farmer_tid, each.number) in keys and Decimal(each.owed or 1)]
+    keys = {(each.farmer_tid, each.number, each.revision) for each in refunds_of(case)}
+    owed = [each for each in payments if (each.farmer_tid, each.number, each.revision) in keys]
+    return [each for each in owed if Decimal(each.owed or 1)]
 
 
 def _amount(payment: Payment, amount: str) -> str:
@@ -103,10 +142,35 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     if news.kind != RUNS:
         facts += _money_after(case, payments, news.kind) if costs else ["It cost nothing."]
         details += _refunds(context, case, 0)
-    if credit := [each for each in payments if each.state is PaymentState.credit and Decimal(each.amount or 1)]:
-        details += ["The farmer trusts you, and has not confirmed this payment yet:", *_payments(context, credit)]
+    details += _credit(context, payments)
     title = f"Order {news.reservation_id}: {_NEWS[news.kind].format(who=who, paid=paid)}"
     return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=False)
+
+
+def revision_part(context: Context, case: Case, news: News) -> Part | None:
+    """Return what happened to a revision; None if that no longer matters."""
+    number, changes, facts, details = int(news.who), changes_of(case), list[str](), list[str]()
+    if news.kind == CHANGED and (number != case.revision or case.state is not NextAction.deploy):
+        return None
+    if news.kind == NOT_CHANGED:
+        facts.append("It changed nothing.")
+        if any(each.revision == number and len(each.free) < len(each.ends) for each in changes.growths):
+            facts.append(_IF_PAID)
+        if changes.declined and changes.declined.number == number and changes.declined.reason:
+            details.append(f"The farmer's reason: {brief(changes.declined.reason)}")
+    elif news.kind == ON_CREDIT:
+        details += _credit(context, [each for each in payments_for(context, case) if each.revision == number])
+        if not details:
+            return None
+    title = f"Order {news.reservation_id}: {_NEWS[news.kind].format(revision=number)}"
+    return Part(title, facts, f"/reservations/{news.reservation_id}", details, waits=news.kind == ON_CREDIT)
+
+
+def _credit(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
+    """Yield the lines that say how to make those of some payments that are on credit."""
+    if credit := [each for each in payments if each.state is PaymentState.credit and Decimal(each.amount or 1)]:
+        yield "The farmer trusts you, and has not confirmed this payment yet:"
+        yield from _payments(context, credit)
 
 
 def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator[str]:
@@ -119,7 +183,7 @@ def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator
         if Decimal(each.forfeited or 0):
             yield f"{_amount(each, each.forfeited)} of {each.reference} are not paid back, as your signers deleted it."
     if kind == NOT_EXTENDED or not any(each.state is not PaymentState.due for each in payments):
-        yield "If you have paid for it, ask the farmer to confirm that: it is then owed to you."
+        yield _IF_PAID
     elif not owed and not any(Decimal(each.forfeited or 0) for each in paid):
         yield "Nothing has to be paid back."
 

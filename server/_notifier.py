@@ -15,13 +15,14 @@ from ..actors import OFFLINE, POLL_SILENCE, Context, NodeTask, NodeTasks, RateLi
 from ..bcdb import Reader, Transaction
 from ..directory import WISHES, Wishes, wishes_in
 from ..errors import WorkloadManagerError
-from ..rules import NextAction, tasks_of
+from ..rules import Case, NextAction, reverted, tasks_of
 from ..web import TASK_WORDS
 from ..words import DAY
 from ._apprise import send
-from ._messages import Part, message_of, news_part, node_part, request_of, task_part
+from ._messages import OF_REVISION, Part, message_of, news_part, node_part, request_of, revision_part, task_part
 from ._news import ENDED_BY_OTHERS, RUNS, note_news
 from ._options import Http
+from ._revision_news import REVISION_NEWS
 from ._sent import (
     PERSON,
     News,
@@ -61,8 +62,11 @@ def _wants(wish: Wishes, does: str) -> bool:
     return _KIND_OF.get(does, "waits") in wish.about
 
 
-def _topic(reservation_id: int, does: str, requests: int) -> Topic:
-    """Return the topic of a task. A request for a later end that replaces another one is a new topic."""
+def _topic(reservation_id: int, does: str, case: Case | None) -> Topic:
+    """Return the topic of a task. A revision or a request for a later end that replaces another one is a new topic."""
+    if case and case.proposal and (does in OF_REVISION or (does == "pay" and case.growth)):
+        return reservation_id, f"{does} revision {case.proposal.number}"
+    requests = len(case.terms.requests) if case else 0
     return reservation_id, f"{does} {requests}" if requests > 1 and does in (*_ANSWERS, "pay") else does
 
 
@@ -78,12 +82,12 @@ def _topics_of(context: Context, wishes: Mapping[int, Wishes]) -> dict[int, set[
             for tid, wish in wishes.items()
             if wish.confirmed
         }
-        asked = {row.reservation_id for (_, does), rows in tasks.by_actor.items() if does in _ANSWERS for row in rows}
+        answers = [rows for (_, does), rows in tasks.by_actor.items() if does in (*_ANSWERS, *OF_REVISION)]
+        asked = {row.reservation_id for rows in answers for row in rows}
     with context.store.read() as reader:
         records = reader.get_each(sorted(asked & {number for topics in found.values() for number, _ in topics}))
-        cases = filter(None, map(context.documents.readable, records))
-        requests = {case.reservation.id: len(case.terms.requests) for case in cases}
-    return {tid: {_topic(*each, requests.get(each[0], 0)) for each in topics} for tid, topics in found.items()}
+        cases = {case.reservation.id: case for case in map(context.documents.readable, records) if case}
+    return {tid: {_topic(*each, cases.get(each[0])) for each in topics} for tid, topics in found.items()}
 
 
 def _endings(told: Sent) -> list[News]:
@@ -205,7 +209,8 @@ class Notifier(pykka.ThreadingActor):
         worded = {each: self._word(each) for each in told.news}
         stale = [each for each, part in worded.items() if part is None]
         # News say what is paid back, which is then no message of its own.
-        known |= current.keys() & {(each.reservation_id, "payment_returned") for each in told.news if each.kind != RUNS}
+        ended = [each for each in told.news if each.kind not in (RUNS, *REVISION_NEWS)]
+        known |= current.keys() & {(each.reservation_id, "payment_returned") for each in ended}
         things: list[tuple[Topic | News, Part]] = [(each, part) for each, part in worded.items() if part]
         things += [(topic, current[topic]) for topic in sorted(current.keys() - known)]
         chosen = dict(things if len(things) > _FEW else things[:1])
@@ -225,9 +230,7 @@ class Notifier(pykka.ThreadingActor):
             tasks = tasks_of(case, now=now)
             for task in (*tasks, *payments_of(tasks, case.reservation.customer_tid)):
                 if task.who == str(tid) and task.does in TASK_WORDS and _wants(wish, task.does):
-                    current[_topic(case.reservation.id, task.does, len(case.terms.requests))] = task_part(
-                        context, case, task
-                    )
+                    current[_topic(case.reservation.id, task.does, case)] = task_part(context, case, task)
         return current
 
     def _word(self, news: News) -> Part | None:
@@ -235,9 +238,9 @@ class Notifier(pykka.ThreadingActor):
         with self._context.store.read() as reader:
             record = reader.get(news.reservation_id)
         case = record and self._context.documents.readable(record)
-        if not case or (news.kind == RUNS and case.state is not NextAction.deploy):
+        if not case or (news.kind == RUNS and (case.state is not NextAction.deploy or reverted(case))):
             return None
-        return news_part(self._context, case, news)
+        return (revision_part if news.kind in REVISION_NEWS else news_part)(self._context, case, news)
 
     def _deliver(
         self,

@@ -1,14 +1,14 @@
 """Describes the history of reservations in sentences."""
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
 
 from ..actors import ASSUMED, HOLD_RELEASED
 from ..rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, label_of, parse_gwid, quorum
 from ..words import count
-from ._money import state_word
+from ._money import as_ordered, state_word, without_proposal
 from ._site import Visit
 from ._words import noun_of
 
@@ -29,6 +29,12 @@ _DID = {
     "workloads_list": "came back after it was given up",
     HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
     ASSUMED: "had a day to remove a part, and never reports that",
+}
+_REVISED = {
+    "reservation_change": "signed",
+    "sign_change": "agreed to",
+    "sign_change_paid": "confirmed the payment of",
+    "sign_decline": "declined",
 }
 _PASSED = {
     "invalid": "passed before everybody had signed",
@@ -56,13 +62,52 @@ def lines_of(visit: Visit, case: Case, entries: Sequence[Any]) -> list[Line]:
     """Return the history of a reservation in words, oldest first."""
     results, signed = _results(case, entries), Counter[str]()
     lines = []
-    for entry in entries:
+    for entry, revision in zip(entries, revisions_in(case, entries), strict=True):
         signed[entry.call] += 1
         reported = results[entry.who].pop(0) if entry.call == _REPORT and results[entry.who] else None
-        what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
+        if revision:
+            what, is_bad, alike = _about_revision(case, entry, revision), entry.call == "sign_decline", ""
+        else:
+            what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
         moved = state_word(case, entry.to_state) if entry.to_state != entry.from_state else ""
         lines.append(Line(entry.epoch, _who(visit, entry), what, moved, is_bad, alike))
     return lines
+
+
+def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
+    """Yield the revision that each entry of a whole history is about; 0 for none.
+
+    Farmers decline and accept a later end by the same calls, but are never asked for both at once.
+    """
+    terms, latest, is_asked = case.terms, 1, False
+    growths = terms.changes.growths if terms.changes else ()
+    paid = [((str(each.tid), each.epoch), growth.revision) for growth in growths for each in growth.paid]
+    others = {(str(each.tid), each.epoch) for answers in (terms.declined, terms.accepted) for each in answers}
+    for entry in entries:
+        answer = entry.who, entry.epoch
+        if entry.call == "reservation_change":
+            latest, is_asked = latest + 1, True
+        elif entry.call == "sign_extend":
+            is_asked = False
+        if entry.call == "sign_change_paid" and (found := next((each for each in paid if each[0] == answer), None)):
+            paid.remove(found)
+            yield found[1]
+        elif entry.call == "sign_decline" or entry.call in ACCEPTED:
+            has_grown = any(each.revision == latest for each in growths)  # old ones that never counted are not kept
+            yield latest if is_asked and (has_grown or answer not in others) else 0
+        else:
+            yield latest if entry.call in _REVISED else 0
+
+
+def _about_revision(case: Case, entry: Any, revision: int) -> str:  # noqa: ANN401 - an object of a model
+    """Return what somebody did about a revision."""
+    if entry.call in ACCEPTED:
+        return f"accepted revision {revision} by a rule: {ACCEPTED[entry.call]}"
+    growths = case.terms.changes.growths if case.terms.changes else ()
+    free = [str(tid) for each in growths if each.revision == revision for tid in each.free]
+    if entry.call == "sign_change_paid" and entry.who in free:
+        return f"accepted revision {revision}, which is free"
+    return f"{_REVISED[entry.call]} revision {revision}"
 
 
 def _results(case: Case, entries: Sequence[Any]) -> dict[str, list[Result]]:
@@ -106,7 +151,8 @@ def _without_payment(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
     what = "the later end" if entry.from_state == "deploy" else "the order"
     if entry.call in ACCEPTED:
         return f"accepted {what} by a rule: {ACCEPTED[entry.call]}"
-    if entry.call in ("sign_farmer", "sign_extend_paid") and entry.who.isdecimal() and is_free(case, int(entry.who)):
+    then = as_ordered(case) if entry.call == "sign_farmer" else without_proposal(case)
+    if entry.call in ("sign_farmer", "sign_extend_paid") and entry.who.isdecimal() and is_free(then, int(entry.who)):
         return f"accepted {'the order' if entry.call == 'sign_farmer' else 'the later end'}, which is free"
     return ""
 

@@ -6,7 +6,7 @@ from decimal import Decimal
 
 from .. import rules
 from ..actors import payments_for, with_accepted
-from ..rules import Case, Payment, PaymentState
+from ..rules import Case, Payment, PaymentState, Refund
 from ._site import Visit
 
 PAID_DAYS = "Paid days begin when it is deployed."
@@ -25,20 +25,41 @@ def foreseen(visit: Visit, case: Case) -> Case:
     return with_accepted(visit.site.context, case)
 
 
-def payments_in(visit: Visit, case: Case, number: int | None = None, farmer: int = 0) -> list[Payment]:
-    """Return the payments of a reservation: all, or those for one request or to one farmer. The order is number 0."""
-    found = payments_for(visit.site.context, case)
-    return [each for each in found if number in (None, each.number) and farmer in (0, each.farmer_tid)]
+def without_proposal(case: Case) -> Case:
+    """Return a reservation without the revision that waits, to ask the rules about its order or its later end."""
+    return rules.with_fields(case, proposal=None) if case.proposal else case
+
+
+def as_ordered(case: Case) -> Case:
+    """Return a reservation without the room that revisions add, to ask the rules what its order cost."""
+    return case.agreed_on(changes=None) if case.terms.changes else case
+
+
+def payments_in(
+    visit: Visit, case: Case, number: int | None = None, farmer: int = 0, revision: int = 0
+) -> list[Payment]:
+    """Return the payments of a reservation: all, or those to one farmer, or those with a number and a revision.
+
+    The order has neither, a later end has the number of its request, and more room has only its revision.
+    """
+    found = [each for each in payments_for(visit.site.context, case) if farmer in (0, each.farmer_tid)]
+    return [each for each in found if number is None or (number, revision) == (each.number, each.revision)]
+
+
+def key_of(about: Payment | Refund) -> tuple[int, int, int]:
+    """Return what a payment and its refund have in common."""
+    return about.farmer_tid, about.number, about.revision
 
 
 def costs_nothing(case: Case) -> bool:
     """Return whether a reservation is free at all its farmers."""
-    return bool(case.farmers) and all(rules.is_free(case, farmer) for farmer in case.farmers)
+    both = case, without_proposal(case)
+    return bool(case.farmers) and all(rules.is_free(each, farmer) for each in both for farmer in case.farmers)
 
 
 def state_word(case: Case, state: str) -> str:
     """Return what a state is called for a reservation. Nobody pays for a free one."""
-    return "accept" if state == rules.NextAction.pay.name and costs_nothing(case) else state
+    return "accept" if state == rules.NextAction.pay.name and costs_nothing(as_ordered(case)) else state
 
 
 def amount_of(payment: Payment, part: str = "amount") -> str:
@@ -89,7 +110,7 @@ def money_after(visit: Visit, case: Case, ended: Case) -> list[str]:
     if costs_nothing(case):
         return ["It is free, so nothing is owed."]
     customer, lines = visit.person(case.reservation.customer_tid), []
-    debts = {(each.farmer_tid, each.number) for each in rules.refunds_of(ended)}
+    debts = set(map(key_of, rules.refunds_of(ended)))
     for each in payments_in(visit, ended):
         farmer, of = visit.person(each.farmer_tid), f"{amount_of(each) or 'what was paid'} for “{each.reference}”"
         if each.state is PaymentState.credit and amount_of(each):
@@ -99,7 +120,7 @@ def money_after(visit: Visit, case: Case, ended: Case) -> list[str]:
                 lines.append(f"{farmer} has to return {owed} of {of} to {customer}.")
             if forfeited := amount_of(each, "forfeited"):
                 lines.append(f"{forfeited} of {of} is for time that will not run. It is not paid back.")
-        elif each.state is PaymentState.paid and (each.farmer_tid, each.number) in debts:
+        elif each.state is PaymentState.paid and key_of(each) in debts:
             lines.append(f"{farmer} has to return to {customer} {of}, for the time that does not run.")
         elif each.state is PaymentState.paid and each.ends > visit.deadline_time:
             lines.append(f"{farmer} does not pay back {of}.")

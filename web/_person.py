@@ -10,14 +10,14 @@ from .. import rules
 from ..bcdb import Filter
 from ..directory import rooms_of_nodes
 from ..errors import NotFound
-from ..rules import OPEN, PURPOSE_OF, SIGNING, PaymentState, next_deadline
+from ..rules import OPEN, PURPOSE_OF, SIGNING, PaymentState, Purpose, next_deadline
 from ..schema import brief
 from ..words import span
 from ._money import costs_nothing, payments_in, sum_of
 from ._nodes import farms_of
 from ._now import now_page
 from ._reservations import can_extend, list_rows
-from ._site import PAYMENTS, Facts, Redirect, Visit, node_path, sign_path
+from ._site import CHANGING, PAYMENTS, Facts, Redirect, Visit, node_path, task_path
 from ._words import isolated, line_of
 
 _MOST = 20
@@ -32,6 +32,8 @@ TASK_WORDS = {
     "end": ("now", "Extend it, or copy your data", "Extend…"),
     "sign_extend": ("person", "Agree that {customer} uses it longer", "Agree…"),
     "sign_extend_paid": ("coin", "Confirm the payment of {customer} for more time", "Confirm…"),
+    "sign_change": ("person", "Agree that {customer} changes it", "Agree…"),
+    "sign_change_paid": ("coin", "Confirm the payment of {customer} for more room", "Confirm…"),
     "refund": ("coin", "Return the payment of {customer}", "View…"),
     "payment_returned": ("coin", "Get your payment back", "View…"),
 }
@@ -39,8 +41,11 @@ TASK_WORDS = {
 FREE_TASK_WORDS = {
     "sign_farmer": ("person", "Accept the order of {customer}", "Accept…"),
     "sign_extend_paid": ("person", "Accept that {customer} uses it longer", "Accept…"),
+    "sign_change_paid": ("person", "Accept that {customer} uses more room", "Accept…"),
 }
 """The same for the tasks of farmers about what costs nothing."""
+WENT_BACK = "Look at the container that went back to its earlier version"
+"""The words for ``look`` if nothing else failed."""
 _CANNOT_EXTEND = ("Copy your data, as it cannot be extended", "View…")
 _NODE_TASKS = {
     "nodes_approve": ("Approve the node, if it is yours", "Approve…"),
@@ -128,12 +133,16 @@ def _todo_of(visit: Visit, actor: Any, tid: int) -> Iterator[Facts]:  # noqa: AN
     for case in visit.cases(actor.reservations[:_MOST]):
         number, customer = case.reservation.id, case.reservation.customer_tid
         purpose, until = PURPOSE_OF.get(actor.does), actor.until and next_deadline(case)
-        is_free = purpose in PAYMENTS and rules.is_free(case, tid)
+        confirms = purpose in (*PAYMENTS, Purpose.change_paid)
+        is_free = confirms and rules.is_free(case, tid)
         icon, does, button = (FREE_TASK_WORDS if is_free else TASK_WORDS)[actor.does]
-        payments = payments_in(visit, case, farmer=tid if purpose in PAYMENTS or actor.does == "refund" else 0)
+        payments = payments_in(visit, case, farmer=tid if confirms or actor.does == "refund" else 0)
         due = [each for each in payments if each.state is PaymentState.due]
+        due = [each for each in due if bool(each.revision) == (purpose in CHANGING) or actor.does == "pay"]
         price = sum_of(payments, "owed") if actor.does in ("refund", "payment_returned") else sum_of(due)
-        path = sign_path(number, purpose, tid) if purpose else f"/reservations/{number}"
+        path = task_path(case, purpose, tid) if purpose else f"/reservations/{number}"
+        if actor.does == "look" and not case.failed():
+            does = WENT_BACK
         if actor.does == "end":
             path, does, button = (f"{path}/extend", does, button) if can_extend(case) else (path, *_CANNOT_EXTEND)
         farmers = dict.fromkeys(visit.person(each.farmer_tid) for each in due)

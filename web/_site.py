@@ -24,9 +24,11 @@ Facts: TypeAlias = dict[str, object]
 """The variables of a template."""
 
 PAYMENTS = (Purpose.farmer, Purpose.extend_paid)
-"""The purposes for which farmers confirm payments."""
+"""The purposes for which farmers confirm the payment of time."""
 LATER = (Purpose.extend, Purpose.extend_paid)
 """The purposes that are about a later end."""
+CHANGING = (Purpose.change, Purpose.change_paid)
+"""The purposes that are about a revision."""
 EVERYBODY = 100_000
 """The limit for lists of all people and nodes that have to act."""
 
@@ -56,9 +58,15 @@ class Site:
     command_address: Callable[[HttpRequest], tuple[str, bool]]
 
 
-def sign_path(reservation_id: int, purpose: str, tid: int | str) -> str:
-    """Return the path of the page on which one person signs for one purpose."""
-    return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}"
+def sign_path(reservation_id: int, purpose: str, tid: int | str, revision: int = 0) -> str:
+    """Return the path of the page on which one person signs for one purpose, which can be about a revision."""
+    return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}" + f"&revision={revision}" * bool(revision)
+
+
+def task_path(case: Case, purpose: Purpose, tid: int) -> str:
+    """Return the path of the page with the signature that a reservation waits for now."""
+    revision = case.proposal.number if case.proposal and purpose in CHANGING else 0
+    return sign_path(case.reservation.id, purpose, tid, revision)
 
 
 def node_path(node_id: str) -> str:
