@@ -25,6 +25,7 @@ _LOOSE = re.compile(r",\s*[}\]]|^\s*(?://|/\*|#)", re.MULTILINE)
 _MOST_PARTS = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
 _MOST_CHARACTERS = 2**24  # the same for these values and their paths together
 _DEEPEST = 64
+_TABS = re.compile(r"\t[ \t]*")
 _MERGE = "tag:yaml.org,2002:merge"
 
 
@@ -38,23 +39,18 @@ class OrderText(NamedTuple):
     tag: Callable[[str], str] = lambda _: ""  # returns the YAML tag of a field by its path, as ``!reset``
 
 
-def read_order_text(text: str, source: str, *, tags: Collection[str] = ()) -> OrderText:
+def read_order_text(text: str, source: str) -> OrderText:
     """Read a text in the format of the file's extension, or else of its content.
 
-    A text that begins like JSON is read as JSON first, whatever its extension is. Of YAML's local tags, only those in
-    ``tags`` are accepted.
+    A text that begins like JSON is read as JSON first, whatever its extension is.
     """
-    if not text.strip():
-        raise InputError(f"{source} is empty")
-    if fenced := _FENCED.fullmatch(text):
-        text = f"\n{fenced[1]}"  # so that its lines keep their numbers
-    form = ENDINGS.get(Path(source).suffix.lower())
+    text, form = _unwrapped(text, source), ENDINGS.get(Path(source).suffix.lower())
     if form == "json" or text.lstrip().startswith("{"):
         try:
             return OrderText(json.loads(text), source, line=lambda _: 0, is_json=True)
         except (ValueError, RecursionError) as error:
             if form == "yaml":  # where braces stand for a mapping as well
-                return _read_yaml(text, source, tags)
+                return read_yaml(text, source)
             line = error.lineno if isinstance(error, json.JSONDecodeError) else 0
             reason = error.msg if isinstance(error, json.JSONDecodeError) else "it is nested too deeply"
             hint = "; JSON has no comments, and no comma after the last value" if _LOOSE.search(text) else ""
@@ -62,7 +58,14 @@ def read_order_text(text: str, source: str, *, tags: Collection[str] = ()) -> Or
     if form == "toml" or (form is None and _TOML.match(text)):
         toml = TomlText(text, source)
         return OrderText(toml.tables, source, line=toml.line)
-    return _read_yaml(text, source, tags)
+    return read_yaml(text, source)
+
+
+def _unwrapped(text: str, source: str) -> str:
+    if not text.strip():
+        raise InputError(f"{source} is empty")
+    fenced = _FENCED.fullmatch(text)
+    return f"\n{fenced[1]}" if fenced else text  # its lines keep their numbers
 
 
 def _wrong(kind: str, reason: str, text: str, source: str, line: int) -> InputError:
@@ -72,7 +75,9 @@ def _wrong(kind: str, reason: str, text: str, source: str, line: int) -> InputEr
     return InputError.of([Problem(f"this is not {kind}: {reason}{unseen_near(text, line)}", source=source, line=line)])
 
 
-def _read_yaml(text: str, source: str, tags: Collection[str]) -> OrderText:
+def read_yaml(text: str, source: str, tags: Collection[str] = ()) -> OrderText:
+    """Read a text as YAML, which JSON is, too. Of local tags, only the given ones are accepted."""
+    text = _unwrapped(text, source)
     try:
         read = _YamlText(text, source, tags)
     except yaml.YAMLError as error:
@@ -90,11 +95,11 @@ def _read_yaml(text: str, source: str, tags: Collection[str]) -> OrderText:
 
 
 class _Loader(yaml.SafeLoader):
-    """Reads YAML as other programs do: an anchor can be defined again, and a tab can stand between words."""
+    """Reads YAML as other programs do: an anchor can be defined again, and a tab can stand for a space."""
 
     _depth = 0
 
-    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: Any) -> Any:  # noqa: ANN401 - its stubs differ by version
         event = self.peek_event()  # type: ignore[no-untyped-call]
         if not isinstance(event, yaml.AliasEvent):
             self.anchors.pop(event.anchor, None)
@@ -107,19 +112,18 @@ class _Loader(yaml.SafeLoader):
 
     def scan_to_next_token(self) -> None:
         super().scan_to_next_token()
-        while self.peek() == "\t" and not self._is_indentation():
-            self.forward()
+        while blanks := _TABS.match(self.buffer, self.pointer):
+            is_indentation = not self.flow_level and not self.buffer[self.pointer - self.column : self.pointer].strip()
+            if is_indentation and self.peek(len(blanks[0])) not in "#\n\0":
+                return
+            self.forward(len(blanks[0]))
             super().scan_to_next_token()
 
-    def _is_indentation(self) -> bool:
-        """Tell whether the blanks at this place begin a line that has content."""
-        if self.flow_level or self.buffer[self.pointer - self.column : self.pointer].strip():
-            return False
-        ahead = 0
-        while self.peek(ahead) in " \t":
-            ahead += 1
-        self.forward(ahead - 1)
-        return self.peek(1) not in "#\n\0"
+    def scan_flow_scalar(self, style: str) -> Any:  # noqa: ANN401 - as above
+        try:
+            return super().scan_flow_scalar(style)
+        except (ValueError, OverflowError) as error:
+            raise yaml.MarkedYAMLError(problem="an escape is no character", problem_mark=self.get_mark()) from error
 
 
 class _YamlText:
@@ -154,7 +158,7 @@ class _YamlText:
             raise self._refused(f"the tag {node.tag} is not supported; write the value itself", node)
         self.lines.setdefault(path, node.start_mark.line + 1)
         if isinstance(node, yaml.SequenceNode):
-            return [self._plain(each, f"{path}[{place}]") for place, each in enumerate(node.value)]
+            return [self._at(f"{path}[{place}]", each, each) for place, each in enumerate(node.value)]
         if isinstance(node, yaml.MappingNode):
             return self._mapping(node, path)
         return None if node.tag == "tag:yaml.org,2002:null" else node.value
@@ -163,22 +167,24 @@ class _YamlText:
         """Do the same for a mapping. Its own fields take precedence over those merged with ``<<``."""
         fields: dict[str, Any] = {}
         merged: dict[str, Any] = {}
-        for key, value in sorted(node.value, key=lambda pair: pair[0].tag != _MERGE):  # own fields have the last line
+        bases = [value for key, value in node.value if key.tag == _MERGE]  # there may be several
+        bases = [each for base in bases for each in (base.value if base.id == "sequence" else [base])]
+        for base in reversed(bases):  # what is read last counts, with its lines
+            if base.id != "mapping":
+                raise self._refused("<< merges only mappings, as in <<: *defaults", base)
+            merged |= self._plain(base, path)
+        for key, value in node.value:
             if key.id != "scalar":
                 raise self._refused("a name is expected here, not a list or a mapping", key)
             if key.value in fields:
                 raise self._refused(f"{key.value} is given twice", key)
-            place = f"{path}.{key.value}" if path else key.value
-            if key.tag == _MERGE:  # there may be several
-                bases = self._plain(value, path)
-                for base in bases if isinstance(bases, list) else [bases]:
-                    if not isinstance(base, dict):
-                        raise self._refused("<< merges only mappings, as in <<: *defaults", key)
-                    merged |= {name: each for name, each in base.items() if name not in merged}
-            else:
-                self.lines[place] = key.start_mark.line + 1
-                fields[key.value] = self._plain(value, place)
+            if key.tag != _MERGE:
+                fields[key.value] = self._at(f"{path}.{key.value}" if path else key.value, key, value)
         return {**merged, **fields}
+
+    def _at(self, path: str, start: yaml.Node, node: yaml.Node) -> Any:  # noqa: ANN401 - plain data
+        self.lines[path] = start.start_mark.line + 1
+        return self._plain(node, path)
 
     def _refused(self, reason: str, node: yaml.Node) -> InputError:
         return InputError.of([Problem(reason, source=self._source, line=node.start_mark.line + 1)])

@@ -23,6 +23,7 @@ OVERRIDE_FILES = (
 """The files that Docker looks for, in its order."""
 
 _MOST_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
+_DEEPEST = 16
 _KEEPERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini")
 """Files that git or a file manager puts into a folder, which counts as empty with them."""
 
@@ -57,6 +58,8 @@ class Folder(ABC):
         found, waiting, room = list[str](), [""], _MOST_ENTRIES
         while waiting:
             inner = waiting.pop()
+            if inner.count("/") >= _DEEPEST:
+                raise InputError(f"{brief(name)} has folders more than {_DEEPEST} deep, or a link to itself")
             entries = list(islice(self.entries(joined(name, inner)), room + 1))
             if (room := room - len(entries)) < 0:
                 raise InputError(f"{brief(name)} has more than {_MOST_ENTRIES} entries; put them into the image")

@@ -96,16 +96,18 @@ def _replacement(inner: str, value: Value, lookup: Lookup, depth: int) -> str:
     return "" if sign == "+" else text
 
 
-def assignments(text: str, source: str, lookup: Lookup) -> Iterator[tuple[str, Value | None]]:
-    """Yield the variables of a file such as ``.env``. A name alone has None. ``lookup`` is asked line by line."""
+def assignments(text: str, source: str, lookup: Lookup) -> Iterator[tuple[str, Value | None] | Problem]:
+    """Yield the variables of a file such as ``.env``, and its mistakes. A name alone has None."""
     at = 0
     while (at := _end_of(_BLANK, text, at)) < len(text):
         try:
             name, value, end = _assignment(text, at, lookup)
         except InputError as error:
             line = text.count("\n", 0, at) + 1
-            raise InputError.of([Problem(error.message + unseen_near(text, line), "", source, line)]) from error
-        yield name, value
+            yield Problem(error.message + unseen_near(text, line), "", source, line)
+            end = _end_of(_REST, text, at)
+        else:
+            yield name, value
         at = end
 
 

@@ -12,11 +12,14 @@ from ._reader import Reader
 from ._tree import Part
 
 _STARTED, _HEALTHY, _COMPLETED = CONDITIONS
+_ONE_NETWORK = "is ignored: all services share one network, and no other project is in it"
 
 
 def read_links(reader: Reader, left_out: Collection[str]) -> None:
     """Give the services their aliases and dependencies. ``left_out`` are those of other profiles."""
     links, services = _Links(reader, left_out), reader.project.services
+    if reader.top.get("networks").content:
+        reader.note(reader.top.get("networks"), _ONE_NETWORK)
     for service in services.values():
         for read in (links.names, links.networks, links.links, links.depends_on):
             with reader.at(service.part):
@@ -58,8 +61,8 @@ class _Links:
         for network in networks.named().values():
             for part in self._reader.table(network, keys.NETWORK).get("aliases", Part(None)).items():
                 self._alias(service, part, self._reader.text(part))
-        if networks.named().keys() - {"default"}:
-            self._reader.note(networks, "all services share one network, and no other project is in it")
+        if networks.named().keys() - {"default"} and not self._reader.top.get("networks").content:
+            self._reader.note(networks, _ONE_NETWORK)
 
     def links(self, service: Service) -> None:
         for part in service.part.get("links").items():

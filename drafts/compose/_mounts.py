@@ -28,6 +28,8 @@ _CLOCK = re.compile(r"/etc/(?:localtime|timezone)|/usr/share/zoneinfo/.*")
 _FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|\.(?:env|ht[a-z]+|[a-z]+rc)")
 """The name of a file, as nginx.conf or Caddyfile. Of a source that is missing, nothing else tells what it is."""
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
+_SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
+_MOST_FILES = 128
 _TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put these into the image, or use a volume"
 
 
@@ -73,11 +75,13 @@ class Mounts:
             with self._reader.at(listed := service.part.get(key)):
                 for part in listed.items():
                     with self._reader.at(part):
-                        self._reader.spend(part, 256)
+                        self._reader.spend(part, 1024)
                         target, add = self._entry(service, key, part)
                         path = posixpath.normpath(f"/{target.lstrip('/')}")
                         if not target.startswith("/") or path == "/" or not path.isprintable():
                             raise part.error("needs an absolute path in the container, as in data:/var/lib/data")
+                        if {":", ","} & {*path}:
+                            raise part.error(f"nodes cannot mount at {brief(path)}, for its colon or comma")
                         yield path, _Mount(part, add)
 
     def _entry(self, service: Service, key: str, part: Part) -> tuple[str, Callable[[str], None]]:
@@ -169,29 +173,35 @@ class Mounts:
     def _bind(self, service: Service, part: Part, source: str, target: str, *, is_read_only: bool) -> None:
         if _WINDOWS.match(source):
             source = re.sub("^([A-Za-z]):", r"/\1", source.replace("\\", "/"))
-        name = self._reader.folder.inside(source)
-        written = (
-            re.sub("^//", "/", posixpath.normpath(source))
-            if name is None
-            else f"./{name}".replace("./.", ".", name == ".")
-        )
-        if name is None and _CLOCK.fullmatch(written):
-            return self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
-        if written.endswith(".sock") or (name is None and _SYSTEM.fullmatch(written)):
+        if (name := self._reader.folder.inside(source)) is None:
+            written = posixpath.normpath(source).replace("//", "/")
+        else:
+            written = name if name == "." else f"./{name}"
+        if _CLOCK.fullmatch(written):
+            self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
+        elif _SYSTEM.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
-        kind = "missing" if name is None else self._reader.folder.kind(name)
-        paths = self._reader.folder.files_below(name) if name and kind == "folder" else [""] * (kind == "file")
-        if name and paths:
+        elif name and (paths := self._paths(part, name)):
             self._copy(service, name, paths, target)
             service.copies[target] = written
-            if kind == "folder" and not is_read_only:
+            if not is_read_only and (paths != [""] or _is_data(name, service.files[target])):
                 self._reader.note(part, f"{brief(written)} is copied, and is no disk: for data, use a named volume")
-        elif kind == "missing" and _is_file_name(source, target):
+        elif _is_file_name(source, target) and not (name and self._reader.folder.kind(name) == "folder"):
             self._missing(service, part, written, target)
         else:
             self._disk(service, part, written, target)
-            self._reader.note(part, f"{brief(written)} becomes a new disk, {service.volumes[target]}")
-        return None
+            self._reader.note(part, f"{brief(written)} becomes the disk {service.volumes[target]}; nothing is copied")
+
+    def _paths(self, part: Part, name: str) -> list[str]:
+        """Return the paths of the files in a folder of the project, or an empty path for a file."""
+        kind = self._reader.folder.kind(name)
+        if kind != "folder":
+            return [""] if kind == "file" else []
+        self._reader.spend(part, 8192)
+        try:
+            return self._reader.folder.files_below(name)
+        except InputError as error:
+            raise part.error(f"{error.message}; for a folder of data, use a named volume") from error
 
     def _missing(self, service: Service, part: Part, written: str, target: str) -> None:
         advice = "put it there, or end it with / if it is a folder" if ".volumes[" in part.path else "put it there"
@@ -202,10 +212,14 @@ class Mounts:
         """Copy the files at some paths in a folder. An empty path stands for a single file."""
         files, room = dict[str, File](), self._room
         for path in paths:
+            if not path.isprintable() or {":", ","} & {*path}:
+                raise InputError(f"{brief(joined(name, path))} has a name that cannot be mounted; rename it")
             file = files[joined(target, path)] = self._reader.folder.read(joined(name, path), room)
             self._reader.spend(service.part, 256 + len(file.content) // 16)
             if (room := room - len(file.content)) < 0:
                 raise InputError(_TOO_MUCH)
+        if (count := len(service.files) + len(files)) > _MOST_FILES:
+            raise InputError(f"makes {count} files; a service carries {_MOST_FILES}: put these into the image")
         self._room = room
         service.files |= files
         self._reader.project.files += [joined(name, path) for path in paths]
@@ -253,7 +267,12 @@ def _is_file_name(source: str, target: str) -> bool:
     """Guess whether a source that is missing is a file. A domain, as in ``./example.org:/srv/www``, is a folder."""
     name, inner = posixpath.basename(source), posixpath.basename(target)
     is_domain = name.endswith((".com", ".org", ".net", ".io")) and "." not in inner
-    return bool(_FILE_NAME.fullmatch(name)) and not is_domain
+    return bool(name and (_FILE_NAME.fullmatch(name) or _SETTINGS.fullmatch(inner))) and not is_domain
+
+
+def _is_data(name: str, file: File) -> bool:
+    """Guess whether a program writes to a file."""
+    return not file.content or name.endswith((".db", ".sqlite", ".sqlite3", ".log"))
 
 
 def _mode(text: str) -> int:

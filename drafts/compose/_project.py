@@ -140,10 +140,11 @@ class Project:
     def placed(self, problem: Problem) -> Problem:
         """Move a mistake in `data` to its place in the file."""
         found = _WORKLOAD.fullmatch(problem.path)
-        owners = list((self.services if found and found[1] == "containers" else self.volumes).values())
-        if not found or int(found[2]) >= len(owners):
+        is_container = found and found[1] == "containers"
+        parts = [each.part for each in (self.services.values() if is_container else self.volumes.values())]
+        if not found or int(found[2]) >= len(parts):
             return problem
-        part = owners[int(found[2])].part
+        part = parts[int(found[2])]
         inner = part.get(_KEYS.get(found[3], found[3] or ""))
         if inner.content is not None:
             deeper = inner.get((found[4] or "").removeprefix("."))

@@ -1,6 +1,5 @@
 """What all parts of a Compose file are read with: its variables, its folder, and the lists of refusals and notes."""
 
-import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
@@ -13,11 +12,11 @@ from ._folder import Folder
 from ._interpolation import Value, assignments, interpolated, raw_assignments
 from ._keys import Keys
 from ._project import Project, Reading, Sealed
-from ._tree import MOST_TEXT, Part
+from ._tree import MOST_TEXT, NOT_TEXT, Part
 
 _OWN = "WORKLOADMANAGER_"  # the beginning of variables with the customer's passphrase and logins
 _MOST_WORK = 4 * 2**20  # characters of all values together, which anchors and variables can repeat
-_NOT_TEXT = re.compile("[\0\ud800-\udfff]")
+MOST_PROBLEMS = 99
 
 
 class PastLimit(Exception):
@@ -59,12 +58,14 @@ class Reader:
     def spend(self, part: Part, amount: int) -> None:
         """Count characters towards the limit of a project."""
         self._work += amount
+        if len(self.problems) > MOST_PROBLEMS:
+            raise PastLimit(part.problem("the file is not read further, as it has so many mistakes"))
         if self._work > _MOST_WORK:
             raise PastLimit(part.problem(f"the values up to here have more than {_MOST_WORK // 2**20} MiB together"))
 
     def table(self, part: Part, keys: Keys) -> dict[str, Part]:
         """Return the fields of a mapping that are taken and have a value. Note or refuse the others."""
-        taken = {}
+        taken = dict[str, Part]()
         for key, each in part.fields().items():
             self.spend(each, 256)
             if key in keys.taken:
@@ -107,7 +108,7 @@ class Reader:
     def used(self, part: Part, value: Value) -> Value:
         """Note that a value goes into the reservation."""
         self.spend(part, 16 + len(value.text) + len(value.written) + len(value.given) + len(value.unset))
-        if _NOT_TEXT.search(value.text):
+        if NOT_TEXT.search(value.text):
             raise part.error("has a zero byte, or a value that is not UTF-8")
         self.project.shell_variables += value.of_shell
         for name, has_default in value.unset.items():
@@ -156,17 +157,19 @@ class Reader:
     def read_variables(self, name: str, into: dict[str, Value], *, is_raw: bool = False) -> list[str]:
         """Add the variables of a file to those before it, which it can use. Return the names without a value."""
         text, whole, alone = self.text_file(name), Part(None, source=name), []
-        self.spend(whole, len(text))
+        self.spend(whole, len(text) + len(into))
 
         def lookup(variable: str) -> Value | None:
             found = self.variable(variable) or into.get(variable)
             self.spend(whole, len(found.text) + len(found.given) + len(found.unset) if found else 0)
             return found
 
-        for variable, value in raw_assignments(text) if is_raw else assignments(text, brief(name), lookup):
+        for found in raw_assignments(text) if is_raw else assignments(text, brief(name), lookup):
             self.spend(whole, 16)
-            if value:
-                into[variable] = value
+            if isinstance(found, Problem):
+                self.problems.append(found)
+            elif found[1]:
+                into[found[0]] = found[1]
             else:
-                alone.append(variable)
+                alone.append(found[0])
         return alone

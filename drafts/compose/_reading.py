@@ -11,7 +11,6 @@ from ...amounts import millicores_in, size_in
 from ...errors import InputError, Problem
 from ...rules import Settings
 from ...schema import brief, near_miss
-from .._syntax import read_order_text
 from .._wish import image_address
 from . import _keys as keys
 from ._checks import check_project
@@ -20,9 +19,9 @@ from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
 from ._links import read_links
 from ._mounts import Mounts
 from ._project import Choices, Project, Reading, Service, Volume
-from ._reader import PastLimit, Reader
+from ._reader import MOST_PROBLEMS, PastLimit, Reader
 from ._services import read_settings, set_memory, set_millicores
-from ._tree import MOST_TEXT, TAGS, Part, merged, read_tree
+from ._tree import Part, merged, read_tree
 
 _OWN = "x-workloadmanager"
 _MOST_WORKLOADS = Settings().maximum_workloads - 1  # beside the network
@@ -35,8 +34,7 @@ def is_compose(text: str, source: str) -> bool:
     if PurePath(source).name in COMPOSE_FILES or _SERVICES.search(text):
         return True
     with suppress(InputError):  # which the reader of order files reports
-        data = read_order_text(text, source, tags=TAGS).data if "services" in text[:MOST_TEXT] else None
-        return isinstance(data, dict) and "services" in data
+        return "services" in text and "services" in read_tree(text, source).fields()
     return False
 
 
@@ -49,7 +47,7 @@ def read_compose(
     text: str,
     source: str,
     folder: Folder | None = None,
-    shell: Mapping[str, str] | None = None,
+    environ: Mapping[str, str] | None = None,
     choices: Choices | None = None,
     *,
     merges_override: bool = False,
@@ -61,7 +59,7 @@ def read_compose(
         text: its content.
         source: its name, for messages.
         folder: the files beside it; by default there are none.
-        shell: the variables of the shell. Only those that the project names are read.
+        environ: the variables of the shell. Only those that the project names are read.
         choices: images and sizes that win over those of the file.
         merges_override: whether ``compose.override.yaml`` is merged into it. Otherwise that gets a note.
         may_keep: whether a reservation may have what this computer lacks. Then a missing file or variable is not
@@ -70,12 +68,12 @@ def read_compose(
     Raises:
         InputError: with all refusals, each with its line.
     """
-    reader = Reader(read_tree(text, source), folder or folder_of({}), shell or {}, may_keep=may_keep)
+    reader = Reader(read_tree(text, source), folder or folder_of({}), environ or {}, may_keep=may_keep)
     try:
         _read_files(reader, merges_override=merges_override)
         _read_project(reader, choices or Choices())
     except PastLimit as error:
-        raise InputError.of(error.args) from None
+        raise InputError.of([*_in_order(reader.problems, source)[:MOST_PROBLEMS], *error.args]) from None
     project = reader.project
     if reader.problems:
         raise InputError.of(_in_order(reader.problems, source))
@@ -108,7 +106,7 @@ def _read_files(reader: Reader, *, merges_override: bool) -> None:
             name = next((each for each in OVERRIDE_FILES if folder.kind(each) == "file"), None)
             if name and not merges_override:
                 reader.note(whole, f"{name} is not merged into it: as in Docker, that happens only if no file is named")
-            elif name and re.search(r"(?m)^\s*[^\s#]", text := reader.text_file(name)):
+            elif name and re.search(r"(?m)^[ \t]*[^\s#]", text := reader.text_file(name)):
                 override = read_tree(text, name)
                 reader.top = merged(reader.top, replace(override, content=override.fields()))
                 reader.note(whole, f"{name} is merged into it; to leave that out, name the file: up {whole.source}")

@@ -102,20 +102,16 @@ class _Settings:
         table, check = self._reader.table(part, keys.HEALTHCHECK), dict[str, Any]()
         test = table.pop("test", Part(None))
         if self._reader.truth(table.pop("disable", Part(None))):
-            return self._set("healthcheck", {"test": ["NONE"]})
+            self._set("healthcheck", {"test": ["NONE"]})
+            return
         for key, each in table.items():
             with self._reader.at(each):
                 if text := self._text(each):
                     check[key] = _whole(text) if key == "retries" else seconds_in(text)
         values = [self._reader.value(each) for each in test.items()]
         words = ["CMD-SHELL"] * bool(values and isinstance(test.content, str)) + [each.text for each in values]
-        if words[:1] == ["CMD-SHELL"]:
-            words = [words[0], *words[1:2]] if len(words) < 3 else ["CMD", "/bin/sh", "-c", *words[1:]]
         if words or check:
-            self._set_sealable(
-                test, "healthcheck", {"test": ["NONE"] if words[:1] == ["NONE"] else words, **check}, values
-            )
-        return None
+            self._set_sealable(test, "healthcheck", {"test": _test(words), **check}, values)
 
     def user(self, part: Part) -> None:
         user = self._text(part)
@@ -235,6 +231,16 @@ class _Settings:
             raise part.error("nodes run Linux; use an image for it")
         if system:
             self._reader.note(part, "is ignored: a node pulls the image for its own processor")
+
+
+def _test(words: list[str]) -> list[str]:
+    """Return the test of a health check in a form that options have, with the meaning that it has in Docker."""
+    match words:
+        case ["NONE", *_]:
+            return ["NONE"]
+        case ["CMD-SHELL", _, _, *_]:
+            return ["CMD", "/bin/sh", "-c", *words[1:]]
+    return words
 
 
 def _whole(text: str) -> int:

@@ -1,16 +1,16 @@
 """A Compose file as a tree in which each value knows its place, and how an override file changes it."""
 
-import json
 import re
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 from ...errors import InputError, Problem
-from .._syntax import OrderText, read_order_text
+from .._syntax import OrderText, read_yaml
 
 MOST_TEXT = 256 * 1024  # characters of a Compose file, and bytes of a file of variables
 _DEEPEST = 32
-TAGS = ("!reset", "!override")
+NOT_TEXT = re.compile("[\0\ud800-\udfff]")
+_TAGS = ("!reset", "!override")
 _REPLACED = re.compile(r"services\..+\.(command|entrypoint|healthcheck\.test)")
 _NAMED = re.compile(r"services\..+\.(environment|depends_on|networks)")
 _LISTED = re.compile(r"services\..+\.(env_file|tmpfs)")
@@ -73,7 +73,7 @@ def read_tree(text: str, source: str) -> Part:
     """Read a file. One that is too large or too deep is refused at once."""
     if len(text) > MOST_TEXT:
         raise Part(None, source=source).error(f"is larger than {MOST_TEXT // 1024} KiB, the most for a Compose file")
-    read = read_order_text(text, source, tags=TAGS)
+    read = read_yaml(re.sub("\r\n?", "\n", text.removeprefix("\ufeff")), source, _TAGS)
     return _part(read, read.data, "", 0)
 
 
@@ -82,11 +82,13 @@ def _part(text: OrderText, data: object, path: str, depth: int) -> Part:
     if depth > _DEEPEST:
         raise Part(None, "", text.source, text.line(path)).error(f"is nested more than {_DEEPEST} levels deep")
     if isinstance(data, dict):
+        if any(map(NOT_TEXT.search, data)):
+            raise Part(None, "", text.source, text.line(path)).error("has a key with an escape that is no character")
         content = {key: _part(text, each, f"{path}.{key}" if path else key, depth + 1) for key, each in data.items()}
     elif isinstance(data, list):
         content = [_part(text, each, f"{path}[{place}]", depth + 1) for place, each in enumerate(data)]
     else:
-        content = data if isinstance(data, str | None) else json.dumps(data, default=str)
+        content = None if data is None else str(data)
     return Part(content, path, text.source, text.line(path), text.tag(path))
 
 
