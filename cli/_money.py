@@ -30,7 +30,7 @@ def told(reply: Record, name: str) -> Record:
 def payments_in(reply: Record) -> Sequence[Record]:
     """Return the payments of a reservation. From an earlier server, they are what follows from its prices."""
     if not reply or reply.status.payments:
-        return told(reply, "payments")
+        return list(told(reply, "payments"))
     order, status = reply.reservation, reply.status
     paid, waits = {each.tid for each in order.signatures_farmer}, str(order.next_action) in SIGNING
     first = [each for each in status.prices if waits or each.farmer_tid in paid]
