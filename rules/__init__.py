@@ -27,7 +27,9 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
-from ._accept_rules import ACCEPTED, AcceptRule, acceptance_of, with_acceptance
+from ._accept_rules import ACCEPTED, AcceptRule
+from ._accept_rules import acceptance_of as acceptance_of  # for the actors alone
+from ._accept_rules import with_acceptance as with_acceptance
 from ._case import (
     Acceptance,
     Answer,
@@ -76,7 +78,8 @@ from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogi
 from ._options import Options as Options
 from ._paying import MAX_WAIT, awaited_farmers
 from ._payments import Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
-from ._prices import Tariff, added_prices, check_prices, is_free, prices_of, recovered_rates
+from ._prices import Tariff, added_prices, check_prices, is_free, prices_of
+from ._prices import recovered_rates as recovered_rates  # for the actors alone
 from ._prices import unpaid as unpaid
 from ._quorum import Quorum, can_extend, quorum, signers_of
 from ._registration import check_document_size, check_json, check_registration, same_data
@@ -135,10 +138,10 @@ from ._surroundings import (
     check_other_reservations,
     continued_networks,
     farmers_of,
-    first_terms,
     needs,
     owners_of,
 )
+from ._surroundings import first_terms as first_terms  # for the actors alone
 from ._warnings import label_of, warnings_of
 
 # States and events:
@@ -160,8 +163,8 @@ __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "
 __all__ += ["warnings_of", "workloads_of"]
 # Money:
 __all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
-__all__ += ["acceptance_of", "awaited_farmers", "first_terms", "is_free", "next_due", "payments_of", "recovered_rates"]
-__all__ += ["as_deleted", "can_extend", "reference_of", "with_acceptance"]
+__all__ += ["awaited_farmers", "is_free", "next_due", "payments_of"]
+__all__ += ["as_deleted", "can_extend", "reference_of"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
