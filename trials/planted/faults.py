@@ -8,6 +8,7 @@ __all__ = ["FAULTS", "Fault"]
 
 IN_ORDER = "test_whatever_is_called_comes_to_what_the_rules_say"
 AT_ONCE = "test_an_order_explains_what_callers_of_one_process_see"
+A_YEAR = "test_orders_are_looked_after_until_their_end"
 
 
 class Fault(NamedTuple):
@@ -124,6 +125,42 @@ FAULTS = {
             "    Access.operator: _OPERATORS,",
             "    Access.operator: frozenset(Role) - {Role.stranger},",
             "test_a_call_that_declares_nothing_is_for_the_operator",
+        ),
+        "all nodes of a farm have the same share of a payment": Fault(
+            "rules/_payments.py",
+            "{node: rates[node] for",
+            "{node: Decimal(1) for",
+            "test_a_lost_node_costs_the_farmer_its_own_share_of_the_rest",
+        ),
+        "what the operator deletes counts as given up by its customer": Fault(
+            "rules/_payments.py", 'return stopped, "the operator deleted it"', 'return stopped, ""', A_YEAR
+        ),
+        "money that is back is owed again": Fault(
+            "rules/_payments.py", "first - settled, settled - waived", "first - waived, 0", A_YEAR
+        ),
+        "the days for which an order waits are paid and do not run": Fault(
+            "rules/_paying.py", "case.agreed_on(delay=waited)", "case.agreed_on(delay=0)", A_YEAR
+        ),
+        "the limits for free orders count each order by itself": Fault(
+            "rules/_accept_rules.py",
+            "*accepted):",
+            "):",
+            "test_the_limits_count_all_free_orders_of_one_customer",
+        ),
+        "a rule for everybody starts orders beyond its limits": Fault(
+            "rules/_accept_rules.py", "not limit or each <= limit", "True", A_YEAR
+        ),
+        "an order whose hold is released keeps its room": Fault(
+            "rules/_case.py",
+            "not (self.terms.is_released and self.state < NextAction.deploy)",
+            "True",
+            "test_an_unpaid_order_holds_its_room_for_seven_days",
+        ),
+        "a guest brings a lost node back": Fault(
+            "actors/reading_calls.py",
+            "in (Role.node, Role.host))",
+            "in (Role.node, Role.host, Role.guest))",
+            "test_a_poll_of_somebody_else_does_not_bring_a_lost_node_back",
         ),
     },
     "Availability": {

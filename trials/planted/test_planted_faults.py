@@ -25,7 +25,8 @@ its test fails for that reason: pytest trials/planted -s"""
 @pytest.fixture
 def folder(tmp_path):
     """A folder with a copy of the package, which is imported instead of the installed one."""
-    shutil.copytree(PACKAGE, tmp_path / "workloadmanager")  # with its bytecode, so that it starts as fast
+    hidden = shutil.ignore_patterns(".*")  # a link to a checkout has a .venv, with the link in it
+    shutil.copytree(PACKAGE, tmp_path / "workloadmanager", ignore=hidden)  # with its bytecode, to start as fast
     return tmp_path
 
 

@@ -60,8 +60,11 @@ class Audit:
             order.deploy(self._moved(order, reply.status.ends - order.data.expiration_reservation))
         order.pass_time(self.year.now)
 
-    def rule_for(self, order, farmer):
-        """Return the rule that takes what waits for a farmer, or why there is none."""
+    def rule_for(self, order, farmer, *, counts_ended=False):
+        """Return the rule that takes what waits for a farmer, or why there is none.
+
+        What has ended can count for the limits until its node has deleted it.
+        """
         year, customer = self.year, order.customer.tid
         farms = [year.farms[order.shares[node].farm] for node in order.nodes(farmer)]
         farms = [farm for farm in farms if customer not in farm.trusted]
@@ -73,7 +76,12 @@ class Audit:
             return "no rule"
         own = [each for each in year.orders.values() if each.customer.tid == customer and each.is_open]
         own = [each for each in own if each is order or farmer in each.by_everybody]
-        rooms = [share.room for each in own for share in each.shares.values() if share.farmer == farmer]
+        rooms = [
+            share.room
+            for each in own
+            for node, share in each.shares.items()
+            if share.farmer == farmer and (counts_ended or not (farmer in each.stops or node in each.dropped))
+        ]
         end = order.requests[-1].until if order.requests else order.ends[farmer]
         fits = all(farm.allows(map(sum, zip(*rooms, strict=True)), end - year.now) for farm in farms)
         return "accepted_as_free" if fits else "beyond the limits"
@@ -81,7 +89,7 @@ class Audit:
     def none_waits_in_vain(self, order, farmers):
         """Check that no rule of some farmers would take what still waits for them."""
         for farmer in {*farmers} & {*order.awaited}:
-            reason = self.rule_for(order, farmer)
+            reason = self.rule_for(order, farmer, counts_ended=True)
             assert not reason.startswith("accepted"), f"order {order.signed.id} is not {reason} by {farmer}"
             self.met[reason] += 1
 
