@@ -61,8 +61,8 @@ def acceptance_of(
         return None
     accepted = [each for each in others() if any((one.tid, one.rule) == (farmer, _FREE) for one in each.terms.accepted)]
     room, end = NOTHING, case.terms.requests[-1].until if number else case.first_end
-    for each in (case.agreed_on(is_released=False), *accepted):
-        for node_id, reserved in reserved_by(each).items():
+    for each in (case, *accepted):
+        for node_id, reserved in reserved_by(each.agreed_on(is_released=False)).items():
             room = room.plus(reserved) if each.owner_of(node_id) == farmer else room
     is_allowed = all(rule.allows(room, end - now) for rule in distrusting) and (number > 0 or fits(nodes))
     return Acceptance(farmer, number, _FREE, now) if is_allowed else None

@@ -148,3 +148,10 @@ def test_everybody_does_not_extend_an_order_whose_price_was_agreed_elsewhere(own
     accept(own, everybody=True)
     own.answer("extend", one, own.alice, until=own.status(one).ends + DAY)
     assert states(own, one) == [("paid", ""), ("due", "")]
+
+
+def test_an_accepted_order_counts_for_the_limits_also_after_its_hold_was_released(own):
+    accept(own, everybody=True, disk=100)
+    order(own, {own.north: 100, own.south: 1}, wait=30)
+    own.clock.now += 8 * DAY
+    assert own.state(order(own)) == "pay"
