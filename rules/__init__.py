@@ -27,7 +27,9 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
-from ._accept_rules import ACCEPTED, AcceptRule, acceptance_of, with_acceptance
+from ._accept_rules import ACCEPTED, AcceptRule
+from ._accept_rules import acceptance_of as acceptance_of  # for the actors alone
+from ._accept_rules import with_acceptance as with_acceptance
 from ._case import Case, Found, Placement, Progress, Proposal, QueueRow, Step, placements_of, workloads_of
 from ._case import with_fields as with_fields  # for the directory alone
 from ._due import added_prices, awaited_farmers, is_free, monthly_prices
@@ -68,7 +70,8 @@ from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogi
 from ._options import Options as Options
 from ._payments import MAX_WAIT, Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
 from ._plan import Difference, last_id_of, plan_of
-from ._prices import Tariff, check_prices, prices_of, recovered_rates
+from ._prices import Tariff, check_prices, prices_of
+from ._prices import recovered_rates as recovered_rates  # for the actors alone
 from ._quorum import Quorum, can_extend, quorum, signers_of
 from ._registration import (
     check_document_size,
@@ -137,10 +140,10 @@ from ._surroundings import (
     check_other_reservations,
     continued_networks,
     farmers_of,
-    first_terms,
     needs,
     owners_of,
 )
+from ._surroundings import first_terms as first_terms  # for the actors alone
 from ._terms import Acceptance, Answer, Growth, Price, Stamp, Terms
 from ._warnings import label_of, warnings_of
 
@@ -163,8 +166,8 @@ __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "
 __all__ += ["warnings_of", "workloads_of"]
 # Money:
 __all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
-__all__ += ["acceptance_of", "awaited_farmers", "first_terms", "is_free", "next_due", "payments_of", "recovered_rates"]
-__all__ += ["as_deleted", "can_extend", "reference_of", "with_acceptance"]
+__all__ += ["awaited_farmers", "is_free", "next_due", "payments_of"]
+__all__ += ["as_deleted", "can_extend", "reference_of"]
 # Revisions:
 __all__ += ["Difference", "Growth", "Heading", "Proposal", "Proposed", "RevisionAnswered", "Stamp", "added_rooms"]
 __all__ += ["changes_of", "check_name", "check_revision", "digest_of", "heading_of", "is_name", "last_id_of"]

@@ -70,7 +70,8 @@ def acceptance_of(
     rooms = [room for node_id, room in (*reserved.items(), *added.items()) if node_id in nodes]
     for other in others():
         if any((each.tid, each.rule) == (farmer, _FREE) for each in _acceptances(other)):
-            rooms += [room for node_id, room in reserved_by(other).items() if other.owner_of(node_id) == farmer]
+            theirs = reserved_by(other.agreed_on(is_released=False))
+            rooms += [room for node_id, room in theirs.items() if other.owner_of(node_id) == farmer]
     end = case.terms.requests[-1].until if number else case.end_of(farmer)
     new = {} if number else {node_id: room for node_id, room in (added or reserved).items() if node_id in nodes}
     if all(rule.allows(reduce(Room.plus, rooms, NOTHING), end - now) for rule in distrusting) and fits(new):

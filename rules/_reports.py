@@ -20,13 +20,19 @@ _decode = msgspec.json.Decoder(ContainerReport).decode
 
 
 def report_of(result: Result | None) -> ContainerReport:
-    """Return what a node says of a container in a result. What is missing or malformed is empty."""
-    if result is None or result.category != CATEGORY_OF[WorkloadKind.container]:
+    """Return what a node says of a container in a result. What is missing or malformed is empty.
+
+    Of other workloads, it has only whether they were reverted.
+    """
+    is_container = result is not None and result.category == CATEGORY_OF[WorkloadKind.container]
+    if result is None or not (is_container or "reverted" in result.data_json):
         return _NO_REPORT
     try:
         report = _decode(result.data_json or "{}")
     except (ValueError, RecursionError):
         return _NO_REPORT
+    if not is_container:
+        return ContainerReport(reverted=report.reverted)
     return ContainerReport(
         image_digest=report.image_digest if _DIGEST.fullmatch(report.image_digest) else "",
         ports=tuple(filter(_PORT.fullmatch, report.ports[:_MAX_LISTED])),
@@ -53,7 +59,7 @@ def since_of(result: Result) -> int:
 
 
 def reverted(case: Case) -> list[Placement]:
-    """Return the containers whose revision failed, and which run an earlier version."""
+    """Return the workloads whose revision failed, and which run an earlier version."""
     reports = case.reports() if case.terms.changes else ()
     ok = [(each, result) for each, result in reports if result and result.state == ResultState.ok]
     return [each for each, result in ok if not case.is_pending(each, result) and report_of(result).reverted]

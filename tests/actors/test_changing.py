@@ -283,6 +283,13 @@ def test_a_version_that_went_back_is_ok_and_its_customer_reads_why(own, app):
     assert "password" not in repr(seen)
 
 
+def test_a_volume_can_stay_as_it_was_too(own, app):
+    app.change(app.edited(2, size=11))
+    app.answer("change-paid", own.frank)
+    app.work(message="it does not verify", reverted=True)
+    assert outcomes(app) == ["ok", "reverted"]
+
+
 def test_a_higher_attempt_starts_a_container_again_and_digests_of_secrets_do_not(app):
     draft = app.draft()
     draft["options"][2] |= {"attempt": 1}
