@@ -231,7 +231,7 @@ def simulate(
     manager.directory.add_node(node_id=pair.node_id, farm_id=farm_id)
     manager.nodes_update_total_capacity(node_id=pair.node_id, resource=amount)
     offer_everything(manager, pair.node_id, images=["docker", "flist"], public_ip6=True)
-    following = session.command_line("reservation new order.yaml")
+    following = session.command_line("up")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
     change = simulated_change(deploy)
     with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, change=change, interval=every) as agent:

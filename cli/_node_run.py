@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import re
 import signal
 import sys
 import threading
@@ -17,7 +18,7 @@ from shlex import join, quote
 from shutil import which
 from typing import TYPE_CHECKING, Annotated, cast
 
-from typer import Argument, Exit, Option
+from typer import Argument, Exit, Option, confirm
 
 from ..amounts import address_in, size_in
 from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError, printable
@@ -52,6 +53,7 @@ PRIVATE = (
 ROOT = "The root file system of each container; by default 2GiB."
 IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
 REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
+NEW_KEY = "The new key, as the customer told it; then nothing is asked. By default the one that the node has refused."
 ZDB = "Offer 0-db, with this image."
 
 
@@ -125,7 +127,7 @@ def run(
     from ..node import Node, Options, default_root_size, problems
 
     _refuse(problems(as_root=as_root()), farm)
-    following = session.command_line("reservation new order.yaml")  # without the options that sudo needs
+    following = session.command_line("up")  # without the options that sudo needs
     use_files_of_caller(session)
     root, images = _gibibytes(root_size, "--root-size"), _gibibytes(image_space, "--image-space")
     registries, folder = tuple(map(_registry, allow_registry or ())), _folder(folder)
@@ -171,6 +173,51 @@ def podman(
         error.add_note(f"Next: {as_root()}")
         raise error
     raise Exit(run_podman(folder, arguments))
+
+
+@command("node trust", "7", "alice --public-key 3b6a27bc…", shared=NO_SETTINGS)
+def trust(
+    session: Session,
+    customer: Annotated[str, Argument(metavar="CUSTOMER", help="The customer's threebot id or name.")],
+    *,
+    public_key: Annotated[str, Option(metavar="HEX", help=NEW_KEY)] = "",
+    folder: NodeFolder = NODE_FOLDER,
+) -> None:
+    """Give a customer's volumes and secrets on this node to a new key, as the old one is lost.
+
+    It shows both keys, and asks. Compare the new one with what the customer tells you, and not by way of the server.
+    The node can go on running: it starts what it has refused by itself.
+    """
+    from ..node._trust import known_customer, trust_key
+
+    try:
+        known = known_customer(folder, customer)
+    except (PermissionError, Unavailable) as error:
+        if not os.geteuid():
+            raise
+        refusal = PermissionDenied("only root can change the keys that a node trusts")
+        refusal.add_note(f"Next: {as_root()}")
+        raise refusal from error
+    who, new = f"{printable(known.name)} ({known.tid})", "".join(public_key.split()).lower() or known.offered
+    if not new:
+        raise InputError(f"the node has refused no key of {who}; name the new one with --public-key")
+    if not re.fullmatch("[0-9a-f]{64}", new):
+        raise InputError("must be hex text of 64 digits, as `workloadmanager key list` shows it", path="--public-key")
+    session.note(f"Customer:  {who}")
+    session.note(f"Known key: {known.key or 'none could be verified'}")
+    session.note(f"New key:   {new}")
+    if known.offered not in ("", new):
+        session.note(f"Warning: the server has offered another one: {known.offered}")
+    if not public_key:
+        if session.as_json or not sys.stdin.isatty():
+            raise InputError(
+                "there is no terminal to ask at: name the key that the customer told you with --public-key"
+            )
+        if not confirm("Has the customer told you this key? It gets all their data on this node.", err=True):
+            session.note("Nothing is changed.")
+            raise Exit(1)
+    trust_key(folder, known.tid, new)
+    session.said({"tid": known.tid, "public_key": new}, f"This node trusts the new key of {who}.")
 
 
 def _refuse(found: Sequence[host.Check], farm: str) -> None:

@@ -52,11 +52,28 @@ _LAST_CHANGES = Notes("user_change", LastChange())
 """The last change of each user. It is kept after the user is removed, so that the id is not reused."""
 
 
+class KeyChange(msgspec.Struct, frozen=True, array_like=True):
+    """A change of a user's key. Text and signature are empty if the operator made it."""
+
+    old_key: str
+    signed: str  # the text that the old key signed
+    signature: str
+
+
+class _KeyChanges(msgspec.Struct, frozen=True, array_like=True):
+    changes: tuple[KeyChange, ...] = ()
+
+
+_KEY_CHANGES = Notes("user_keys", _KeyChanges())
+"""The last changes of each user's key. Nodes follow them from the key that they have pinned."""
+_MAX_KEY_CHANGES = 100
+
+
 class Phonebook:
     """The phonebook in the store: users and their keys.
 
     Arguments:
-        store: has the collections ``user`` and ``user_change``.
+        store: has the collections ``user``, ``user_change`` and ``user_keys``.
         registry: has the model of users.
 
     Attributes:
@@ -115,6 +132,15 @@ class Phonebook:
             self.users.existing(reader, tid)
             return _LAST_CHANGES.get(reader, tid).counter
 
+    def key_changes(self, tid: int, /) -> tuple[KeyChange, ...]:
+        """Return the last hundred changes of a user's key, oldest first."""
+        with self._store.read() as reader:
+            return _KEY_CHANGES.get(reader, tid).changes
+
+    def forget_keys(self, transaction: Transaction, tid: int) -> None:
+        """Delete the changes of the key of a user who is removed."""
+        transaction.delete_document(_KEY_CHANGES.collection, tid)
+
     def put_new(
         self,
         transaction: Transaction,
@@ -167,6 +193,10 @@ class Phonebook:
             # a signature of some fields does not cover the whole entry
             edited = with_fields(user, **given, signature=signature.lower() if whole else "")
             follow_email(transaction, tid, user.email, edited.email, by_operator=not (signature or strict))
+            if edited.pubkey != user.pubkey:
+                signed = user_bytes(json, tid=tid, counter=counter or 0, purpose=purpose).decode() if signature else ""
+                changes = (*_KEY_CHANGES.get(transaction, tid).changes, KeyChange(user.pubkey, signed, signature))
+                _KEY_CHANGES.put(transaction, tid, _KeyChanges(changes[-_MAX_KEY_CHANGES:]))
             return self.users.put(transaction, tid, edited)
 
         return self.signed(change, tid, json, counter=counter, signature=signature, purpose=purpose)

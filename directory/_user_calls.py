@@ -199,6 +199,7 @@ class UsersRemove(_UserCall):
                 raise Conflict(f"{what} is the farmer of farm {few}; {advice}", path="tid")
             transaction.delete_document("user", tid)
             transaction.delete_document(WISHES.collection, tid)
+            self._phonebook.forget_keys(transaction, tid)
             return user
 
         removal = self._phonebook.signed(change, tid, "", counter=counter, signature=signature, purpose="remove")

@@ -1,0 +1,50 @@
+"""The call with which a node learns the keys of its customers."""
+
+from ..errors import PermissionDenied
+from ._access import Access, Role, sees_queues
+from ._call import CallActor
+from ._changes import record_of
+from ._reading import reading
+
+
+class ReservationKeys(CallActor):
+    """Return the public keys that the customer of a reservation has had, and the signed changes between them.
+
+    A node verifies with them what it runs (``docs/trust.md``). It follows a new key only if the old one has signed it.
+
+    Errors: ``not_found`` if there is no such reservation, or its customer was removed; ``permission`` for users but
+    its customer, and for nodes that it does not use.
+
+    ```in
+    reservation_id = (I)   # the reservation
+    first = (B)            # true: include its first text
+    ```
+
+    ```out
+    name = (S)          # of the customer
+    keys = (LS)         # as hex text, oldest first; the last one is in the phonebook now
+    changes = (LS)      # for each key but the first, the text that was signed to change to it; empty if nobody signed
+    signatures = (LS)   # of these texts, each by the key before
+    json = (S)          # the first text of the reservation, if it was asked for
+    ```
+    """
+
+    _access = Access.session
+
+    def reservation_keys(self, *, reservation_id: int, first: bool = False) -> object:
+        context, caller = self._context, self._caller
+        with reading(context) as reader:
+            record = record_of(reader, reservation_id)
+        tid = record.customer_tid
+        is_its_node = caller.role is Role.node and caller.node_id in record.node_ids
+        if not (sees_queues(caller) or is_its_node or (caller.role is Role.user and caller.tid == tid)):
+            message = f"only the customer and the nodes of reservation {reservation_id} can read its keys"
+            raise PermissionDenied(f"{message}; you are {caller}", next_step="login ADDRESS --user NAME --key KEY")
+        changes = getattr(context.phonebook, "key_changes", lambda _: ())(tid)  # a host's own phonebook may lack them
+        return self._output.type(
+            name=context.name_of(tid),
+            keys=[*(each.old_key for each in changes), context.key_of(tid, path="reservation_id").hex()],
+            changes=[each.signed for each in changes],
+            signatures=[each.signature for each in changes],
+            json=context.documents.signed_text(record) if first else "",
+        )
