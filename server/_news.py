@@ -11,6 +11,7 @@ from ..bcdb import Filter, Reader, Record, Transaction
 from ..directory import Wishes
 from ..rules import SIGNING, NextAction, statuses_of
 from ..words import HOUR
+from ._revision_news import REVISION_NEWS, revision_news
 from ._sent import News, put_sent, read_sent
 
 RUNS, DELETED, LOST, DECLINED = "runs", "deleted", "lost", "declined"
@@ -22,6 +23,7 @@ ASKED_FOR_BY = {
     DECLINED: {"fails"},
     EXPIRED: {"fails"},
     NOT_EXTENDED: {"fails"},
+    **REVISION_NEWS,
 }
 """The kinds of news, and the words in the wishes of users that ask for each."""
 ENDED_BY_OTHERS = (DELETED, LOST, DECLINED)
@@ -83,8 +85,11 @@ def _news_of(context: Context, reader: Reader, record: Record, since: int) -> It
     entries = [context.documents.history.decode(each) for each in reader.history(record.id)]
     if _began_to_run(context, record, entries, since):
         yield _RUNNING, News(record.id, RUNS)
+    case = context.documents.readable(record) if any(each.call == "reservation_change" for each in entries) else None
+    revised = dict(revision_news(case, entries, since)) if case else {}
+    yield from revised.items()
     for place, entry in enumerate(entries):
-        if entry.epoch >= since and (kind := _kind_of(entry, record.customer_tid)):
+        if entry.epoch >= since and place not in revised and (kind := _kind_of(entry, record.customer_tid)):
             yield place, News(record.id, kind, entry.who)
 
 

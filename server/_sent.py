@@ -22,7 +22,7 @@ class News(NamedTuple):
 
     reservation_id: int
     kind: str  # a key of `ASKED_FOR_BY`
-    who: str = ""  # who did it, as the history has it
+    who: str = ""  # who did it, as the history has it; for news of a revision, its number
 
 
 class Pace(NamedTuple):
