@@ -187,13 +187,13 @@ def _polls(process: int, clients: list[Callable[[str], object]], nodes: list[str
         for node_id in random.choices(nodes, k=each):
             poll(node_id)
 
-    before = _processor_seconds(process)
+    before = processor_seconds(process)
     with ThreadPoolExecutor(len(clients)) as pool:
         list(pool.map(run, clients))
-    return (_processor_seconds(process) - before) / (each * len(clients))
+    return (processor_seconds(process) - before) / (each * len(clients))
 
 
-def _processor_seconds(process: int) -> float:
+def processor_seconds(process: int) -> float:
     """Return the CPU time of a process so far, from Linux."""
     fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

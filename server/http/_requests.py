@@ -181,7 +181,7 @@ def _value(name: str, text: str, front: Front) -> object:
         if not _SECONDS.fullmatch(text):
             raise InputError("must be a number of seconds, such as 5 or 0.5")
         return float(text)
-    if name in ("history", "dry_run", "lost", "ends", "status", "current"):
+    if name in ("history", "dry_run", "lost", "ends", "status", "current", "first"):
         if text not in _TRUTHS:
             raise InputError("must be true or false")
         return _TRUTHS[text]
