@@ -13,6 +13,7 @@ from . import (
     clock_confirm,
     reading_calls,
     reporting_calls,
+    reservation_keys,
     reservation_register,
     reservations_attention,
     signing_calls,
@@ -61,6 +62,8 @@ from ._status import payments_for
 from ._tasks import Tasks as Tasks  # for the server alone
 from ._tasks import payments_of as payments_of
 from ._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone
+from ._waiting import WaitingRequest as WaitingRequest  # for the server alone
+from ._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
 from .clock_confirm import clock_warning
 from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
 
@@ -92,6 +95,7 @@ CALLS = calls_in(
     reading_calls,
     signing_calls,
     changing_calls,
+    reservation_keys,
     reporting_calls,
     reservations_attention,
     clock_confirm,

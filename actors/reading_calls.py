@@ -32,7 +32,6 @@ from ._status import Statuses, warnings_for
 from ._waiting import MAX_WAIT, WaitingPolls
 from ._waiting import WaitingRequest as WaitingRequest  # for the server
 from ._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
-from .reservation_keys import ReservationKeys as ReservationKeys
 
 
 class ReservationGet(CallActor):

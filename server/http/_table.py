@@ -97,6 +97,7 @@ TABLE = (
     Endpoint("PUT", f"{_SIGNATURES}/extend/{{tid}}", "sign_extend"),
     Endpoint("PUT", f"{_SIGNATURES}/extend-paid/{{tid}}", "sign_extend_paid"),
     Endpoint("PUT", f"{_SIGNATURES}/decline/{{tid}}", "sign_decline"),
+    Endpoint("GET", f"{_RESERVATION}/keys", "reservation_keys", query=_same("first")),
     Endpoint("POST", _REVISIONS, "reservation_change", query=_same("dry_run")),
     Endpoint("GET", _REVISIONS, "reservation_revisions", query=_same("number", "current")),
     Endpoint("PUT", f"{_REVISIONS}/{{number}}/signatures/change/{{tid}}", "sign_change"),
