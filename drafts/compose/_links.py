@@ -3,10 +3,10 @@
 from collections.abc import Collection, Iterator
 from graphlib import CycleError, TopologicalSorter
 
+from ...rules import MAX_ALIAS, MAX_NAME, name_problem
 from ...schema import brief, near_miss
 from .._options import CONDITIONS
 from . import _keys as keys
-from ._names import LONGEST_ALIAS, LONGEST_NAME, name_problem
 from ._project import Service
 from ._reader import Reader
 from ._tree import Part
@@ -36,13 +36,13 @@ class _Links:
         self._reader, self._services, self._left_out = reader, reader.project.services, left_out
         self._owners: dict[str, str] = {name.lower(): "" for name in reader.project.volumes}  # services, by each name
         for name, service in self._services.items():
-            if reason := name_problem(name, LONGEST_NAME):
+            if reason := name_problem(name, MAX_NAME):
                 reader.refuse(service.part, f"rename this service: its name {reason}")
             elif (other := self._owners.setdefault(name.lower(), name)) != name:
                 reader.refuse(service.part, f"rename this service: {other or 'a disk'} has its name, but for the case")
 
     def _alias(self, service: Service, part: Part, alias: str) -> None:
-        if reason := alias and name_problem(alias, LONGEST_ALIAS):
+        if reason := alias and name_problem(alias, MAX_ALIAS):
             self._reader.note(part, f"is ignored: {brief(alias, 40)} {reason}")
         elif alias and alias.lower() not in self._owners:
             self._owners[alias.lower()] = service.name
