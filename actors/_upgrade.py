@@ -9,14 +9,12 @@ from .. import rules
 from ..bcdb import Change, Filter, Transaction
 from ..errors import Overloaded, Unavailable
 from ..rules import Case
-from ._changes import record_of
+from ._changes import TERMS_COUNTER, TERMS_VERSION, record_of
 from ._context import Context
 from ._tasks import REFUNDS
 
 logger = logging.getLogger(__name__)
 
-_VERSION, _COUNTER = 1, "reservation_terms"
-"""The version of what reservations have, and the counter of the store that has reached it."""
 _BATCH = 1000
 
 
@@ -26,9 +24,10 @@ def upgrade_reservations(context: Context) -> None:
     An interrupted upgrade begins again, and several servers can run it at once.
     """
     with context.store.read() as reader:
-        if reader.number(_COUNTER) >= _VERSION:
+        newest = reader.number("reservation")
+        if not newest or reader.number(TERMS_COUNTER) >= TERMS_VERSION:
             return
-        if (newest := reader.number("reservation")) > 10 * _BATCH:
+        if newest > 10 * _BATCH:
             logger.warning("upgrading %d reservations, which takes a minute or two for a million", newest)
     with suppress(Overloaded, Unavailable):
         after = 0
@@ -39,7 +38,7 @@ def upgrade_reservations(context: Context) -> None:
             if changes := [change for case in cases if (change := _change_for(context, case))]:
                 context.store.write(partial(_run, changes))
             after = records[-1].id if records else newest
-        context.store.write(lambda transaction: transaction.raise_number(_COUNTER, _VERSION))
+        context.store.write(lambda transaction: transaction.raise_number(TERMS_COUNTER, TERMS_VERSION))
 
 
 def _run(changes: list[Change[None]], transaction: Transaction) -> None:

@@ -144,7 +144,7 @@ def _workload(
     for position, aggregator in enumerate(workload.stats_aggregator):
         if not formats.is_port(aggregator.port):
             yield formats.wrong_port(aggregator.port, f"{path}.stats_aggregator[{position}].port")
-    for field, text, place in _secrets_of(found):
+    for field, text, place in _secrets_of(found, settings):
         if isinstance(text, str) and formats.is_open_secret(field, text):
             yield Problem(_NOT_SEALED, f"{path}.{place}")
     if found.kind is WorkloadKind.container:
@@ -156,7 +156,7 @@ def _workload(
         yield from formats.check_ssh_keys(workload.ssh_keys, f"{path}.ssh_keys")
 
 
-def _secrets_of(found: Found) -> Iterator[tuple[str, object, str]]:
+def _secrets_of(found: Found, settings: Settings) -> Iterator[tuple[str, object, str]]:
     """Yield what only the node of a workload may read: the field, its value, and its path in the workload."""
     workload = found.workload
     for position, aggregator in enumerate(workload.stats_aggregator):
@@ -164,7 +164,8 @@ def _secrets_of(found: Found) -> Iterator[tuple[str, object, str]]:
     match found.kind:
         case WorkloadKind.container:
             for name, value in workload.secret_environment.items():
-                yield "secret_environment", value, f"secret_environment.{brief(name)}"
+                if not _variable_problem(name, value, settings.maximum_environment_bytes):  # one mistake is enough
+                    yield "secret_environment", value, f"secret_environment.{brief(name)}"
         case WorkloadKind.network:
             field = "wireguard_private_key_encrypted"
             for position, resource in enumerate(workload.network_resources):

@@ -330,7 +330,7 @@ def test_what_has_to_be_unique_is_reported_the_second_time(world):
 @pytest.mark.parametrize("field", ["environment", "secret_environment"])
 def test_an_environment_is_one_that_a_program_can_have(world, field):
     reservation, path = order(world), f"{CONTAINER}.{field}"
-    good = {"A": "x" * 16_384, "B": "é" * 8_192}
+    good = {"A": "x" * 16_384, "B": "é" * 8_192} if field == "environment" else {"A": "0a1b" * 4_096}
     bad = {"C": "é" * 8_192 + "x", "D": 1, "E": None, "F": {"x": "y"}, "": "x", "G=": "x", "H": "a\0b", "I\0": "x"}
     put(reservation, path, {**good, **bad})
     names = ("C", "D", "E", "F", "", "G=", "H", "I\\x00")
