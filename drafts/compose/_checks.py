@@ -12,6 +12,7 @@ _LIMITS = Settings()
 _RESOLVER = "127.0.0.11"
 _NO_RESOLVER = f"asks Docker's name server, {_RESOLVER}, which nodes lack; use the names of services without a resolver"
 _BOX = 48  # the bytes that sealing adds
+_DIGEST, _MOST_DIGESTS = 80, 512  # the bytes of an entry of the option ``secrets``, and how many that can have
 _FRAME = 1500  # about what a workload takes of a reservation without its settings, in bytes
 
 
@@ -26,13 +27,23 @@ def check_project(project: Project) -> Iterator[Problem]:
             about = problem.path.removeprefix("sealed.files.") if problem.path.startswith("sealed.files.") else ""
             yield project.placed(Problem(f"{about}: {problem.message}".removeprefix(": "), path))
         yield from _resolver(service)
+        labels = _labels(project, service)
+        if len(labels) > _MOST_DIGESTS:
+            message = f"has and reads {len(labels)} variables and files; the most is {_MOST_DIGESTS}"
+            yield service.part.problem(f"{message}: mount some variables as a file")
         # A reservation has each variable twice, in its data and in its signed text, and sealed bytes in hex.
         size += sum(2 * len(name) + 4 * (len(value.encode()) + _BOX) for name, value in service.environment.items())
-        size += _FRAME + len(msgspec.json.encode(public)) + 2 * len(secret.encode())
+        size += _FRAME + len(msgspec.json.encode([public, labels])) + 2 * len(secret.encode()) + _DIGEST * len(labels)
         if size > (most := _LIMITS.maximum_document_bytes):
             message = f"sealed, the services up to here have more than {most // 2**20} MiB; split the project"
             yield service.part.problem(message)
             return
+
+
+def _labels(project: Project, service: Service) -> list[str]:
+    """Return the names of all that gets a digest, by which a later revision recognises it."""
+    variables = {name for each in project.readings if each.service == service.name for name in each.given}
+    return [*service.environment, *service.files, *service.outline, *variables]
 
 
 def _refusals(service: Service, public: dict[str, object], secret: str) -> tuple[Problem, ...]:

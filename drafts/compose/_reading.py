@@ -25,6 +25,7 @@ from ._tree import Part, merged, read_tree
 
 _OWN = "x-workloadmanager"
 _MOST_WORKLOADS = Settings().maximum_workloads - 1  # beside the network
+_MOST_SERVICES = 253  # the addresses that a network has on one node
 _LARGEST_VOLUME = 2**20  # GiB
 _SERVICES = re.compile(r"""^["']?(?:services|include)["']?[ \t]*:""", re.MULTILINE)
 
@@ -118,6 +119,8 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     with reader.at(top.get(_OWN)):
         _read_wishes(reader)
     left_out = _choose_services(reader)
+    if len(project.services) > _MOST_SERVICES:
+        raise PastLimit(top.get("services").problem(f"a project has at most {_MOST_SERVICES} services"))
     mounts = Mounts(reader)
     for service in project.services.values():
         read_settings(reader, service)

@@ -336,7 +336,10 @@ def test_a_file_past_a_limit_is_refused_at_once(text, limit):
 
 
 def test_a_project_has_no_more_than_a_reservation_holds():
-    assert "511" in mistakes("services:\n" + many("  s{}: {{image: a}}\n", 512))[-1].message
+    assert "253" in mistakes("services:\n" + many("  s{}: {{image: a}}\n", 254))[-1].message
+    assert "511" in mistakes(service_with(f"volumes: [{many('/d{}, ', 511)}]"))[-1].message
+    reading = service_with(f"command: {many('$V{} ', 512)}")
+    assert "512" in mistakes(reading, {".env": many("V{}=1\n", 512)})[-1].message
     variables = "x-a: &a {image: a, environment: {" + many("V{}: $LONG, ", 20) + "}}\n"
     (refusal,) = mistakes(f"{variables}services: {{a: *a, b: *a}}\n", environ={"LONG": "x" * 8000})
     assert (refusal.path, "1 MiB" in refusal.message) == ("services.b", True)
