@@ -52,7 +52,8 @@ class People:
 
     def sign_a_deletion(self):
         """Let those who can sign the deletion do so; sometimes not enough of them."""
-        if order := self.any_order(lambda each: each.is_open):
+        state = self.random.choice(["waiting", "running", "running"])
+        if order := self.any_order(lambda each: each.is_open and each.state == state):
             request = order.data.signing_request_delete
             for tid in filter(self.is_awake, request.signers or [order.customer.tid]):
                 if self.attempt(partial(self.world.sign, order.signed, "delete", self.people[tid])):
