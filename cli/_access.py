@@ -50,6 +50,12 @@ def check_access_file(file: str, *, no_access: bool) -> None:
     refuse_existing(file)
 
 
+def access_file_of(session: Session, data: Record) -> Path | None:
+    """Return the file beside the keys that connects this computer to the network of a reservation, if there is one."""
+    guests = {guest.public_key for guest in rules.guests_of(data)}
+    return next((path for path, _, public_key in access_files(session) if public_key in guests), None)
+
+
 def write_access_file(session: Session, file: str, network: str, configuration: str) -> str:
     """Write the file for wg-quick, by default beside the keys, and return a sentence on how to use it."""
     path = Path(file) if file else _new_access_file(session, network)
@@ -104,11 +110,9 @@ def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
 
 def way_into(session: Session, data: Record) -> str:
     """Return what connects this computer to the network of a reservation; empty if it is no peer."""
-    guests = {guest.public_key for guest in rules.guests_of(data)}
-    for path, _, public_key in access_files(session):
-        if public_key in guests:
-            return connect_command(path)
-    return "sudo wg-quick up FILE, with the file that you got when you ordered" if guests else ""
+    if path := access_file_of(session, data):
+        return connect_command(path)
+    return "sudo wg-quick up FILE, with the file that you got when you ordered" if rules.guests_of(data) else ""
 
 
 def say_how_to_reach(session: Session, reply: Record) -> None:

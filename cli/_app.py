@@ -26,6 +26,7 @@ CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 1
 
 ALONE = (
     "up",
+    "down",
     "explain",
     "login",
     "whoami",
@@ -56,9 +57,9 @@ ALIKE = (
 EXAMPLE = """workloadmanager user add alice
 workloadmanager farm add north --farmer alice
 workloadmanager node run --farm north
+workloadmanager up compose.yaml
 workloadmanager reservation new shop.yaml --customer alice
-workloadmanager reservation register shop.yaml --sign-with alice
-workloadmanager reservation sign farmer 1 --key alice
+workloadmanager reservation sign farmer 2 --key alice
 workloadmanager reservation list --state deploy --json
 workloadmanager serve
 workloadmanager reservation list --connect tcp://127.0.0.1:8901"""

@@ -21,14 +21,14 @@ from ._text import Column, Look, on_screen, paint, table
 
 PROGRAM = "workloadmanager"
 COMPLETE = "_WORKLOADMANAGER_COMPLETE"  # the variable in which a shell asks for completions
-REFUSED, USAGE = 1, 2  # exit statuses
+REFUSED, USAGE, OTHERS_SIGN = 1, 2, 3  # exit statuses
 
 NOUNS = {
     "key": "Your keys, and secrets for logging in: create, show, import, export, sign with, delete.",
     "user": "Users and their public keys: the phonebook.",
     "farm": "Farms and their farmers.",
     "node": "Nodes: add, find, edit, simulate.",
-    "reservation": "Reservations: write, register, sign, watch, delete.",
+    "reservation": "Reservations: write, register, sign, watch, roll back, delete.",
     "workload": "Workloads: what nodes have to run, what they report, and logs.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",

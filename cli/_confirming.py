@@ -7,6 +7,7 @@ an unanswered one is only signed if the signer names its end or its amount, or a
 import re
 import sys
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from shlex import quote
 from time import time
 from typing import Annotated, NamedTuple
@@ -18,7 +19,7 @@ from ..amounts import moment_in, money_in
 from ..errors import Conflict, InputError, WorkloadManagerError, printable
 from ..words import DAY, as_sentence, date
 from ._lazy import rules
-from ._money import SIGNING, as_payment, cost_of, payments_in, say_costs, sums_of, total_of
+from ._money import SIGNING, as_payment, cost_of, is_for_order, payments_in, say_costs, sums_of, told, total_of
 from ._session import Session
 from ._text import Record, time_text
 
@@ -59,7 +60,9 @@ def check_order(session: Session, reply: Record, signer: int, expected: Expected
     if expected.extension:
         raise InputError("is for a later end: use reservation extend", path="--extension")
     first = reply.reservation.data_reservation.expiration_reservation
-    payments = [each for each in payments_in(reply) if not each.number and (not as_farmer or each.farmer_tid == signer)]
+    payments = [
+        each for each in payments_in(reply) if is_for_order(each) and (not as_farmer or each.farmer_tid == signer)
+    ]
     if as_farmer and not payments:  # it is over, and the money comes too late
         payments = [as_payment(each, 0, first, "") for each in reply.status.prices if each.farmer_tid == signer]
     first = max((each.ends for each in payments), default=first)
@@ -99,7 +102,7 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
     is_late = asked.number < status.requests and asked.number not in waiting
     is_doubtful = not (is_named or is_late) and _replaces_unanswered(reply, asked.number, signer, farmer)
     change = f"the customer has replaced an earlier request, and now asks for {asked}"
-    if is_doubtful and not _agrees(session, change):
+    if is_doubtful and not agrees(session, change):
         error = Conflict(f"{change}; nothing is signed without its end or its amount")
         raise _with_ways(session, error, reply, [asked], farmer)
     if as_farmer:
@@ -108,6 +111,23 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
         say_costs(session, asked.payments, "The added time")
         session.note(f"This agrees to run it until {date(asked.until)}.")
     return asked
+
+
+def next_signature(session: Session, reply: Record) -> str:
+    """Return the command for the next signature, with one of the user's keys if possible; empty if none is needed."""
+    tasks = [each for each in told(reply, "tasks") if each.does.startswith("sign_")]
+    if session.as_json or not tasks:
+        return ""
+    own = ""
+    for tid in sorted(int(each.who) for each in tasks if each.does == tasks[0].does):
+        with suppress(WorkloadManagerError):
+            own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
+    purpose, which = tasks[0].does.removeprefix("sign_").replace("_", "-"), ""  # so it signs what is shown now
+    if purpose.startswith(("extend", "change")):
+        which = (
+            f" {naming(reply.status.asked)}" if purpose.startswith("extend") else f" --revision {reply.status.waiting}"
+        )
+    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own or 'KEY')}{which}"
 
 
 def naming(until: int, payments: Sequence[Record] = ()) -> str:
@@ -156,13 +176,16 @@ def _matches(asked: Asked, expected: Expected) -> bool:
         unit = 1 if text.isdecimal() else (DAY, 60, 1)[min(text.count(":"), 2)]
         if asked.until // unit != end // unit:
             return False
-    if not expected.amount:
-        return True
+    return not expected.amount or is_amount(asked, expected.amount)
+
+
+def is_amount(asked: Asked, typed: str) -> bool:
+    """Tell whether the payments of something come to the amount that a signer typed."""
     sums = sums_of(asked.payments)
     if not (sums or asked.is_free):
         raise InputError("cannot be checked, as the farm has no prices; name the end with --until", path="--amount")
     digits = max((len(each.amount.partition(".")[2]) for each in asked.payments), default=0)
-    amount, currency = money_in(expected.amount, digits, path="--amount")
+    amount, currency = money_in(typed, digits, path="--amount")
     return any(amount == each and currency in ("", name) for name, each in sums.items()) if sums else not amount
 
 
@@ -206,7 +229,7 @@ def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
     session.note(f"It is for {references}, {until}." if references else f"It is for the time {until}.")
 
 
-def _agrees(session: Session, change: str) -> bool:
+def agrees(session: Session, change: str) -> bool:
     """Ask the signer, if she is at a terminal."""
     if session.as_json or not (sys.stdin.isatty() and sys.stderr.isatty()):
         return False

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from shlex import quote
 from typing import Any
@@ -16,6 +16,14 @@ from ._text import Record
 
 KEPT = "Reservations keep the farmers that they were registered with."
 """The note after a farm or a node gets another farmer."""
+
+
+def as_it_is(call: Callable[..., Record], **arguments: object) -> Record:
+    """Get or list reservations with the data of the revision that counts. Earlier servers have only one."""
+    try:
+        return call(**arguments, current=True)
+    except InputError:
+        return call(**arguments)
 
 
 def silences(manager: host.WorkloadManager, node_ids: Collection[str]) -> Iterator[str]:

@@ -64,6 +64,7 @@ OPTIONS = {
     ),
 }
 """The values and the meaning of each option (``docs/options.md``)."""
+NAME = "the name by which up finds the reservation; by default that of its network, or of the file"
 IN_FILES = {
     "containers.node_id": {"help": "the node it runs on; by default, one with room for everything"},
     "containers.entrypoint": {"type": "text or list", "help": "replaces the entry point and the command of the image"},
@@ -108,6 +109,7 @@ def explain(session: Session, name: Name = "") -> None:
         }
         for field in fields
     ]
+    rows += [{"name": "name", "type": "text", "needed": False, "help": NAME}] * (name == "reservation")
     options = [option for option in drafts.OPTIONS.get(name, ()) if option not in {field.name for field in fields}]
     rows += [{"name": each, "type": OPTIONS[each][0], "needed": False, "help": OPTIONS[each][1]} for each in options]
     for row in rows:
@@ -118,8 +120,7 @@ def explain(session: Session, name: Name = "") -> None:
 
 def _parts() -> dict[str, schema.Schema]:
     """Return the models of a file by their places in it, as ``containers.capacity``."""
-    registry = schema.Registry()
-    registry.add_folder(models.FOLDER)
+    registry = drafts.own_registry()
     parts = {"reservation": registry.get(drafts.RESERVATION), "data_reservation": registry.get(drafts.DATA_MODEL)}
 
     def add(model: schema.Schema, inside: str) -> None:

@@ -13,7 +13,7 @@ from ..errors import InputError
 from ..words import date, span
 from ._lazy import rules
 from ._session import Session
-from ._text import Column, Record, minute, table
+from ._text import NOT_SET, Column, Record, minute, table
 
 SIGNING = ("create", "sign", "pay")
 STATES = {"credit": "on credit"}
@@ -25,6 +25,16 @@ PARTS = {"ran": "ran", "remaining": "to run", "forfeited": "given up", "owed": "
 def told(reply: Record, name: str) -> Record:
     """Return a list in the status of a reply. It is empty without a reply, or if an earlier server does not tell it."""
     return getattr(reply.status, name) if reply else ()
+
+
+def revision_of(payment: Record) -> int:
+    """Return the revision whose added room a payment or a refund is for; else 0, also at earlier servers."""
+    return 0 if (number := getattr(payment, "revision", 0)) == NOT_SET else int(number)
+
+
+def is_for_order(payment: Record) -> bool:
+    """Tell whether a payment is for the order itself, not for a later end or more room."""
+    return not (payment.number or revision_of(payment))
 
 
 def payments_in(reply: Record) -> Sequence[Record]:
@@ -84,15 +94,21 @@ def say_how_to_pay(session: Session, reply: Record) -> None:
     if not reply or session.as_json:
         return
     awaited = {each.does for each in reply.status.tasks}
-    unagreed = {0: awaited & {"sign_customer", "sign_provision"}}
-    unagreed |= {reply.status.requests: awaited & {"sign_extend"}} if reply.status.requests else {}
-    unpaid = [each for each in payments_in(reply) if each.state in ("due", "credit") and not unagreed.get(each.number)]
+
+    def is_agreed(payment: Record) -> bool:
+        if number := revision_of(payment):
+            return number != reply.status.waiting or "sign_change" not in awaited
+        if payment.number:
+            return payment.number != reply.status.requests or "sign_extend" not in awaited
+        return not awaited & {"sign_customer", "sign_provision"}
+
+    unpaid = [each for each in payments_in(reply) if each.state in ("due", "credit") and is_agreed(each)]
     for each in unpaid:
         if amount := total_of([each]):
             account = each.account or f"the farmer of farm {each.farm_id}"
             credit = f" {session.name_of(each.farmer_tid)} lets it run on credit." if each.state == "credit" else ""
             session.note(f'Pay {amount} to {account}, and write "{each.reference}" beside it.{credit}')
-    if reply.status.payments and any(each.amount and (each.number, each.state) == (0, "due") for each in unpaid):
+    if reply.status.payments and any(each.amount and is_for_order(each) and each.state == "due" for each in unpaid):
         wait = span(rules.MAX_WAIT)
         session.note(f"Paid days are days that run: if it waits for over {wait}, its end moves by that time.")
     say_refunds(session, reply)
@@ -146,11 +162,16 @@ def payments_table(session: Session, payments: Sequence[Record]) -> str:
         amounts = ((getattr(payment, field), words) for field, words in PARTS.items())
         return ", ".join(f"{amount} {words}" for amount, words in amounts if Decimal(amount or 0))
 
+    def subject(payment: Record) -> str:
+        if is_for_order(payment):
+            return "order"
+        return f"extension {payment.number}" if payment.number else f"revision {payment.revision}"
+
     def amount(payment: Record) -> str:
         return f"{payment.amount} {payment.currency}" if payment.amount else "agreed price" * (payment.state != "free")
 
     columns = (
-        Column("payment", lambda each: each.reference or (f"extension {each.number}" if each.number else "order")),
+        Column("payment", lambda each: each.reference or subject(each)),
         Column("farmer", lambda each: session.name_of(each.farmer_tid)),
         Column("amount", amount, right=True),
         Column("state", lambda each: STATES.get(each.state, each.state)),
@@ -175,7 +196,9 @@ def end_of(reply: Record) -> int:
         return int(reply.status.ends)
     late = {(each.farmer_tid, each.number) for each in reply.status.refunds}
     kept = [each for each in reply.status.payments if each.state != "due" and not Decimal(each.returned or 0)]
-    ends = (each.ends for each in kept if not each.number or (each.farmer_tid, each.number) not in late)
+    ends = (
+        each.ends for each in kept if is_for_order(each) or (each.number and (each.farmer_tid, each.number) not in late)
+    )
     return int(max(ends, default=reply.reservation.data_reservation.expiration_reservation))
 
 

@@ -3,26 +3,42 @@
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
-from ..errors import InputError, printable
+from ..errors import InputError, PermissionDenied, printable
 from ._lazy import rules
 from ._session import Session
-from ._text import INDENT, Look, Record, paint
+from ._text import INDENT, NOT_SET, Look, Record, paint
 
 
 def say_options(session: Session, reservation: Record, remarks: Iterable[str] = ()) -> None:
     """Print each container of a reservation with options, and then some remarks."""
-    if not session.as_json:
-        with suppress(InputError):  # earlier servers stored any text under the name options
-            for line in _lines(reservation):
-                session.show(line)
+    say_containers(session, reservation.data_reservation.containers, reservation.json)
     for remark in remarks:
         session.note(remark, Look.WARNING)
 
 
-def _lines(reservation: Record) -> Iterator[str]:
-    options = {each.workload_id: each for each in rules.options_of(reservation.json)}
+def say_containers(session: Session, containers: Iterable[Record], text: str) -> None:
+    """Print containers with the options that a signed text gives them."""
+    if not session.as_json:
+        with suppress(InputError):  # earlier servers stored any text under the name options
+            for line in _lines(containers, text):
+                session.show(line)
+
+
+def present_text(session: Session, reply: Record) -> str:
+    """Return the text that counts, given a reservation with its status; empty if it is hidden."""
+    if not 1 < reply.status.revision < NOT_SET:
+        return str(reply.reservation.json)
+    with suppress(PermissionDenied):
+        return str(
+            session.manager.reservation_revisions(reservation_id=reply.reservation.id, current=True).revisions[0].json
+        )
+    return ""
+
+
+def _lines(containers: Iterable[Record], text: str) -> Iterator[str]:
+    options = {each.workload_id: each for each in rules.options_of(text)}
     volumes = {f"-{number}": each.name for number, each in options.items() if each.name}
-    for container in reservation.data_reservation.containers if options else ():
+    for container in containers if options else ():
         own = options.get(container.workload_id)
         rows = [("image", container.flist.removeprefix("docker://"))]
         rows += rules.describe_options(own, container.entrypoint)

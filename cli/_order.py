@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from time import time
 
@@ -28,13 +29,8 @@ def read_order(
         network="network" if is_stdin else Path(file).stem,
         with_access=access is not None,
     )
-    sources = drafts.Sources(
-        variables={name: value for name, value in os.environ.items() if not name.startswith("WORKLOADMANAGER_")},
-        read_file=drafts.files_in(Path() if is_stdin else Path(file).parent),
-        logins=drafts.Logins(given_logins(logins), stored_login),
-        asks_registries=asks_registries(),
-        customer=lambda: _own_tid(session, key),
-        wish=wish,
+    sources = replace(
+        sources_for(Path() if is_stdin else Path(file).parent, logins, wish), customer=lambda: _own_tid(session, key)
     )
     order = drafts.Order(session.manager, text, "stdin" if is_stdin else file, int(time()), sources)
     if node and not order.gets_node:
@@ -50,6 +46,17 @@ def read_order(
         _refuse_other_key(session, order.customer_tid, key.public_key)
         order.unsign()
     return order
+
+
+def sources_for(folder: Path, logins: Sequence[str], wish: drafts.Wish) -> drafts.Sources:
+    """Return what this computer has for a file in a folder. ``logins`` are those of ``--registry-login``."""
+    return drafts.Sources(
+        variables={name: value for name, value in os.environ.items() if not name.startswith("WORKLOADMANAGER_")},
+        read_file=drafts.files_in(folder),
+        logins=drafts.Logins(given_logins(logins), stored_login),
+        asks_registries=asks_registries(),
+        wish=wish,
+    )
 
 
 def _own_tid(session: Session, key: signing.Key | None) -> int:

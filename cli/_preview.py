@@ -11,7 +11,7 @@ from ..errors import WorkloadManagerError
 from ._lazy import rules
 from ._money import costs
 from ._session import Session
-from ._text import Column, Record, table
+from ._text import INDENT, Column, Record, table
 
 
 def preview(session: Session, reservation: Record, prices: list[dict[str, Any]]) -> str:
@@ -43,6 +43,21 @@ def preview(session: Session, reservation: Record, prices: list[dict[str, Any]])
         f"It has to be signed by its customer, {signers(rules.Purpose.customer)}; "
         f"{co_signers}by the farmers of its nodes, {signers(rules.Purpose.farmer)}."
     )
+
+
+def workload_lines(data: Record, text: str) -> str:
+    """Return a line for each workload with what it gets, given the data and the signed text with the names."""
+    rows = []
+    for found in sorted(rules.workloads_of(data, rules.options_of(text)), key=lambda each: each.kind.name):
+        kind, workload = found.kind.name, found.workload
+        if kind == "network":
+            rows.append((kind, workload.name, workload.iprange))
+        else:
+            image = f"{workload.flist.removeprefix('docker://')}, " if kind == "container" else ""
+            name = found.options.name if found.options and found.options.name else str(workload.workload_id)
+            rows.append((kind, name, image + _capacity(found) if image else GETS[kind](workload)))
+    _, *lines = table([Column("", itemgetter(place)) for place in range(3)], rows).split("\n")
+    return "\n".join(f"{INDENT}{line}" for line in lines)
 
 
 def _capacity(container: rules.Found) -> str:

@@ -9,7 +9,9 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
+
+from typer import Option
 
 from ..amounts import truth_in
 from ..errors import InputError, printable
@@ -17,6 +19,9 @@ from ._lazy import rules
 
 CHECK_IMAGES, PASSWORD = "WORKLOADMANAGER_CHECK_IMAGES", "WORKLOADMANAGER_REGISTRY_PASSWORD"
 HELPER_TIMEOUT = 30.0  # seconds, in which somebody may have to unlock a key chain
+LOGIN = """Send a login for the images at this registry to their node: that of podman or docker, or with USER@ one whose
+password is read from WORKLOADMANAGER_REGISTRY_PASSWORD or the terminal; can be repeated."""
+RegistryLogins = Annotated[list[str] | None, Option(metavar="[USER@]REGISTRY", help=LOGIN)]
 _DOCKER_HUB = "https://index.docker.io/v1/"  # as docker names it
 
 

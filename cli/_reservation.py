@@ -6,50 +6,54 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from enum import StrEnum
 from functools import partial
-from shlex import quote
 from types import SimpleNamespace
 from typing import Annotated, Any
 
 from typer import Argument, Option
 
 from ..errors import InputError, WorkloadManagerError, printable
-from . import _reservation_new  # noqa: F401 - it declares a command
+from . import _reservation_history, _reservation_new  # noqa: F401 - they declare commands
 from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command, naming_option
-from ._confirming import Amount, Expected, Extension, check_order, naming
+from ._confirming import Amount, Expected, Extension, check_order, next_signature
 from ._ended_access import marked, remove_ended_access
-from ._entries import counted_signatures, sign_reservation, signer_of, silences, when
+from ._entries import as_it_is, counted_signatures, sign_reservation, signer_of, silences, when
 from ._lazy import drafts, rules, schema, signing
 from ._money import (
     after_deletion,
     end_of,
+    is_for_order,
     payments_in,
     payments_table,
+    revision_of,
     say_costs,
     say_end,
     say_how_to_pay,
     summary_of,
-    told,
 )
-from ._options import say_options
+from ._options import present_text, say_containers, say_options
 from ._order import read_order
 from ._preview import preview
+from ._registries import RegistryLogins
 from ._reservation_running import State, answer_request, say_warnings, wait_until_running, what_happened, who_did
+from ._revision_signing import Revision, sign_revision
 from ._session import Session
-from ._text import COLUMNS, Column, Look, Record, is_in, minute, table
+from ._text import COLUMNS, NOT_SET, Column, Look, Record, is_in, minute, table
 
-Purpose = StrEnum("Purpose", ["customer", "provision", "delete", "farmer", "extend", "extend-paid", "decline"])
+Purpose = StrEnum(
+    "Purpose",
+    ["customer", "provision", "delete", "farmer", "extend", "extend-paid", "decline", "change", "change-paid"],
+)
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
-PURPOSES = "customer, provision, farmer, delete, extend, extend-paid or decline."
+PURPOSES = "customer, provision, farmer, delete, extend, extend-paid, change, change-paid or decline."
 OF_STATE = "Only those in create, sign, pay, deploy, delete, invalid or deleted; can be repeated."
 NODE = "The node for the workloads that name none; by default, the one with the most room."
-LOGIN = """Send a login for the images at this registry to their node: that of podman or docker, or with USER@ one whose
-password is read from WORKLOADMANAGER_REGISTRY_PASSWORD or the terminal; can be repeated."""
 WORKLOADS = (
     Column("workload", lambda each: each.workload_id),
     Column("name", lambda each: each.name),
     Column("node", lambda each: each.node_id),
-    Column("status", lambda each: "done" if each.done else each.status),
+    Column("status", lambda each: "reverted" if each.reverted else "done" if each.done else each.status),
+    Column("revision", lambda each: str(each.revision), right=True),
     Column("address", lambda each: each.address),
     Column("message", lambda each: " | ".join(each.message.splitlines()), folds=True),
 )
@@ -76,7 +80,7 @@ def register(
     node: Annotated[str, Option(metavar="NODE", help=NODE)] = "",
     access: Access = "",
     no_access: NoAccess = False,
-    registry_login: Annotated[list[str] | None, Option(metavar="[USER@]REGISTRY", help=LOGIN)] = None,
+    registry_login: RegistryLogins = None,
 ) -> None:
     """Register the reservation in a file.
 
@@ -118,7 +122,7 @@ def register(
         session.note(remark)
     if not dry_run:
         otherwise = "" if wait else f"reservation get {registered.id}"
-        session.next_step(_next_signature(session, reply) or otherwise)
+        session.next_step(next_signature(session, reply) or otherwise)
     if wait:
         wait_until_running(session, registered.id, timeout)
 
@@ -130,7 +134,7 @@ def _show_and_sign(
     reply = _read_again(session, registered.id)
     say_options(session, registered, remarks)
     say_warnings(session, reply)
-    say_costs(session, [each for each in payments_in(reply) if not each.number])
+    say_costs(session, [each for each in payments_in(reply) if is_for_order(each)])
     if key is not None and not registered.customer_signature:
         sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
         registered = session.manager.reservation_get(reservation_id=registered.id)
@@ -147,7 +151,7 @@ def _with_remarks(reservation: Record, remarks: list[str]) -> Record:
 @command("reservation get", "12 --history")
 def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
     """Show a reservation, with its secrets hidden; --json shows all of it."""
-    reply = session.manager.reservation_get(reservation_id=reservation, history=history, status=True)
+    reply = as_it_is(session.manager.reservation_get, reservation_id=reservation, history=history, status=True)
     if session.as_json:
         session.result(reply if history else _with_status(reply.reservation, reply.status))
         return
@@ -158,17 +162,18 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
         session.show(table([each._replace(text=texts.get(each.title, each.text)) for each in columns], reply.history))
     if payments := payments_in(reply):
         session.show(payments_table(session, payments))
-    say_options(session, reply.reservation)
-    has_names = any(each.name for each in reply.status.workloads)
-    session.show(table([each for each in WORKLOADS if has_names or each.title != "name"], reply.status.workloads))
+    say_containers(session, reply.reservation.data_reservation.containers, present_text(session, reply))
+    has = {"name": any(each.name for each in reply.status.workloads), "revision": 1 < reply.status.revision < NOT_SET}
+    session.show(table([each for each in WORKLOADS if has.get(each.title, True)], reply.status.workloads))
     session.note(_state_of(reply.reservation, reply))
     say_end(session, reply)
     say_warnings(session, reply)
     say_how_to_reach(session, reply)
     say_costs(session, [each for each in payments if each.number and each.state == "due"], "The added time")
+    say_costs(session, [each for each in payments if revision_of(each) and each.state == "due"], "The added room")
     say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
-    session.next_step(_next_signature(session, reply))
+    session.next_step(next_signature(session, reply))
 
 
 @command("reservation list", "--state sign --state pay", "--node 8jJ4…3Tk --epoch 2026-11-01 --limit 20")
@@ -192,7 +197,7 @@ def list_reservations(
         filters["node_id"] = drafts.node_of(manager, node)
     if farm:
         filters["farm_id"] = drafts.farm_of(manager, farm)
-    reply = manager.reservation_list(state=[str(each) for each in state or ()], status=True, **filters)
+    reply = as_it_is(manager.reservation_list, state=[str(each) for each in state or ()], status=True, **filters)
     found = reply.reservations
     replies = {
         each.id: SimpleNamespace(reservation=each, status=status)
@@ -202,7 +207,7 @@ def list_reservations(
     document = {"reservations": [_with_status(each, replies[each.id].status) for each in found]}
     is_filtered = state or any(value for name, value in filters.items() if name != "limit")
     empty = "There is no such reservation." if is_filtered else "There are no reservations yet."
-    then = "reservation list" if is_filtered else "reservation new order.yaml"
+    then = "reservation list" if is_filtered else "up"
     session.rows(document, found, empty=empty, next_step=then, columns=columns)
     if limit and len(found) == limit:
         session.note(f"There may be more: --cursor {found[-1].id + 1}")
@@ -219,12 +224,19 @@ def _columns(session: Session, replies: Mapping[int, Record]) -> list[Column]:
     ]
     status = Column("status", lambda row: replies[row.id].status.summary, folds=True)
     money = Column("payments", lambda row: summary_of(replies[row.id].status.payments))
+    name = Column("name", lambda row: replies[row.id].status.name)
     if "as_csv" in session.obj:
-        return [*columns, status, money]
+        return [*columns, status, money, name]
+    columns[1:1] = [name] * any(each.status.name for each in replies.values())
     return [*columns, *[money] * any(money.text(each.reservation) for each in replies.values()), status]
 
 
-@command("reservation sign", "provision 12 --key alice", "farmer 12 --key bob --amount 12.50")
+@command(
+    "reservation sign",
+    "provision 12 --key alice",
+    "farmer 12 --key bob --amount 12.50",
+    "change 12 --key carol --revision 3",
+)
 def sign(
     session: Session,
     purpose: Signs,
@@ -235,21 +247,26 @@ def sign(
     until: Annotated[str, Option(metavar="DATE", help="Sign only if this is the end, as 2027-03-01 (UTC).")] = "",
     amount: Amount = "",
     extension: Extension = 0,
+    revision: Revision = 0,
 ) -> None:
     """Sign a reservation, as its customer, a co-signer or a farmer.
 
     It first shows what the signature confirms. If the customer has replaced a request for a later end, you are asked,
-    or give --until or --amount, which have to match.
+    or give --until or --amount, which have to match. For a revision that replaced another, give --revision.
     """
     expected, manager = Expected(until, amount, extension), session.manager
     if any(expected) and purpose in (Purpose.delete, Purpose.decline):
         raise InputError(f"a signature for {purpose} has no price: leave out --until, --amount and --extension")
+    if revision and not purpose.startswith("change"):
+        raise InputError("is for change and change-paid, and for reservation decline", path="--revision")
     signer, pair = signer_of(session, key, tid)
     wanted = manager.reservation_get(reservation_id=reservation)
     if purpose is Purpose.customer and signer != wanted.customer_tid:
         message = f"the customer of reservation {reservation} is {session.name_of(wanted.customer_tid)}"
         raise InputError(f"{message}, not {session.name_of(signer)}; sign with the customer's key", path="--tid")
-    if purpose.startswith("extend"):
+    if purpose.startswith("change"):
+        reply = sign_revision(session, reservation, revision, purpose, (signer, pair), expected)
+    elif purpose.startswith("extend"):
         before = manager.reservation_get(reservation_id=reservation, history=True, status=True)
         reply = answer_request(session, before, purpose, (signer, pair), expected)
     else:
@@ -260,7 +277,7 @@ def sign(
     say_end(session, after)
     say_how_to_pay(session, after)
     then = f"watch {reservation} --until running" if reply.next_action == "deploy" else f"get {reservation}"
-    session.next_step(_next_signature(session, after) or f"reservation {then}")
+    session.next_step(next_signature(session, after) or f"reservation {then}")
 
 
 def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, signer: int, expected: Expected) -> None:
@@ -269,11 +286,11 @@ def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, sig
         before = session.manager.reservation_get(reservation_id=wanted.id, status=True)
     else:
         before = _read_again(session, wanted.id)
-    is_for_order = purpose in (Purpose.customer, Purpose.provision, Purpose.farmer)
-    if is_for_order:
+    is_of_order = purpose in (Purpose.customer, Purpose.provision, Purpose.farmer)
+    if is_of_order:
         say_options(session, wanted)
     say_warnings(session, before)
-    if before and is_for_order:
+    if before and is_of_order:
         check_order(session, before, signer, expected, as_farmer=purpose is Purpose.farmer)
     for sentence in after_deletion(session, before, "signers") if purpose is Purpose.delete else ():
         session.note(sentence, Look.WARNING)
@@ -303,20 +320,6 @@ def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", ye
     session.said(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
 
 
-def _next_signature(session: Session, reply: Record) -> str:
-    """Return the command for the next signature, with one of the user's keys if possible; empty if none is needed."""
-    tasks = [each for each in told(reply, "tasks") if each.does.startswith("sign_")]
-    if session.as_json or not tasks:
-        return ""
-    own = ""
-    for tid in sorted(int(each.who) for each in tasks):
-        with suppress(WorkloadManagerError):
-            own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
-    purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")
-    end = f" {naming(reply.status.asked)}" if purpose.startswith("extend") else ""  # so it signs what is shown now
-    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own or 'KEY')}{end}"
-
-
 def _with_status(reservation: Record, status: Record) -> dict[str, Any]:
     return {**schema.to_dict(reservation), "status": status}
 
@@ -335,4 +338,6 @@ def _read_again(session: Session, reservation_id: int) -> Record:
 def _state_of(reservation: Record, reply: Record) -> str:
     """Return a sentence with the state of a reservation, and what it waits for if that is known."""
     waits = f": {printable(reply.status.summary)}" if reply else ""
-    return f"Reservation {reservation.id} {is_in(reservation.next_action)}{waits}."
+    name = f" ({printable(reply.status.name)})" if reply and reply.status.name else ""
+    revision = f", as revision {reply.status.revision}" if reply and 1 < reply.status.revision < NOT_SET else ""
+    return f"Reservation {reservation.id}{name} {is_in(reservation.next_action)}{revision}{waits}."

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from time import monotonic, sleep, time
@@ -17,17 +18,20 @@ from ._access import say_how_to_reach
 from ._command import Key, ReservationId, Signer, Timeout, command
 from ._confirming import Amount, Expected, Extension, checked_request
 from ._ended_access import remove_ended_access
-from ._entries import counted_signatures, sign_reservation, signer_of
+from ._entries import as_it_is, counted_signatures, sign_reservation, signer_of
 from ._lazy import drafts, rules, signing
 from ._money import cost_of, say_end, say_how_to_pay, summary_of, told
+from ._revision_signing import Revision, decline_revision, waiting_revision
 from ._session import Session
-from ._text import Look, Record, is_in, paint, time_text
+from ._text import NOT_SET, Look, Record, is_in, paint, time_text
 
 State = StrEnum("State", ["create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """The states of a reservation, as in `workloadmanager.rules`."""
 Goal = StrEnum("Goal", ["running", "create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """What a watch can wait for: that everything runs, or a state."""
 RUNNING = Goal("running")
+QUICKLY = 0.2  # seconds between two looks, while somebody waits for the result of a command
+WENT_BACK = "went back to its earlier version"
 
 UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
 LATER = "The later end, as 2027-03-01 (UTC). Others than the customer sign only if it is this one."
@@ -148,10 +152,21 @@ def _wanted_end(until: str, added: str, status: Record) -> int:
     return end + status.ends if added else end
 
 
-@command("reservation decline", '7 --key fred --reason "no disks left"')
-def decline(session: Session, reservation: ReservationId, *, key: Key, reason: Reason = "", tid: Signer = "") -> None:
-    """Decline an order, or the later end that its customer asks for, as one of its farmers."""
+@command("reservation decline", '7 --key fred --reason "no disks left"', "7 --revision 3 --key fred")
+def decline(
+    session: Session,
+    reservation: ReservationId,
+    *,
+    key: Key,
+    reason: Reason = "",
+    revision: Revision = 0,
+    tid: Signer = "",
+) -> None:
+    """Decline an order, a later end, or a revision that needs more room, as one of its farmers."""
     signer, pair = signer_of(session, key, tid)
+    if number := revision or waiting_revision(session, reservation, signer):
+        decline_revision(session, reservation, number, (signer, pair), reason)
+        return
     order = session.manager.reservation_get(reservation_id=reservation)
     reply = sign_reservation(session.manager, order, "decline", signer, pair, reason=reason)
     session.said(reply, f"Declined; reservation {reservation} {is_in(reply.next_action)}.")
@@ -186,22 +201,35 @@ def watch(
     if session.as_json:
         session.result(reply.reservation)
     elif str(reply.reservation.next_action) not in wanted:
-        _say_that_it_runs(session, reply)
+        say_that_it_runs(session, reply)
     elif hasattr(reply, "status"):
         say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
 
 
 def wait_until_running(session: Session, reservation_id: int, timeout: float) -> None:
-    """Wait until everything runs, and say how to reach it. On a terminal, a line shows what it waits for."""
+    """Wait until everything runs, and say how to reach it."""
+    say_that_it_runs(session, await_running(session, reservation_id, timeout))
+
+
+def await_running(session: Session, reservation_id: int, timeout: float) -> Record:
+    """Wait until everything runs, and return the reservation with its status. Meanwhile, show what its nodes do."""
+    reply: Record = None
+    replies = _follow(session, reservation_id, frozenset({RUNNING}), timeout=timeout, every=QUICKLY, history=False)
+    if session.as_json or not sys.stderr.isatty():
+        before = list[str]()
+        for reply in replies:
+            for line in (each for each in _progress_of(reply) if each not in before):
+                session.note(line)
+            before = _progress_of(reply)
+        return reply
     from rich.console import Console
     from rich.text import Text
 
-    reply: Record = None
-    with Console(stderr=True, quiet=session.as_json).status("") as line:
-        for reply in _follow(session, reservation_id, frozenset({RUNNING}), timeout=timeout):
-            line.update(Text(printable("; ".join((reply.status.summary, *_progress_of(reply))))))
-    _say_that_it_runs(session, reply)
+    with Console(stderr=True).status("") as status:
+        for reply in replies:
+            status.update(Text(printable("; ".join((reply.status.summary, *_progress_of(reply))))))
+    return reply
 
 
 def _progress_of(reply: Record) -> list[str]:
@@ -210,15 +238,17 @@ def _progress_of(reply: Record) -> list[str]:
     return list(dict.fromkeys(f"{label_of(each)}: {each.message}" for each in pending if each.message))
 
 
-def _say_that_it_runs(session: Session, reply: Record) -> None:
-    session.note(f"Reservation {reply.reservation.id} runs.")
+def say_that_it_runs(session: Session, reply: Record) -> None:
+    """Say that a reservation runs, until when, and how to reach it."""
+    revision = f" as revision {reply.status.revision}" if 1 < reply.status.revision < NOT_SET else ""
+    session.note(f"Reservation {reply.reservation.id} runs{revision}.")
     say_end(session, reply)
     say_warnings(session, reply)
     say_how_to_reach(session, reply)
 
 
 def _follow(
-    session: Session, reservation_id: int, wanted: frozenset[str], *, timeout: float, every: float = 1
+    session: Session, reservation_id: int, wanted: frozenset[str], *, timeout: float, every: float, history: bool = True
 ) -> Iterator[Record]:
     """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
     deadline = monotonic() + timeout if timeout else float("inf")
@@ -226,7 +256,7 @@ def _follow(
     status = {"status": True}
     while True:
         try:
-            reply = session.manager.reservation_get(reservation_id=reservation_id, history=True, **status)
+            reply = as_it_is(session.manager.reservation_get, reservation_id=reservation_id, history=history, **status)
         except InputError:
             if RUNNING in wanted or not status:
                 raise
@@ -236,6 +266,7 @@ def _follow(
         reservation, state = reply.reservation, str(reply.reservation.next_action)
         reports = reply.status.workloads if status else reservation.results  # a result stays while it is tried again
         failed = [each for each in reports if str(each.status if status else each.state) == "error"]
+        failed += [each for each in reports if status and RUNNING in wanted and each.reverted]
         if failed and state == State.deploy and wanted & {RUNNING, State.deploy}:
             raise _failure(reservation_id, failed, in_one_line=session.as_json)
         runs = status and state == State.deploy and all(each.status == "ok" for each in reply.status.workloads)
@@ -253,11 +284,18 @@ def _follow(
 
 def _failure(reservation_id: int, failed: Sequence[Record], *, in_one_line: bool) -> Conflict:
     """Return the error for failed workloads, with the messages of their nodes."""
-    reasons = [f"{label_of(each)} failed: {each.message or 'no reason given'}" for each in failed]
-    started = next((label_of(each) for each in failed if getattr(each, "image_digest", "")), "")
+    stopped = [each for each in failed if not getattr(each, "reverted", False)]
+    reasons = [
+        f"{label_of(each)} {'failed' if each in stopped else WENT_BACK}: {each.message or 'no reason given'}"
+        for each in failed
+    ]
+    started = next((label_of(each) for each in stopped if getattr(each, "image_digest", "")), "")
     next_step = f"workload logs {started} -n 100" if started else f"reservation get {reservation_id}"
     summary = "; ".join(reason if in_one_line else reason.partition("\n")[0] for reason in reasons)
-    error = Conflict(f"reservation {reservation_id} does not run: {summary}", next_step=next_step)
+    error = Conflict(
+        f"reservation {reservation_id} does not run{' as it was changed' * (not stopped)}: {summary}",
+        next_step=next_step,
+    )
     for line in (line for reason in reasons for line in reason.splitlines()[1:]):  # which quote logs
         error.add_note(f"  {printable(line)}")
     return error

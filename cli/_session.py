@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 FIRST = frozenset({"user add"})
 """The commands whose `Session.manager` creates a missing store. All others need a user, so the place is mistyped."""
 
-READING = frozenset({"list", "get", "show", "find", "watch", "logs", "attention", "earnings"})
+READING = frozenset({"list", "get", "show", "find", "watch", "history", "logs", "attention", "earnings"})
 """The verbs that only read. They find the user's own store empty until a first command creates it."""
 
 REMOTE = ("connect", "role", "login")

@@ -24,6 +24,8 @@ DOES = {
     "look": "look at a workload that failed",
     "sign_extend": "agree to a later end",
     "sign_extend_paid": "sign that a later end is paid",
+    "sign_change": "agree to a change",
+    "sign_change_paid": "sign that more room is paid",
     "payment_returned": "say that a payment is back",
     "refund": "return a payment",
     "end": "extend what ends soon, or copy its data",
@@ -31,7 +33,11 @@ DOES = {
     "node_offline": "bring nodes back online",
 }
 """The actions by the call that performs them."""
-DOES_FREE = {"sign_farmer": "accept what is free", "sign_extend_paid": "accept a free extension"}
+DOES_FREE = {
+    "sign_farmer": "accept what is free",
+    "sign_extend_paid": "accept a free extension",
+    "sign_change_paid": "accept more room, which is free",
+}
 SHOWN = 5  # how many reservations are listed for each actor
 SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 

@@ -5,14 +5,23 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import NamedTuple
+from time import time
+from typing import Annotated, NamedTuple
+
+from typer import Argument, Option
 
 from ..errors import InputError, NotFound, printable
 from ..words import count
 from ._files import STANDARD, read_text
 from ._lazy import drafts
+from ._order import sources_for
 from ._session import Session
 from ._text import Column, Look, table
+
+FILE = "A Compose file or an order file; - is stdin. By default compose.yaml, here or in a folder above."
+FileName = Annotated[str, Argument(metavar="[FILE]", help=FILE)]
+NAME = "The name of the reservation, if the file has none; by default that of the folder."
+Name = Annotated[str, Option("--name", metavar="NAME", help=NAME)]
 
 
 class File(NamedTuple):
@@ -35,6 +44,16 @@ class File(NamedTuple):
         return drafts.read_compose(
             self.text, self.source, folder, os.environ, choices, merges_override=self.is_found, may_keep=may_keep
         )
+
+    @property
+    def folder(self) -> Path:
+        """Where its local files are."""
+        return self.path.parent if self.path else Path()
+
+    def app(self, session: Session, project: drafts.Project | None, sources: drafts.Sources, name: str) -> drafts.App:
+        """Return what it wants to run. Without another name, a project has that of its folder, an order its own."""
+        guess = self.folder.resolve().name if project else self.path.stem if self.path else ""
+        return drafts.App(session.manager, project or self.text, self.source, int(time()), sources, name, guess)
 
 
 def open_file(typed: str) -> File:
@@ -68,8 +87,17 @@ def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[s
     return values
 
 
-def say_project(session: Session, file: File, project: drafts.Project) -> None:
-    """Show what a Compose file would order."""
+def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
+    """Show what a file would order, or refuse it. This asks no server."""
+    if project := file.project(choices, may_keep=False):
+        _say_project(session, file, project)
+        return
+    data = drafts.check_order_file(file.text, file.source, int(time()), sources_for(file.folder, (), drafts.Wish()))
+    numbers = {kind: len(data.get(kind, ())) for kind in ("containers", "volumes", "zdbs", "networks", "kubernetes")}
+    session.said(numbers, f"{file.source} has the form of an order; --dry-run also checks its names and limits.")
+
+
+def _say_project(session: Session, file: File, project: drafts.Project) -> None:
     columns = (
         Column("service", lambda each: each.name),
         Column("image", lambda each: each.image.removeprefix("docker://")),

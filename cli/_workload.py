@@ -14,7 +14,7 @@ from typer import Argument, Option
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ._access import is_connected, way_into
 from ._command import NO_JSON, Cursor, Epoch, Limit, command
-from ._entries import when
+from ._entries import as_it_is, when
 from ._files import read_text
 from ._lazy import client, drafts, rules, signing
 from ._session import Session
@@ -55,7 +55,7 @@ def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines =
 def _place_of(session: Session, gwid: str) -> tuple[str, Record]:
     """Return the address of a workload's node in its network, and the data of the reservation with the network."""
     manager, reservation_id = session.manager, rules.parse_gwid(gwid).reservation_id
-    reply = manager.reservation_get(reservation_id=reservation_id, status=True)
+    reply = as_it_is(manager.reservation_get, reservation_id=reservation_id, status=True)
     found = next((each for each in reply.status.workloads if each.workload_id == gwid), None)
     if found is None:
         raise NotFound(f"reservation {reservation_id} has no workload {gwid}", next_step="workload list")
@@ -138,7 +138,8 @@ def _reports(session: Session, filters: dict[str, Any]) -> dict[str, str]:
 
 
 def _in_words(status: Record) -> str:
-    return ": ".join(filter(None, ("done" if status.done else status.status, status.message)))
+    word = "reverted" if status.reverted else "done" if status.done else status.status
+    return ": ".join(filter(None, (word, status.message)))
 
 
 @command("workload retry", "7-2", "7-3 --delete-data")

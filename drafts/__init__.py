@@ -3,15 +3,19 @@
 The command line makes them on the customer's computer, and the dashboard on the server.
 """
 
+from ._app import App, NewOrder, check_order_file
 from ._draft import Draft, draft_of
-from ._file import DATA_MODEL, NAMED, OPTIONS, RESERVATION
+from ._file import DATA_MODEL, NAMED, OPTIONS, RESERVATION, own_registry
 from ._filling import DATA, PAYING, complete
 from ._images import Logins, check_images
 from ._names import farm_of, gwid_of, node_of, user_of
-from ._network import make_network
+from ._network import access_of, make_network
 from ._nodes import default_image, farms_with_room, is_silent
 from ._options import files_in
 from ._order import Order, Sources
+from ._present import Customer, Present, data_in, read_present
+from ._revision import Change
+from ._rollback import rollback
 from ._syntax import format_of, write_order_text
 from ._wish import Container, Wish, image_address, ssh_keys_of, variables_of
 from .compose import (
@@ -34,9 +38,12 @@ __all__ = ["DATA", "PAYING", "Container", "Draft", "Wish", "complete", "default_
 __all__ += ["check_images", "image_address", "is_silent", "make_network", "ssh_keys_of", "variables_of"]
 # From files:
 __all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
-__all__ += ["write_order_text"]
+__all__ += ["own_registry", "write_order_text"]
 # From Compose files:
 __all__ += ["Choices", "Folder", "Project", "Reading", "Service", "Volume"]
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
+# From a file to what runs, on the first day and on later ones:
+__all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
+__all__ += ["access_of", "data_in"]
 # Names:
 __all__ += ["farm_of", "gwid_of", "node_of", "user_of"]

@@ -46,7 +46,9 @@ def network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wi
     name = next(each for each in names if each not in taken)
     ranges = [each.iprange for each in others]
     ports = {node.node_id: _ordered_ports(manager, node.node_id) for node in nodes}
-    return make_network(name, nodes, taken=ranges, ports=ports, with_access=wish.with_access, computer=wish.computer)
+    return make_network(
+        name, nodes, taken=ranges, ports=ports, with_access=wish.with_access, computer=wish.computer, seed=wish.seed
+    )
 
 
 def _ordered_ports(manager: Manager, node_id: str) -> set[int]:

@@ -1,7 +1,7 @@
 """Reads the fields of an order file in the forms that people write, and knows the line of each mistake."""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, date, datetime, time
@@ -11,9 +11,9 @@ from typing import Any
 
 from ..amounts import duration_in, millicores_in, moment_in, number_in, size_in, truth_in
 from ..errors import InputError, NotFound, PermissionDenied, Problem, printable
-from ..models import UNITS
-from ..rules import WorkloadOptions, is_open_secret
-from ..schema import SECRET_FIELDS, Property, Schema, closest
+from ..models import FOLDER, UNITS
+from ..rules import WorkloadOptions, check_name, is_open_secret
+from ..schema import SECRET_FIELDS, Property, Registry, Schema, closest
 from ._filling import DATA
 from ._names import node_of, user_of
 from ._nodes import Manager
@@ -26,10 +26,9 @@ RESERVATION, DATA_MODEL = "tfgrid.workloads.reservation.1", "tfgrid.workloads.re
 MOMENTS = ("expiration_provisioning", "expiration_reservation")
 NAMED = {"customer_tid": "user", "farmer_tid": "user", "signers": "user", "node_id": "node", "flist": "image"}
 """The fields that take a name, with what it names."""
+_DERIVED = ("workload_id", "millicores", "sealed", "attempt", "pull", "secrets")
 OPTIONS = {
-    "containers": tuple(
-        name for name in WorkloadOptions.__struct_fields__ if name not in ("workload_id", "millicores", "sealed")
-    ),
+    "containers": tuple(name for name in WorkloadOptions.__struct_fields__ if name not in _DERIVED),
     "volumes": ("name",),
 }
 """The options that people write among the fields of a workload, by its list."""
@@ -46,10 +45,21 @@ _SEALED = SECRET_FIELDS - {"environment"}
 """The fields with texts that only a node can read."""
 
 
+@cache
+def own_registry() -> Registry:
+    """Return the models of this version, for those who have no manager."""
+    registry = Registry()
+    registry.add_folder(FOLDER)
+    return registry
+
+
 class OrderFile:
     """The fields of an order, from a text whose name is ``source``. Durations in it count from ``now``.
 
+    Without a manager, the names of users and nodes are not looked up.
+
     Attributes:
+        name: that of the reservation; empty if the file has none.
         fields: those of the reservation, by the names of the models; what is wrong is left out.
         options: those of workloads as they are written, by the list and the position of each.
         listed_options: the list ``options``, if the file has one as the call takes it.
@@ -57,10 +67,11 @@ class OrderFile:
         problems: the mistakes, with their paths in the reservation.
     """
 
-    def __init__(self, manager: Manager, text: str, source: str, now: int) -> None:
-        self._registry, self._now = manager.registry, now
-        self._text = read_order_text(text, source)
-        self._user, self._node = cache(partial(user_of, manager)), cache(partial(node_of, manager))
+    def __init__(self, manager: Manager | None, text: str, source: str, now: int) -> None:
+        self._registry, self._now = manager.registry if manager else own_registry(), now
+        self._text, self.name = read_order_text(text, source), ""
+        self._user: Callable[[str], int] = cache(partial(user_of, manager)) if manager else lambda _: 1
+        self._node: Callable[[str], str] = cache(partial(node_of, manager)) if manager else str
         self._names: dict[str, str] = {}
         self._is_flat = False
         self._apart: tuple[str, ...] = ()
@@ -93,6 +104,16 @@ class OrderFile:
         """Tell whether the file has a field."""
         return path in self._names
 
+    def states(self, kind: str, position: int, field: str) -> bool:
+        """Tell whether the file states ``cpu`` or ``memory`` of a container, or ``size`` of a volume."""
+        workload = self.fields[DATA][kind][position]
+        return (workload.get("capacity") or workload).get(field) is not None
+
+    def names_of(self, kind: str, position: int) -> list[str]:
+        """Return the name of a workload, and then those that a reservation may have for it instead."""
+        name = self.options.get((kind, position), {}).get("name")
+        return [str(name).strip()] if name else []
+
     def add_further(self, found: Iterable[Problem]) -> None:
         """Add mistakes that were found in the fields without those that have known mistakes.
 
@@ -112,7 +133,7 @@ class OrderFile:
         try:
             yield
         except InputError as error:
-            if not error.errors or any(each.source for each in error.errors):
+            if not error.errors or all(each.source for each in error.errors):
                 raise
             placed = sorted(dict.fromkeys(map(self._placed, error.errors)), key=lambda problem: problem.line)
             refusal = InputError.of(placed, call=error.call)
@@ -126,7 +147,7 @@ class OrderFile:
             raise InputError(f"{self._text.source} is not a reservation, which has fields such as customer_tid")
         is_signed = any(folded(name) == "json" and value and isinstance(value, str) for name, value in typed.items())
         self._apart = (*_BESIDE, DATA) if is_signed else _BESIDE
-        inner = {each.name for each in self._registry.get(DATA_MODEL).properties} | {"options"}
+        inner = {each.name for each in self._registry.get(DATA_MODEL).properties} | {"options", "name"}
         beside = {name: value for name, value in typed.items() if folded(name) in inner}
         named = next((name for name in typed if folded(name) == DATA), None)
         if named is None:
@@ -156,6 +177,10 @@ class OrderFile:
                 continue
             if place == f"{DATA}.options" and isinstance(part, list):
                 self.listed_options = part
+                continue
+            if place == f"{DATA}.name":
+                self.name = str(part or "").strip()
+                self.problems += check_name(self.name, place) if self.name else []
                 continue
             if name in options and (name not in known or isinstance(part, list)):  # a string entrypoint is the model's
                 self._options_at(place)[name] = part
@@ -281,6 +306,8 @@ class OrderFile:
     def _placed(self, problem: Problem) -> Problem:
         """Return a mistake with its path in the file, and the line if it is known."""
         problem = self._at_workload(problem)
+        if problem.path.startswith("--"):  # an option of the command
+            return problem
         is_derived = DATA not in self._apart and problem.path not in self._names
         if is_derived and problem.path == f"{DATA}.expiration_provisioning":  # from this
             problem = replace(problem, path=f"{DATA}.expiration_reservation")

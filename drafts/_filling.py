@@ -1,7 +1,7 @@
 """Fills in what a reservation leaves out: workload ids, quorums, networks, addresses and a deadline."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from itertools import count, islice
 from typing import Any
@@ -19,26 +19,28 @@ PAYING = 7 * 86400  # the same for one with a price, which has to be paid as wel
 _NO_ADDRESS = "0.0.0.0"  # noqa: S104 - nothing listens on it
 
 
-def complete(registry: Registry, reservation: Mapping[str, Any], now: int) -> dict[str, Any]:
+def complete(
+    registry: Registry, reservation: Mapping[str, Any], now: int, taken: Iterable[tuple[str, str]] = ()
+) -> dict[str, Any]:
     """Fill in the fields that the data of a reservation leaves out.
 
     Workloads are numbered in the order of the fields. A reservation with a ``json`` text, which is signed, stays as it
-    is.
+    is. No workload gets an address that is ``taken``, each after the name of its network.
     """
     if reservation.get("json"):
         return dict(reservation)
     data = registry.get("tfgrid.workloads.reservation.data.1").convert(reservation.get(DATA, {}), path=DATA, now=now)
     kinds = sorted(KINDS, key=[*reservation.get(DATA, ()), *KINDS].index)
     workloads = [workload for kind in kinds for workload in getattr(data, kind)]
-    taken = {workload.workload_id for workload in workloads}
-    free = (number for number in count(1) if number not in taken)
+    ids = {workload.workload_id for workload in workloads}
+    free = (number for number in count(1) if number not in ids)
     for workload in workloads:
         if workload.workload_id == NOT_SET:
             workload.workload_id = next(free)
     for request in (data.signing_request_provision, data.signing_request_delete):
         if request.signers and request.quorum_min == NOT_SET:
             request.quorum_min = len(set(request.signers))
-    _connect(data)
+    _connect(data, taken)
     _mount(data)
     if data.expiration_reservation and not data.expiration_provisioning:
         data.expiration_provisioning = min(now + PROVISIONING, data.expiration_reservation)
@@ -73,7 +75,7 @@ def _mount(data: Any) -> None:  # noqa: ANN401 - as above
                 mount.volume_id = f"-{volumes[0].workload_id}"
 
 
-def _connect(data: Any) -> None:  # noqa: ANN401 - as above
+def _connect(data: Any, others: Iterable[tuple[str, str]]) -> None:  # noqa: ANN401 - as above
     """Put workloads that name no network into the only one, and give them free addresses there."""
     if len(data.networks) == 1:
         name = data.networks[0].name
@@ -87,6 +89,7 @@ def _connect(data: Any) -> None:  # noqa: ANN401 - as above
         for resource in network.network_resources
     }
     taken: set[tuple[str, object]] = {(member.network_id, ip_address(member.ipaddress)) for _, member in _members(data)}
+    taken |= {(name, ip_address(address)) for name, address in others}
     for node_id, member in _members(data):
         if member.ipaddress == _NO_ADDRESS:
             behind = addresses.get((member.network_id, node_id), iter(()))

@@ -6,7 +6,7 @@ from shlex import quote
 from typing import Any
 
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
-from ..rules import format_gwid, options_of
+from ..rules import format_gwid, parse_gwid
 from ..schema import near_miss
 from ._nodes import Manager
 
@@ -37,13 +37,22 @@ def gwid_of(manager: Manager, text: str) -> str:
         raise InputError(f'"{printable(text)}" is not a workload; examples: 7-2, 7/db')
     if _is_number(name):
         return format_gwid(int(reservation), int(name))
-    options = options_of(manager.reservation_get(reservation_id=int(reservation)).json)
-    named = {each.name.lower(): each.workload_id for each in options if each.name}
+    named = _named(manager, int(reservation))
     if name.lower() not in named:
         advice = near_miss(name, named) or (f"; it has {', '.join(named)}" if named else "")
         message = f'reservation {reservation} has no workload "{printable(name)}"{advice}'
         raise NotFound(message, next_step=f"reservation get {reservation}")
     return format_gwid(int(reservation), named[name.lower()])
+
+
+def _named(manager: Manager, reservation_id: int) -> dict[str, int]:
+    """Return the ids of the workloads that a reservation has now, by their names in small letters."""
+    try:
+        workloads = manager.reservation_get(reservation_id=reservation_id, status=True).status.workloads
+    except InputError:  # version 0.1.0 has neither a status nor names
+        return {}
+    ids = [(parse_gwid(each.workload_id).workload_id, each.name.lower()) for each in workloads if each.name]
+    return {name: number for number, name in sorted(ids)}  # one that is being deleted can have the name of a later one
 
 
 def _is_number(text: str) -> bool:

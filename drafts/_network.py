@@ -8,8 +8,9 @@ hub, too. Nodes derive the address of a tunnel from its subnet: ``100.64.20.3`` 
 from __future__ import annotations
 
 import base64
+import hashlib
 import secrets
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
 from itertools import islice
 from typing import Any, NamedTuple
@@ -17,8 +18,8 @@ from typing import Any, NamedTuple
 from nacl.public import PrivateKey
 
 from ..errors import Conflict, InputError
-from ..models.documents import NodeEntry
-from ..rules import is_endpoint, node_key
+from ..models.documents import Data, NodeEntry
+from ..rules import guests_of, is_endpoint, node_key
 from ..signing import seal
 
 PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"))
@@ -99,23 +100,23 @@ def make_network(
     ports: Mapping[str, Collection[int]] | None = None,
     with_access: bool = True,
     computer: str = "",
+    seed: bytes = b"",
 ) -> Network:
     """Make a network over nodes; its range overlaps none that is taken.
 
     It avoids the ports that a node reports, and those that ``ports`` has for its id.
     With access, the customer's own computer is a peer, if it can reach a node. If it has a public key already, its
-    private key is left out of the configuration.
+    private key is left out of the configuration. With a secret ``seed``, `access_of` can make the configuration again.
     """
     if len(nodes) > MOST_NODES:
         raise InputError(f"a network has at most {MOST_NODES} nodes, this one {len(nodes)}")
     reach = _free_range(taken)
     _, *subnets = reach.subnets(new_prefix=24)
     ends = _ends_of(nodes, subnets, ports or {})
-    open_ends = [end for end in ends if end.public_key and (end.ipv4 or end.ipv6)]
-    hub = next(iter(sorted(open_ends, key=lambda end: not end.ipv4)), None)
+    hub = _hub_of(ends)
     everyone, access, private_endpoint = [*ends], "", ""
     if hub and with_access:
-        private_key, public_key = ("", computer) if computer else _new_keys()
+        private_key, public_key = ("", computer) if computer else _new_keys(seed, ends[0].public_key)
         subnet = IPv4Network((subnets[-1][2], 32))
         everyone.append(_End("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4))
         access = _configuration(everyone[-1], everyone[-1].peers(everyone, hub))
@@ -138,6 +139,26 @@ def make_network(
         access=access,
         private_endpoint=private_endpoint,
     )
+
+
+def access_of(data: Data, seed: bytes, node_of: Callable[[str], NodeEntry]) -> str:
+    """Return the configuration of the customer's computer for a network that was made with a seed; else empty."""
+    guests = {guest.public_key: guest for guest in guests_of(data)}
+    for resources in (network.network_resources for network in data.networks if network.network_resources):
+        private_key, public_key = _new_keys(seed, resources[0].wireguard_public_key)
+        if public_key in guests:
+            hosts = _hosts_of([node_of(each.node_id) for each in resources])
+            ends = [
+                _end(each.node_id, IPv4Network(each.iprange), each.wireguard_listen_port, found)._replace(
+                    public_key=each.wireguard_public_key
+                )
+                for each, found in zip(resources, hosts, strict=True)
+            ]
+            if hub := _hub_of(ends):
+                subnet = IPv4Network(guests[public_key].iprange)
+                computer = _End("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4)
+                return _configuration(computer, computer.peers([*ends, computer], hub))
+    return ""
 
 
 def sealed(node: NodeEntry, text: str) -> str:
@@ -171,23 +192,37 @@ def _free_port(node_id: str, taken: set[int]) -> int:
 def _ends_of(
     nodes: Sequence[NodeEntry], subnets: Iterable[IPv4Network], ports: Mapping[str, Collection[int]]
 ) -> list[_End]:
-    """Make the nodes' ends: their keys, ports that nobody uses, and their addresses.
-
-    Private addresses only count if no node has another one: then all are in one local network, or on one machine.
-    """
-    hosts = list(map(_global_hosts, nodes))
-    if not any(hosts):
-        hosts = [list(_hosts([node.address])) for node in nodes]
+    """Make the nodes' ends: their keys, ports that nobody uses, and their addresses."""
     ends, used = list[_End](), set[int]()
-    for node, subnet, found in zip(nodes, subnets, hosts, strict=False):
+    for node, subnet, found in zip(nodes, subnets, _hosts_of(nodes), strict=False):
         port = _free_port(node.node_id, {*node.wg_ports, *ports.get(node.node_id, ()), *used})
         used.add(port)  # several nodes can be on one machine
         private_key, public_key = _new_keys()
         hidden = sealed(node, private_key)
-        ipv4 = next((host for host in found if not host.startswith("[")), "")
-        ipv6 = next((host for host in found if host.startswith("[")), "")
-        ends.append(_End(node.node_id, subnet, port, public_key if hidden else "", hidden, ipv4, ipv6, bool(ipv6)))
+        end = _end(node.node_id, subnet, port, found)
+        ends.append(end._replace(public_key=public_key if hidden else "", private_key=hidden))
     return ends
+
+
+def _end(node_id: str, subnet: IPv4Network, port: int, hosts: Sequence[str]) -> _End:
+    """Return the end of a node, without keys."""
+    ipv4 = next((host for host in hosts if not host.startswith("[")), "")
+    ipv6 = next((host for host in hosts if host.startswith("[")), "")
+    return _End(node_id, subnet, port, "", "", ipv4, ipv6, bool(ipv6))
+
+
+def _hub_of(ends: Iterable[_End]) -> _End | None:
+    open_ends = [end for end in ends if end.public_key and (end.ipv4 or end.ipv6)]
+    return min(open_ends, key=lambda end: not end.ipv4, default=None)
+
+
+def _hosts_of(nodes: Sequence[NodeEntry]) -> list[list[str]]:
+    """Return where each node can be reached.
+
+    Private addresses only count if no node has another one: then all are in one local network, or on one machine.
+    """
+    hosts = list(map(_global_hosts, nodes))
+    return hosts if any(hosts) else [list(_hosts([node.address])) for node in nodes]
 
 
 def _global_hosts(node: NodeEntry) -> list[str]:
@@ -225,9 +260,10 @@ def _is_local(host: str) -> bool:
     return any(address in each for each in LOCAL_RANGES)
 
 
-def _new_keys() -> tuple[str, str]:
-    """Return a new private key and its public half, as WireGuard writes them."""
-    key = PrivateKey.generate()
+def _new_keys(seed: bytes = b"", salt: str = "") -> tuple[str, str]:
+    """Return a private key and its public half, as WireGuard writes them: a random one, or that of a seed."""
+    derived = hashlib.blake2b(salt.encode(), digest_size=32, key=seed, person=b"wireguard").digest()
+    key = PrivateKey(derived) if seed else PrivateKey.generate()
     return base64.b64encode(bytes(key)).decode(), base64.b64encode(bytes(key.public_key)).decode()
 
 

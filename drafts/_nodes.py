@@ -32,6 +32,7 @@ OFFERS = {
     "flist": "flists",
     "options": "options such as names, commands and fractions of a core",
     "networks": "several networks for a container",
+    "change": "changes of what runs",
 }
 """What a node can offer: kinds of workloads, forms of images and features, each with its name in messages."""
 
@@ -101,6 +102,11 @@ def place_on(manager: Manager, node_id: str, part: Part) -> Place:
     """Return the place of a part on a node. The registration says whether the node takes it."""
     (node,) = _found(manager, [node_id])
     return _place(node, part, _free(node))[0]
+
+
+def can_change(manager: Manager, node_ids: Sequence[str]) -> bool:
+    """Tell whether some nodes can change what they run."""
+    return all("change" in node.features for node in _found(manager, node_ids))
 
 
 def remarks_on_places(places: Iterable[Place], names: Mapping[str, str]) -> list[str]:

@@ -2,14 +2,15 @@
 
 import hashlib
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
-from ..rules import LIVE
+from ..rules import LIVE, RegistryLogin, is_name
 from ._file import MOMENTS, OrderFile
 from ._filling import DATA, PAYING, complete, mount_by_name
 from ._images import Logins, check_images
@@ -65,7 +66,7 @@ class Order:
             data = {} if file.is_signed else self._whole[DATA]
             self._secrets = Secrets(file, data, self._sources.variables, self._sources.read_file)
             if self._secrets.options:
-                self._refuse_old_server()
+                refuse_old_server(manager, self.customer_tid)
             if file.problems:
                 self._look_further()
                 raise InputError.of(file.problems)
@@ -198,31 +199,22 @@ class Order:
         if self.is_signed:
             return self._whole["json"]
         more = {"options": [*self._secrets.outline(), *self._file.listed_options], "nodes": self._sources.wish.nodes}
+        more["name"] = self._file.name
         return {**self._whole[DATA], **self._moments(), **{name: each for name, each in more.items() if each}}
 
     def _build(self, *, asks_registries: bool) -> tuple[dict[str, Any], list[Problem]]:
         """Return the reservation with its nodes, network, logins and sealed secrets, and the mistakes found in this."""
         manager, file, sources, options = self._manager, self._file, self._sources, self._secrets.options
         draft = place(manager, self.customer_tid or 0, file.fields[DATA], self._whole[DATA], options, sources.wish)
-        reservation = complete(manager.registry, {**file.fields, DATA: draft.data}, self._now)
-        data = reservation[DATA]
-        problems = mount_by_name(manager, data, self._secrets.volume_names())
-        images = check_images(manager, data["containers"], options, sources.logins, asks=asks_registries)
-        if images.logins:
-            self._refuse_old_server()
-        listed, unsealable = self._secrets.seal(manager, data, images.logins)
-        if listed or file.listed_options:
-            data["options"] = [*listed, *file.listed_options]
-        self.access, self.remarks = draft.access, [*self._secrets.remarks(), *images.remarks, *draft.remarks]
-        return reservation, [*problems, *images.problems, *unsealable]
-
-    def _refuse_old_server(self) -> None:
-        probe: dict[str, object] = {"customer_tid": self.customer_tid, DATA: {"options": []}}
-        try:
-            self._manager.reservation_register(reservation=probe, dry_run=True)
-        except WorkloadManagerError as error:
-            if any(problem.path == f"{DATA}.options" for problem in error.errors):
-                raise InputError(_OLD_SERVER) from error
+        made = finish(
+            manager, file, self._secrets, draft.data, replace(sources, asks_registries=asks_registries), self._now
+        )
+        if made.logins:
+            refuse_old_server(manager, self.customer_tid)
+        if is_name(file.name):
+            made.reservation[DATA]["name"] = file.name
+        self.access, self.remarks = draft.access, [*made.remarks, *draft.remarks]
+        return made.reservation, made.problems
 
     def _look_further(self) -> None:
         """Collect the mistakes that later steps would find, so that all are reported at once."""
@@ -241,6 +233,47 @@ class Order:
             self._file.add_further(error.errors)
         except WorkloadManagerError:  # it refuses strangers, or cannot be reached
             return
+
+
+class Finished(NamedTuple):
+    """A reservation with all its fields."""
+
+    reservation: dict[str, Any]
+    logins: Mapping[int, RegistryLogin]  # those that are sealed in it, by the position of their container
+    remarks: list[str]
+    problems: list[Problem]
+
+
+def finish(
+    manager: Manager,
+    file: OrderFile,
+    secrets: Secrets,
+    placed: Mapping[str, Any],
+    sources: Sources,
+    now: int,
+    *,
+    taken: Iterable[tuple[str, str]] = (),
+) -> Finished:
+    """Complete the data of a file, once it has nodes and a network: check its images, and seal its secrets."""
+    reservation = complete(manager.registry, {**file.fields, DATA: placed}, now, taken)
+    data = reservation[DATA]
+    problems = mount_by_name(manager, data, secrets.volume_names())
+    images = check_images(manager, data["containers"], secrets.options, sources.logins, asks=sources.asks_registries)
+    listed, unsealable = secrets.seal(manager, data, images.logins)
+    if listed or file.listed_options:
+        data["options"] = [*listed, *deepcopy(file.listed_options)]
+    remarks = [*secrets.remarks(), *images.remarks]
+    return Finished(reservation, images.logins, remarks, [*problems, *images.problems, *unsealable])
+
+
+def refuse_old_server(manager: Manager, customer_tid: object) -> None:
+    """Refuse an order with options if the server does not know them."""
+    probe: dict[str, object] = {"customer_tid": customer_tid, DATA: {"options": []}}
+    try:
+        manager.reservation_register(reservation=probe, dry_run=True)
+    except WorkloadManagerError as error:
+        if any(problem.path == f"{DATA}.options" for problem in error.errors):
+            raise InputError(_OLD_SERVER) from error
 
 
 def _digest(text: str) -> str:

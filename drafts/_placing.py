@@ -70,7 +70,7 @@ def _put_on_node(manager: Manager, data: dict[str, Any], whole: Fields, options:
     named = {each["node_id"] for parts in lists for each in parts if each.get("node_id")}
     part, places = _part(data, whole, options), list[Place]()
     if wish.nodes or not named:
-        places = choose_nodes(manager, wish, [part])
+        places = choose_nodes(manager, wish, [part._replace(needs=part.needs | wish.features)])
     elif len(named) > 1:
         return []
     else:

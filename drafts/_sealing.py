@@ -1,5 +1,6 @@
-"""The secrets and options of an order file: reads its variables and files, and seals them to their nodes."""
+"""The secrets and options of a file: reads its variables and files, and seals them to their nodes."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -8,53 +9,125 @@ from typing import Any, NamedTuple
 import msgspec
 
 from ..errors import InputError, NotFound, Problem
-from ..rules import RegistryLogin, WorkloadOptions, node_key, read_options, unseal_options
+from ..rules import SEALABLE, File, RegistryLogin, WorkloadOptions, node_key, read_options, unseal_options
 from ..signing import seal
 from ._file import OrderFile
 from ._filling import DATA
+from ._keeping import Need
 from ._nodes import Manager
 from ._options import ReadFile, WrittenOptions, read_written_options
+from ._project_file import ProjectFile
 from ._variables import interpolate, variables_in
 
 _SECRET_FIELDS = {"containers": "secret_environment", "zdbs": "password", "kubernetes": "cluster_secret"}
 
 
 class _Secret(NamedTuple):
-    """A secret of the models that reads a variable."""
+    """A secret of the models."""
 
     path: str
+    place: tuple[str, int]  # the list of its workload, and the position there
     node_id: str
     holder: dict[str, Any]  # what has it: a workload, or its ``secret_environment``
     name: str
 
 
 class Secrets:
-    """What an order file reads from variables and local files, and its options. Mistakes are added to the file's.
+    """What a file reads from variables and local files, and its options. Mistakes are added to the file's.
 
-    ``data`` is its ``data_reservation`` with all defaults.
+    ``data`` is its ``data_reservation`` with all defaults. With ``may_keep``, what this computer lacks is no mistake
+    yet, as a reservation may have it.
 
     Attributes:
         options: those of its workloads, by their list and their position in it.
+        needs: what each of them reads, likewise.
     """
 
-    def __init__(self, file: OrderFile, data: Mapping[str, Any], variables: Mapping[str, str], read: ReadFile) -> None:
+    def __init__(
+        self,
+        file: OrderFile,
+        data: Mapping[str, Any],
+        variables: Mapping[str, str],
+        read: ReadFile,
+        *,
+        may_keep: bool = False,
+    ) -> None:
         self._file, self._data = file, data
-        self._values, self._variables = dict[str, str](), list[str]()
+        self._values, self._variables, self._files = dict[str, str](), list[str](), list[str]()
         self.options: dict[tuple[str, int], WrittenOptions] = {}
-        for secret in _secrets_in(data):
-            self._variables += variables_in(secret.holder[secret.name])
+        self.needs = defaultdict[tuple[str, int], list[Need]](list)
+        if isinstance(file, ProjectFile):
+            self._values = {each.path: each.holder[each.name] for each in _secrets_in(data)}
+            self._variables, self._files = file.project.shell_variables, file.project.files
+            self.options = file.project.options()
+            self.needs |= file.needs()
+        else:
+            self._read_secrets(variables)
+            for (kind, position), typed in file.options.items():
+                if position < len(data.get(kind, ())):
+                    self._read_options(kind, position, typed, variables, read)
+        if not may_keep:
+            file.problems += self.refusals()
+
+    def _read_secrets(self, variables: Mapping[str, str]) -> None:
+        for secret in _secrets_in(self._data):
+            written = str(secret.holder[secret.name])
+            if names := variables_in(written):
+                self._variables += names
+                need, self._values[secret.path] = _need(f"environment.{secret.name}", written, variables), ""
+                try:
+                    self._values[secret.path] = _not_empty(interpolate(written, variables))
+                except InputError as error:
+                    need = need._replace(refusal=Problem(error.message, secret.path))
+                self._add_need(secret.place, need)
+
+    def _read_options(
+        self, kind: str, position: int, typed: Mapping[str, Any], variables: Mapping[str, str], read: ReadFile
+    ) -> None:
+        path, missing = f"{DATA}.{kind}[{position}]", set[str]()
+
+        def noting(name: str) -> File:
             try:
-                self._values[secret.path] = _not_empty(interpolate(secret.holder[secret.name], variables))
+                return read(name)
             except InputError as error:
-                file.problems.append(Problem(error.message, secret.path))
-        for (kind, position), typed in file.options.items():
-            if position < len(data.get(kind, ())):
-                path = f"{DATA}.{kind}[{position}]"
-                options, problems = read_written_options(typed, path, variables, read)
-                file.problems += [*problems, *_check_secret(options, data[kind][position], path)]
-                self._variables += options.variables
-                if options.public or options.outline:
-                    self.options[kind, position] = options
+                missing.update([name] if isinstance(error.__cause__, FileNotFoundError) else [])
+                raise
+
+        options, problems = read_written_options(typed, path, variables, noting)
+        needs = [_need(name, str(typed[name]), variables) for name in SEALABLE if name in typed and name != "files"]
+        files = typed["files"] if isinstance(typed.get("files"), Mapping) else {}
+        needs += [Need(f"files.{at}", name, {}, (name,)) for at, name in files.items() if str(name) in missing]
+        for need in (each for each in needs if each.given or each.unset):
+            refusal = next((each for each in problems if each.path == f"{path}.{need.label}"), None)
+            problems = [each for each in problems if each is not refusal]
+            self._add_need((kind, position), need._replace(refusal=refusal))
+        self._file.problems += [*problems, *_check_secret(options, self._data[kind][position], path)]
+        self._variables += options.variables
+        self._files += options.files
+        if options.public or options.outline:
+            self.options[kind, position] = options
+
+    def _add_need(self, place: tuple[str, int], need: Need) -> None:
+        if need.refusal and not need.unset:  # a mistake at every computer
+            self._file.problems.append(need.refusal)
+        else:
+            self.needs[place].append(need)
+
+    def refusals(self) -> list[Problem]:
+        """Return what this computer lacks for a new reservation."""
+        return [each.refusal for needs in self.needs.values() for each in needs if each.refusal]
+
+    def open_values(self, position: int, login: RegistryLogin | None) -> dict[str, object]:
+        """Return what is sealed of a container, by the labels of `Need`."""
+        start = f"{DATA}.containers[{position}].secret_environment."
+        found: dict[str, object] = {
+            f"environment.{path.removeprefix(start)}": value
+            for path, value in self._values.items()
+            if path.startswith(start)
+        }
+        hidden = dict(self.options.get(("containers", position), WrittenOptions()).secret)
+        found |= {f"files.{path}": file for path, file in hidden.pop("files", {}).items()}
+        return found | hidden | ({"registry_login": login} if login else {})
 
     def outline(self) -> list[object]:
         """Return the options without anything secret."""
@@ -67,8 +140,7 @@ class Secrets:
 
     def remarks(self) -> Iterator[str]:
         """Yield what leaves the customer's computer, and variables that are not read although it looks so."""
-        files = [name for each in self.options.values() for name in each.files]
-        read = {"variable": dict.fromkeys(self._variables), "file": dict.fromkeys(files)}
+        read = {"variable": dict.fromkeys(self._variables), "file": dict.fromkeys(self._files)}
         if parts := [f"the {noun}{'s' * (len(names) > 1)} {', '.join(names)}" for noun, names in read.items() if names]:
             yield f"Sealed to the node, whose farmer can read them: {'; '.join(parts)}."
         for position, container in enumerate(self._data.get("containers", ())):
@@ -96,8 +168,8 @@ class Secrets:
                     problems.append(Problem("cannot be sealed, as no key of its node is known; use another", path))
                 return ""
 
-        for secret in list(_secrets_in(data)):
-            value = self._values.get(secret.path)
+        for secret in [each for each in _secrets_in(data) if each.path in self._values]:
+            value = self._values[secret.path]
             secret.holder[secret.name] = sealed(secret.node_id, value, secret.path) if value else ""
         self._file.option_owners = []
         for kind, position in sorted({*self.options, *(("containers", each) for each in logins)}):
@@ -119,10 +191,17 @@ def _secrets_in(data: Mapping[str, Any]) -> Iterator[_Secret]:
         for position, workload in enumerate(data.get(kind, ())):
             path, value = f"{DATA}.{kind}[{position}].{field}", workload[field]
             if isinstance(value, str):
-                found = [_Secret(path, workload["node_id"], workload, field)]
+                yield _Secret(path, (kind, position), workload["node_id"], workload, field)
             else:
-                found = [_Secret(f"{path}.{name}", workload["node_id"], value, name) for name in value]
-            yield from (each for each in found if variables_in(str(each.holder[each.name])))
+                yield from (
+                    _Secret(f"{path}.{each}", (kind, position), workload["node_id"], value, each) for each in value
+                )
+
+
+def _need(label: str, written: str, variables: Mapping[str, str]) -> Need:
+    names = dict.fromkeys(variables_in(written))
+    given = {name: variables[name] for name in names if name in variables}
+    return Need(label, written, given, tuple(name for name in names if name not in given))
 
 
 def _not_empty(secret: str) -> str:

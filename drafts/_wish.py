@@ -61,6 +61,8 @@ class Wish:
     network: str = "network"  # the name of the network, if one is needed
     with_access: bool = True  # whether the customer's own computer is in it, if it can reach a node
     computer: str = ""  # the public WireGuard key of that computer; empty for a new one
+    seed: bytes = field(default=b"", repr=False)  # a secret from which that new key is derived; by default it is random
+    features: frozenset[str] = frozenset()  # what the node of an order file has to offer beyond what its workloads need
 
     @property
     def has_network(self) -> bool:

@@ -1,0 +1,86 @@
+"""``workloadmanager down``: deletes the reservation of a file, after showing what goes with it."""
+
+from __future__ import annotations
+
+import typer
+
+from ..errors import NotFound, PermissionDenied, printable
+from ..words import count
+from ._changing import DryRun, Run, Yes, confirm
+from ._command import OTHERS_SIGN, command
+from ._customer import OwnKey, customer_of
+from ._entries import as_it_is, counted_signatures, sign_reservation
+from ._lazy import drafts, rules
+from ._money import after_deletion
+from ._options import present_text
+from ._order import sources_for
+from ._preview import workload_lines
+from ._reservation_running import say_warnings
+from ._session import Session
+from ._text import Look, Record, is_in, paint
+from ._up_files import FileName, Name, open_file
+
+
+@command("down", "", "compose.yaml --dry-run", "--name shop --yes")
+def down(
+    session: Session,
+    file: FileName = "",
+    *,
+    yes: Yes = False,
+    dry_run: DryRun = False,
+    key: OwnKey = "",
+    name: Name = "",
+) -> None:
+    """Delete the reservation of a file, with its volumes and their data.
+
+    It shows what goes and what becomes of the money, and asks. With --name, it needs no file. The exit status is 3 if
+    others have to sign the deletion, too.
+    """
+    if name and not file:
+        app = drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")
+    else:
+        opened = open_file(file)
+        app = opened.app(session, opened.project(may_keep=True), sources_for(opened.folder, (), drafts.Wish()), name)
+    run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, 0, {"remarks": []})
+    found = app.find(run.customer.tid)
+    if found is None:
+        raise NotFound(
+            f"{session.name_of(run.customer.tid)} has no reservation {app.name}", next_step="reservation list"
+        )
+    if found.next_action not in rules.LIVE:
+        session.said({"outcome": "deleting", "reservation_id": found.id}, f"Reservation {found.id} is being deleted.")
+        return
+    reply = as_it_is(session.manager.reservation_get, reservation_id=found.id, status=True)
+    signers = found.data_reservation.signing_request_delete.signers
+    if signers and run.customer.tid not in signers:
+        message = f"only {', '.join(map(session.name_of, signers))} can sign the deletion of reservation {found.id}"
+        raise PermissionDenied(message, next_step=f"reservation delete {found.id} --key KEY")
+    _show(run, app.name, reply)
+    if not run.ends_here(found.id):
+        confirm(session, "Delete it?", yes=yes)
+        _delete(run, found)
+
+
+def _show(run: Run, name: str, reply: Record) -> None:
+    session, data = run.session, reply.reservation.data_reservation
+    if not session.as_json:
+        heading = paint(Look.HEADING, printable(f"Delete reservation {reply.reservation.id} ({name}):"))
+        session.show(f"{heading}\n{workload_lines(data, present_text(session, reply))}")
+    if (disks := len(data.volumes) + len(data.zdbs)) and str(reply.reservation.next_action) == "deploy":
+        run.remark([f"The data of {count(disks, 'volume')} is deleted for good."])
+    say_warnings(session, reply)
+    run.remark(after_deletion(session, reply, "signers"))
+
+
+def _delete(run: Run, reservation: Record) -> None:
+    session = run.session
+    answer = sign_reservation(session.manager, reservation, "delete", *run.customer)
+    waits = answer.next_action in rules.LIVE
+    document = {"outcome": "waiting" if waits else "deleting", "reservation_id": reservation.id, **run.document}
+    if waits:
+        session.said(
+            document, f"{counted_signatures(session, answer)}; reservation {reservation.id} goes on until then."
+        )
+        session.next_step(f"reservation delete {reservation.id} --key KEY")
+        raise typer.Exit(OTHERS_SIGN)
+    session.said(document, f"Reservation {reservation.id} {is_in(answer.next_action)}.")

@@ -1,0 +1,302 @@
+"""From a Compose file or an order file to what runs: a new reservation, or the next revision of that of its name.
+
+Nothing is remembered between two runs. The file, the customer's key and the server's texts are enough.
+"""
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from types import SimpleNamespace
+from typing import Any
+
+from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
+from ..rules import LIVE, OPEN, check_name, image_form, registry_of
+from ..signing import sign
+from ..words import DAY, date
+from ._file import OrderFile, own_registry
+from ._filling import DATA, PAYING, complete
+from ._keeping import Entry, Keeper, Need, variables_set
+from ._matching import FIXED_KINDS, Matching
+from ._nodes import Manager, can_change
+from ._options import WrittenOptions
+from ._order import Finished, Sources, finish, refuse_old_server
+from ._placing import place
+from ._present import Customer, Fields, Present, Version, read_present
+from ._project_file import ProjectFile
+from ._revision import Change, ids_to_delete, json_of, propose
+from ._sealing import Secrets
+from .compose import Project, reservation_name
+
+DURATION = 30 * DAY
+_EARLIER_SERVER = "this server is an earlier version, which cannot change what runs"
+
+
+@dataclass(frozen=True)
+class NewOrder:
+    """A reservation before it is registered."""
+
+    foreseen: Any  # the reply of a dry run: the reservation, and its status if the server tells it
+    remarks: list[str]  # what the customer has to know
+    metadata: str = ""
+
+    def sign(self, manager: Manager, customer: Customer) -> int:
+        """Register exactly what was foreseen, sign it as its customer, and return its id."""
+        text = self.foreseen.reservation.json
+        fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
+        number = int(manager.reservation_register(reservation=fields).id)
+        signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
+        manager.sign_customer(reservation_id=number, signature=signature)
+        return number
+
+
+def check_order_file(text: str, source: str, now: int, sources: Sources) -> Fields:
+    """Read an order file without a server, and return its data; raise `InputError` with the mistakes of form."""
+    file = OrderFile(None, text, source, now)
+    with file.placing():
+        data: Fields = {} if file.is_signed else complete(own_registry(), file.fields, now)[DATA]
+        Secrets(file, data, sources.variables, sources.read_file)
+        InputError.raise_if_any(file.problems)
+    return data
+
+
+class App:
+    """What a file wants to run: a Compose project, or the text of an order file whose name is ``source``.
+
+    Its name is the file's, else ``name``, else that of its network, else what can be made of ``folder``.
+
+    Attributes:
+        name: that of its reservation.
+        customer_tid: who orders it; 0 if the file does not say it.
+    """
+
+    def __init__(
+        self, manager: Manager, file: Project | str, source: str, now: int, sources: Sources, name: str, folder: str
+    ) -> None:
+        self._manager, self._now, self._sources = manager, now, sources
+        self._file = OrderFile(manager, file, source, now) if isinstance(file, str) else ProjectFile(file)
+        if self._file.is_signed:
+            raise InputError(f"{source} has json, a text that is signed already", next_step="reservation register FILE")
+        with self._file.placing():
+            self._whole = complete(manager.registry, self._file.fields, now)[DATA]
+            self._secrets = Secrets(self._file, self._whole, sources.variables, sources.read_file, may_keep=True)
+        self.customer_tid = int(self._file.fields.get("customer_tid") or 0)
+        InputError.raise_if_any(check_name(name, "--name") if name else ())
+        if name and self._file.name not in ("", name):
+            raise InputError(f"{source} has the name {self._file.name}; change it there", path="--name")
+        network = next((each["name"] for each in self._whole["networks"]), "")
+        self.name = self._file.name or name or reservation_name(network) or reservation_name(folder)
+        self._is_guessed = not (self._file.name or name or reservation_name(network))
+        self._network = network or (folder if self._is_guessed else self.name)
+        self._knows_names = True
+        if not self.name:
+            raise InputError("is needed, as the file has no name, and its folder gives none", path="--name")
+
+    @property
+    def has_mistakes(self) -> bool:
+        """Whether the file cannot be ordered anew, whatever the nodes have."""
+        return bool(self._file.problems or self._secrets.refusals())
+
+    def find(self, tid: int) -> Any:  # noqa: ANN401 - an object of a generated type
+        """Return the customer's reservation of this name; one that is being deleted only if there is no other; or None.
+
+        One without a name is found by that of its network.
+
+        Raises:
+            Conflict: only its folder gave the name, and the reservation has none of its containers.
+        """
+        found = self._namesakes(tid)
+        live = [(each, status) for each, status in found if each.next_action in LIVE]
+        if not live:
+            return found[-1][0] if found else None
+        reservation, status = live[0]
+        names = {each.name.lower() for each in status.workloads if each.name and each.address}
+        count = len(self._whole["containers"])
+        own = {name.lower() for at in range(count) for name in self._file.names_of("containers", at)}
+        is_compose = isinstance(self._file, ProjectFile)
+        if self._is_guessed and not names & own and (is_compose or (names and own)):
+            message = f"reservation {reservation.id} has the name {self.name}, but none of the services of this file"
+            raise Conflict(f"{message}: give another name with --name; to mean that one, give --name {self.name}")
+        return reservation
+
+    def _namesakes(self, tid: int) -> list[tuple[Any, Any]]:
+        filters = {"customer_tid": tid, "state": list(OPEN), "status": True}
+        try:
+            reply = self._manager.reservation_list(**filters, current=True)
+        except InputError:
+            self._knows_names, reply = False, self._manager.reservation_list(**filters)
+        pairs = list(zip(reply.reservations, reply.statuses, strict=True))
+        named = [(each, status) for each, status in pairs if status.name == self.name]
+        networks = (self.name, self._network)
+        return named + [
+            (each, status)
+            for each, status in pairs
+            if not status.name and any(network.name in networks for network in each.data_reservation.networks)
+        ]
+
+    def first(self, customer: Customer, duration: int = 0) -> NewOrder:
+        """Make the reservation, after `find` found none. ``duration`` is in seconds, and wins over the file's end."""
+        file, manager, written = self._file, self._manager, dict(self._file.fields[DATA])
+        if duration or not written.get("expiration_reservation"):
+            written["expiration_reservation"] = self._now + (duration or DURATION)
+        if self._secrets.options and not self._knows_names:
+            refuse_old_server(manager, customer.tid)
+        with file.placing():
+            InputError.raise_if_any([*file.problems, *self._secrets.refusals()])
+            placed, remarks = self._place(customer, written)
+            made = finish(manager, file, self._secrets, placed, self._sources, self._now)
+            data = made.reservation[DATA]
+            InputError.raise_if_any(made.problems)
+            nodes = sorted({each["node_id"] for each in data["containers"]} - {""})
+            if not self._knows_names:
+                remarks.append(f"Warning: {_EARLIER_SERVER}. To change it, you will have to delete it, with its data.")
+            else:
+                data["name"], is_earlier_node = self.name, not self._changes_later(nodes)
+                remarks += ["Warning: its node cannot change what runs until its farmer upgrades it."] * is_earlier_node
+                self._keep(customer, made, None, only_with_options=is_earlier_node)
+            foreseen = self._foresee(customer.tid, data)
+            if foreseen.status and foreseen.status.prices and not file.has(f"{DATA}.expiration_provisioning"):
+                data["expiration_provisioning"] = min(self._now + PAYING, data["expiration_reservation"])  # to pay it
+                foreseen = self._foresee(customer.tid, data)
+        texts = (foreseen.reservation.json, json_of(data))
+        if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
+            raise Conflict("the server answers with another order than that of the file; nothing is signed")
+        return NewOrder(foreseen, [*made.remarks, *remarks], file.fields.get("metadata") or "")
+
+    def _changes_later(self, node_ids: list[str]) -> bool:
+        with suppress(NotFound):  # which the registration reports
+            return can_change(self._manager, node_ids)
+        return True
+
+    def _place(self, customer: Customer, written: Fields) -> tuple[Fields, list[str]]:
+        """Choose a node and make a network. A node that can change what runs comes first."""
+        wish = replace(self._sources.wish, network=self.name, seed=customer.seed)
+        about = self._manager, customer.tid, written, self._whole, self._secrets.options
+        try:
+            draft = place(*about, replace(wish, features=frozenset({"change"})))
+        except Unavailable:
+            draft = place(*about, wish)
+        return draft.data, draft.remarks
+
+    def _foresee(self, tid: int, data: Fields) -> Any:  # noqa: ANN401 - as above
+        fields = {
+            "customer_tid": tid,
+            DATA: {name: value for name, value in data.items() if value or name != "options"},
+        }
+        try:
+            return self._manager.reservation_register(reservation=fields, dry_run=True, status=True)
+        except InputError as error:
+            if all(each.path != "status" for each in error.problems):  # which earlier servers do not know
+                raise
+        return SimpleNamespace(
+            reservation=self._manager.reservation_register(reservation=fields, dry_run=True), status=None
+        )
+
+    def revise(
+        self, customer: Customer, reservation_id: int, *, delete_data: Iterable[str] = (), pull: bool = False
+    ) -> Change:
+        """Make the revision after which a reservation is as the file says. What the file does not say stays.
+
+        ``delete_data`` names the volumes that go; ``pull`` looks up the tags of all images again.
+        """
+        manager, file = self._manager, self._file
+        if not self._knows_names:
+            message = (
+                f"reservation {reservation_id} is {self.name}, and {_EARLIER_SERVER}: ask its operator to upgrade it"
+            )
+            raise Unavailable(f"{message}, or delete the reservation and its data with down, and order it again")
+        present = read_present(manager, reservation_id, customer)
+        if not present.reply.reservation.customer_signature:  # so anybody may have written it
+            message = f"reservation {reservation_id} is {self.name}, and you have not signed it; check it, then sign it"
+            raise Conflict(f"{message}, or take it back with down", next_step=f"reservation get {reservation_id}")
+        with file.placing():
+            InputError.raise_if_any(file.problems)
+            matching = Matching(manager, file, self._whole, present)
+            InputError.raise_if_any([*matching.problems, *self._lacking_images(matching)])
+            needs = self._logins(matching)
+            known = {each.fields["flist"] for each in present.counting.of("containers").values()}
+            asks = self._sources.asks_registries and any(
+                each["flist"] not in known for each in matching.data["containers"]
+            )
+            sources = replace(self._sources, asks_registries=asks)
+            made = finish(manager, file, self._secrets, matching.data, sources, self._now, taken=present.addresses)
+            InputError.raise_if_any(made.problems)
+            data = made.reservation[DATA] | {kind: present.counting.data[kind] for kind in FIXED_KINDS}
+            kept = self._keep(customer, made, present, more=needs)
+            data["options"] = made.reservation[DATA]["options"]
+            self._count(data, matching, present, pull=pull)
+            staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
+            change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
+        remarks = [*(made.remarks if change.text else ()), *self._remarks(present, kept), *change.remarks]
+        return replace(change, remarks=remarks)
+
+    def _lacking_images(self, matching: Matching) -> Iterator[Problem]:
+        for at, container in enumerate(matching.data["containers"]):
+            needs = () if container.get("flist") else self._secrets.needs["containers", at]
+            yield from (each.refusal for each in needs if each.label == "image" and each.refusal)
+
+    def _logins(self, matching: Matching) -> dict[int, list[Need]]:
+        """Let containers that have a login keep one. Return those for which this computer has none."""
+        needs, logins = {}, self._sources.logins
+        for (kind, at), old in matching.pairs.items():
+            image = matching.data[kind][at].get("flist", "")
+            if "registry_login" in old.digests and registry_of(image) == registry_of(old.fields["flist"]):
+                own = self._secrets.options.setdefault((kind, at), WrittenOptions())
+                is_written = any(each.label == "registry_login" for each in self._secrets.needs[kind, at])
+                if own.outline.get("registry_login") is not False and not is_written:
+                    own.sends_login = bool(registry_of(image) in logins.given or logins.stored(image))
+                    lacking = f"your login at {registry_of(image)}"
+                    needs[at] = [] if own.sends_login else [Need("registry_login", lacking, {}, (lacking,))]
+        return needs
+
+    def _keep(
+        self,
+        customer: Customer,
+        made: Finished,
+        present: Present | None,
+        *,
+        more: dict[int, list[Need]] | None = None,
+        only_with_options: bool = False,
+    ) -> list[str]:
+        """Add the digests of secrets, and reuse what is sealed. Return what this computer lacks, and stays."""
+        data, kept, problems = made.reservation[DATA], list[str](), list[Problem]()
+        were_set = variables_set([each.options for each in present.latest("containers").values()] if present else ())
+        listed = {each.get("workload_id"): each for each in data.get("options", ())}
+        for at, container in enumerate(data["containers"]):
+            number = container["workload_id"]
+            if number in listed or not only_with_options:
+                new = Entry(container, listed.setdefault(number, {"workload_id": number}))
+                earlier = present.versions_of(number) if present else []
+                keeper = Keeper(customer.key, new, earlier, f"{DATA}.containers[{at}]")
+                needs = [*self._secrets.needs["containers", at], *(more or {}).get(at, ())]
+                keeper.keep(self._secrets.open_values(at, made.logins.get(at)), needs, were_set)
+                kept, problems = kept + keeper.kept, problems + keeper.problems
+        InputError.raise_if_any(problems)
+        data["options"] = [each for each in listed.values() if present or len(each) > 1]
+        return list(dict.fromkeys(kept))
+
+    def _count(self, data: Fields, matching: Matching, present: Present, *, pull: bool) -> None:
+        """Carry over the options that no file has. A container that failed gets a new attempt, unless it changes."""
+        listed, counting = {each["workload_id"]: each for each in data["options"]}, present.counting.of("containers")
+        for at, container in enumerate(data["containers"]):
+            if (latest := matching.pairs.get(("containers", at))) is None:
+                continue
+            options, old = listed[number := container["workload_id"]], counting.get(container["workload_id"], latest)
+            kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
+            if not self._file.states("containers", at, "cpu"):
+                options.pop("millicores", None)
+                kept["millicores"] = latest.options.get("millicores")
+            if pull and number in counting and image_form(container["flist"]) == "docker":
+                kept["pull"] = old.options.get("pull", 0) + 1
+            options |= {name: value for name, value in kept.items() if value}
+            if number in present.unsuccessful() and Entry(container, options).orders() == old.orders():
+                options["attempt"] = options.get("attempt", 0) + 1
+
+    def _remarks(self, present: Present, kept: list[str]) -> Iterator[str]:
+        if kept:
+            yield f"This computer lacks {', '.join(kept)}: the reservation keeps what it has."
+        end, first = (
+            self._file.fields[DATA].get("expiration_reservation"),
+            present.counting.data["expiration_reservation"],
+        )
+        if isinstance(end, int) and end not in (first, present.reply.status.ends):
+            yield f"It runs until {date(present.reply.status.ends)}: only reservation extend moves its end."

@@ -1,0 +1,146 @@
+"""Finds the workloads of a file in a reservation, and gives them what stays: ids, nodes, addresses and sizes."""
+
+from collections.abc import Callable, Iterator
+from copy import deepcopy
+from itertools import count
+from typing import Any
+
+from ..errors import Problem
+from ..rules import Room
+from ._file import MOMENTS, OrderFile
+from ._filling import DATA, KINDS
+from ._keeping import Entry
+from ._nodes import Manager, place_on
+from ._present import Fields, Present
+from ._wish import Part
+
+FIXED_KINDS = ("zdbs", "kubernetes")
+_NOUNS = {"containers": "container", "volumes": "volume"}
+
+
+class Matching:
+    """The data of a file for a reservation. ``whole`` is the same data as it would be on the first day.
+
+    Containers are matched by name, else by address or a written id; volumes by name, else by a written id. What has
+    none of these is matched only if there is no other choice. Positions never count.
+
+    Attributes:
+        data: the fields of the file, with those that stay; without 0-dbs and kubernetes machines, which never change.
+        pairs: the workloads of the reservation, by the list and the position that they have in the file.
+        problems: what cannot be matched.
+    """
+
+    def __init__(self, manager: Manager, file: OrderFile, whole: Fields, present: Present) -> None:
+        self._manager, self._file, self._present = manager, file, present
+        self.data: Fields = deepcopy(file.fields[DATA])
+        self.pairs, self.problems = dict[tuple[str, int], Entry](), list[Problem]()
+        for kind in _NOUNS:
+            self.data[kind] = self.data.get(kind) or []
+            self._match(kind)
+        self._number(whole)
+        for kind in _NOUNS:
+            for position, workload in enumerate(self.data[kind]):
+                if old := self.pairs.get((kind, position)):
+                    self._carry_over(kind, position, workload, old.fields)
+                else:
+                    self._place(kind, workload)
+        self._keep_the_rest(whole)
+
+    def _match(self, kind: str) -> None:
+        written, left = self.data[kind], self._present.latest(kind)
+        names = [[name.lower() for name in self._file.names_of(kind, at)] for at in range(len(written))]
+
+        def is_anonymous(at: int) -> bool:
+            return not (names[at] or written[at].get("workload_id") or _addresses(written[at]))
+
+        def by(is_same: Callable[[int, Entry], object]) -> None:
+            """Pair those that only fit each other."""
+            unmatched = [at for at in range(len(written)) if (kind, at) not in self.pairs]
+            fitting = {at: [number for number, old in left.items() if is_same(at, old)] for at in unmatched}
+            for at, numbers in fitting.items():
+                if len(numbers) == 1 and sum(numbers[0] in each for each in fitting.values()) == 1:
+                    self.pairs[kind, at] = left.pop(numbers[0])
+
+        by(lambda at, old: _name(old) in names[at][:1])
+        by(lambda at, old: _name(old) in names[at])
+        by(lambda at, old: _addresses(written[at]) & _addresses(old.fields))
+        by(lambda at, old: written[at].get("workload_id") == old.fields["workload_id"])
+        by(lambda at, old: is_anonymous(at) and not _name(old) and written[at].get("flist") == old.fields.get("flist"))
+        by(lambda at, old: is_anonymous(at) and not _name(old))
+        ids = " or ".join(str(number) for number, old in left.items() if not _name(old))
+        for at in range(len(written)):
+            if ids and is_anonymous(at) and (kind, at) not in self.pairs:
+                message = (
+                    f"has no name, so it is not clear which {_NOUNS[kind]} of reservation {self._present.id} it is"
+                )
+                self.problems.append(Problem(f"{message}; give it its workload_id, {ids}", f"{DATA}.{kind}[{at}]"))
+
+    def _number(self, whole: Fields) -> None:
+        """Give each workload its id, and let mounts follow. A new one keeps a written id if that was never used."""
+        places = [(kind, at) for kind in _NOUNS for at in range(len(self.data[kind]))]
+        ids = {place: old.fields["workload_id"] for place, old in self.pairs.items()}
+        for kind, at in places:
+            written = self.data[kind][at].get("workload_id") or 0
+            if written > self._present.last_id and written not in ids.values():
+                ids.setdefault((kind, at), written)
+        free = (each for each in count(self._present.last_id + 1) if each not in ids.values())
+        for kind, at in places:
+            self.data[kind][at]["workload_id"] = ids.get((kind, at)) or next(free)
+        moved = zip(whole["volumes"], self.data["volumes"], strict=True)
+        volumes = {f"-{before['workload_id']}": f"-{now['workload_id']}" for before, now in moved}
+        for mount in (each for container in self.data["containers"] for each in container.get("volumes") or ()):
+            if mount.get("volume_id") in volumes:
+                mount["volume_id"] = volumes[mount["volume_id"]]
+
+    def _carry_over(self, kind: str, position: int, workload: Fields, old: Fields) -> None:
+        _fill(workload, old, "node_id", "farmer_tid", *(["type"] if kind == "volumes" else ["flist"]))
+        sizes = workload
+        if kind == "containers":
+            sizes = workload["capacity"] = workload.get("capacity") or {}
+            _fill(workload, old, "network_connection")
+            for connection, before in zip(workload["network_connection"], old["network_connection"], strict=False):
+                _fill(connection, before, "network_id", "ipaddress")
+        for field in ("size",) if kind == "volumes" else ("cpu", "memory"):
+            if not self._file.states(kind, position, field):
+                sizes[field] = old.get("capacity", old)[field]
+
+    def _place(self, kind: str, workload: Fields) -> None:
+        """Put a new workload on the node of the reservation. If it has several, the server asks for one."""
+        nodes = {each.node_id for each in self._present.reply.status.workloads}
+        if not workload.get("node_id") and len(nodes) == 1:
+            workload["node_id"] = min(nodes)
+        if kind == "volumes" and workload.get("type") is None and workload.get("node_id") in nodes:
+            part = Part(Room(), frozenset(), disks=(workload.get("size") or 1,))
+            (workload["type"],) = place_on(self._manager, workload["node_id"], part).types
+
+    def _keep_the_rest(self, whole: Fields) -> None:
+        old, data = self._present.counting.data, self.data
+        for kind in FIXED_KINDS:
+            if sorted(_sizes(whole, kind)) != sorted(_sizes(old, kind)):
+                message = f"cannot change; reservation {self._present.id} keeps the {len(old[kind])} that it has"
+                self.problems.append(Problem(message, f"{DATA}.{kind}"))
+            data.pop(kind, None)
+        _fill(data, old, "networks", *(name for name in old if name not in KINDS))
+        ids = {each["name"]: each["workload_id"] for each in old["networks"]}
+        for position, network in enumerate(data["networks"]):
+            network["workload_id"] = ids.get(network.get("name"))
+            if not network["workload_id"]:
+                message = f"cannot be added; reservation {self._present.id} has {', '.join(ids) or 'none'}"
+                self.problems.append(Problem(message, f"{DATA}.networks[{position}]"))
+        data |= {name: old[name] for name in MOMENTS}
+
+
+def _fill(fields: Fields, old: Fields, *names: str) -> None:
+    fields |= {name: deepcopy(old[name]) for name in names if fields.get(name) in (None, "", [])}
+
+
+def _name(workload: Entry) -> str:
+    return str(workload.options.get("name", "")).lower()
+
+
+def _addresses(workload: Fields) -> set[str]:
+    return {str(each["ipaddress"]) for each in workload.get("network_connection") or () if each.get("ipaddress")}
+
+
+def _sizes(data: Fields, kind: str) -> Iterator[Any]:
+    return (each["size"] for each in data[kind])

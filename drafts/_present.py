@@ -1,0 +1,140 @@
+"""What a reservation is now: the text that counts, the one that waits, and what the next one has to respect."""
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, NamedTuple, Self
+
+import msgspec
+
+from ..rules import OPEN, digest_of, is_name, members_of, options_of, parse_gwid
+from ..schema import to_dict
+from ..signing import Key, verify
+from ._file import DATA_MODEL
+from ._filling import KINDS
+from ._keeping import Entry
+from ._nodes import Manager
+
+Fields = dict[str, Any]
+
+
+class Customer(NamedTuple):
+    """Who orders and signs."""
+
+    tid: int
+    key: Key
+
+    @property
+    def seed(self) -> bytes:
+        """The secret from which the WireGuard key of her computers is derived."""
+        return bytes.fromhex(self.key.seed_hex())
+
+
+def data_in(manager: Manager, text: str) -> Any:  # noqa: ANN401 - an object of a generated type
+    """Return the ``data_reservation`` in a signed text."""
+    model = manager.registry.get(DATA_MODEL)
+    return model.convert(json.loads(text), unknown="ignore", relative_dates=False, parsed=True)
+
+
+@dataclass(frozen=True)
+class Version:
+    """A signed text, as plain data with all defaults."""
+
+    number: int
+    text: str
+    data: Fields  # the fields of the model
+    options: dict[int, Fields]  # by workload id
+    name: str = ""
+    delete_data: tuple[int, ...] = ()
+
+    @classmethod
+    def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
+        """Parse a text."""
+        signed = json.loads(text)
+        options = {each.workload_id: msgspec.to_builtins(each) for each in options_of(text)}
+        name, deleted = signed.get("name"), signed.get("delete_data") if "revision" in signed else None
+        return cls(
+            number, text, to_dict(data_in(manager, text)), options, name if is_name(name) else "", tuple(deleted or ())
+        )
+
+    def of(self, kind: str) -> dict[int, Entry]:
+        """Return the workloads of a list, each with its options, by id."""
+        workloads = {each["workload_id"]: each for each in self.data[kind]}
+        return {number: Entry(each, self.options.get(number, {})) for number, each in workloads.items()}
+
+    def orders(self) -> dict[int, object]:
+        """Return what it orders by workload id, and its other fields under 0, for comparing it with another one."""
+        found: dict[int, object] = {0: {name: value for name, value in self.data.items() if name not in KINDS}}
+        return found | {number: each.orders() for kind in KINDS for number, each in self.of(kind).items()}
+
+
+@dataclass(frozen=True)
+class Present:
+    """A reservation, as far as the next revision depends on it."""
+
+    reply: Any  # of `reservation_get`, with the status and the present data
+    counting: Version
+    waiting: Version | None
+    next: int  # the number of the next revision
+    base: str
+    last_id: int
+    addresses: frozenset[tuple[str, str]]  # those in use, each after its network: also by what is being deleted
+    is_own: bool  # whether the texts are signed with the customer's key
+
+    @property
+    def id(self) -> int:
+        """The id of the reservation."""
+        return int(self.reply.reservation.id)
+
+    @property
+    def runs(self) -> bool:
+        """Whether it is in deploy, the only state in which it can change."""
+        return str(self.reply.reservation.next_action) == "deploy"
+
+    def latest(self, kind: str) -> dict[int, Entry]:
+        """Return the workloads of a list by id, as the revision that waits has them, or else the one that counts."""
+        return self.counting.of(kind) | (self.waiting.of(kind) if self.waiting else {})
+
+    def versions_of(self, number: int) -> list[Entry]:
+        """Return the versions of a container, the latest first."""
+        lists = (each.of("containers") for each in (self.waiting, self.counting) if each)
+        return [each[number] for each in lists if number in each]
+
+    def unsuccessful(self) -> set[int]:
+        """Return the ids of the workloads that failed, or went back to an earlier version."""
+        statuses = (each for each in self.reply.status.workloads if each.status == "error" or each.reverted)
+        return {parse_gwid(each.workload_id).workload_id for each in statuses}
+
+
+def read_present(manager: Manager, reservation_id: int, customer: Customer) -> Present:
+    """Read a reservation of a customer."""
+    while True:  # until no revision came between the calls
+        reply = manager.reservation_get(reservation_id=reservation_id, status=True, current=True)
+        history = manager.reservation_revisions(reservation_id=reservation_id, current=True)
+        if history.current == reply.status.revision and reply.status.waiting in (0, history.next - 1):
+            break
+    revisions = [*history.revisions]
+    if reply.status.waiting:
+        revisions += manager.reservation_revisions(reservation_id=reservation_id, number=reply.status.waiting).revisions
+    counting, *waiting = (Version.read(manager, each.json, each.number) for each in revisions)
+    addresses = frozenset(_addresses(manager, reply, counting))
+    is_own = all(is_signed_by(customer, reservation_id, each) for each in revisions if each.signature)
+    numbers = history.next, digest_of(revisions[0].json), history.last_id
+    return Present(reply, counting, next(iter(waiting), None), *numbers, addresses, is_own)
+
+
+def is_signed_by(customer: Customer, reservation_id: int, revision: Any) -> bool:  # noqa: ANN401 - a generated type
+    """Tell whether the text of a revision, which the server sent, has the signature of a customer's key."""
+    purpose, number = ("change", revision.number) if revision.number > 1 else ("customer", 0)
+    about = {"json": revision.json, "reservation_id": reservation_id, "tid": customer.tid, "number": number}
+    return bool(verify(customer.key, revision.signature, purpose=purpose, **about))
+
+
+def _addresses(manager: Manager, reply: Any, counting: Version) -> Iterator[tuple[str, str]]:  # noqa: ANN401 - as above
+    tid = reply.reservation.customer_tid
+    for each in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
+        yield from ((member.network_id, member.ipaddress) for member in members_of(each.data_reservation))
+    connections = (each for container in counting.data["containers"] for each in container["network_connection"])
+    networks = {each["network_id"] for each in connections} | {each["name"] for each in counting.data["networks"]}
+    pending = (each.address for each in reply.status.workloads if each.status == "pending" and each.address)
+    yield from ((network, address) for address in pending for network in networks)

@@ -1,0 +1,153 @@
+"""Writes the next revision of a reservation, and asks the server what it would do (``docs/changing.md``)."""
+
+import json
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import msgspec
+
+from ..errors import Conflict, InputError, Problem, printable
+from ..rules import format_gwid
+from ..schema import near_miss
+from ..signing import sign
+from ._keeping import Entry
+from ._nodes import Manager
+from ._present import Customer, Fields, Present, Version
+
+DELETE_DATA = "--delete-data"
+NOT_OWN = (
+    "Warning: the text that the server has of this reservation is not signed with this key. Unless you replaced your "
+    "key, check what stays of it before you sign: workloadmanager reservation get {}"
+)
+
+
+@dataclass(frozen=True)
+class Change:
+    """The next revision of a reservation, before it is signed."""
+
+    present: Present
+    text: str = ""  # empty if nothing differs
+    foreseen: Any = None  # the reply of a dry run, with the plan, the prices and the signers
+    remarks: list[str] = field(default_factory=list)  # what the customer has to know
+    postponed: list[str] = field(default_factory=list)  # the volumes that only a further revision can delete
+
+    @property
+    def awaited(self) -> tuple[int, str]:
+        """The number and the text of the revision that others may have to sign after it; 0 for none."""
+        waiting = self.present.waiting if self.present.is_own else None
+        return (self.present.next, self.text) if self.text else (waiting.number, waiting.text) if waiting else (0, "")
+
+    def sign(self, manager: Manager, customer: Customer) -> Any:  # noqa: ANN401 - an object of a generated type
+        """Sign it as its customer, send it, and return the reply."""
+        about: Fields = {"json": self.text, "reservation_id": self.present.id}
+        signature = sign(customer.key, "change", tid=customer.tid, number=self.present.next, **about)
+        return manager.reservation_change(**about, signature=signature)
+
+
+def label_of(present: Present, number: int) -> str:
+    """Return a workload as people name it: ``7-2 (db)``."""
+    name = present.counting.options.get(number, {}).get("name")
+    return format_gwid(present.id, number) + (f" ({name})" if name else "")
+
+
+def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[int]) -> set[int]:
+    """Return the ids of the containers and volumes that people name as ``7-2``, ``2``, ``7/db`` or ``db``."""
+    workloads, known, names = present.counting.of("containers") | present.counting.of("volumes"), {}, []
+    for number, each in workloads.items():
+        name = each.options.get("name", "").lower()
+        names += [name or format_gwid(present.id, number)] * (number not in staying)
+        forms = (str(number), format_gwid(present.id, number), f"{present.id}/{number}", name, f"{present.id}/{name}")
+        known |= dict.fromkeys(forms if name else forms[:3], number)
+    ids = set()
+    for text in texts:
+        if (found := known.get(text.strip().lower())) is None:
+            advice = near_miss(text, names) or (f"; these can go: {', '.join(names)}" if names else "")
+            raise InputError(f'reservation {present.id} has no volume "{printable(text)}"{advice}', path=DELETE_DATA)
+        if found in staying:
+            raise InputError(f"{label_of(present, found)} is still in use; take it out of the file", path=DELETE_DATA)
+        ids.add(found)
+    return ids
+
+
+def propose(manager: Manager, present: Present, data: Fields, deleted: Collection[int], now: int) -> Change:
+    """Make the revision with some data, whose ``options`` are a list. Volumes that it lacks stay, unless deleted.
+
+    A volume that a container may still mount stays for now, too.
+    """
+    own = {each["workload_id"] for each in data["volumes"]}
+    lacking = {number: each for number, each in present.counting.of("volumes").items() if number not in own}
+    if present.waiting:
+        asked = {*deleted, *present.waiting.delete_data}
+        if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
+            return Change(present)
+    remarks = [*_kept(present, lacking.keys() - deleted), *[NOT_OWN.format(present.id)] * (not present.is_own)]
+    try:
+        return _foresee(manager, present, _text(present, data, lacking, deleted, now), remarks)
+    except InputError as error:
+        later = sorted(lacking.keys() & deleted)
+        if not later or any(each.path != DELETE_DATA for each in error.problems):
+            raise
+    change = _foresee(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
+    return replace(change, postponed=[label_of(present, number) for number in later])
+
+
+def _kept(present: Present, numbers: Iterable[int]) -> Iterator[str]:
+    for number in sorted(numbers):
+        fields, options = present.counting.of("volumes")[number]
+        name = options.get("name") or format_gwid(present.id, number)
+        use = "" if options.get("name") else f"; to use it, give a volume workload_id: {number}"
+        yield (
+            f"Volume {label_of(present, number)} is not used any more. It stays with its data, and its "
+            f"{fields['size']} GiB stay reserved, until you give {DELETE_DATA} {name}{use}."
+        )
+
+
+def _text(present: Present, data: Fields, lacking: dict[int, Entry], deleted: Collection[int], now: int) -> Fields:
+    kept = [each for number, each in lacking.items() if number not in deleted]
+    there = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
+    options = [each for each in (*data.get("options", ()), *(each.options for each in kept)) if len(each) > 1]
+    more = {"options": options, "name": present.counting.name, "delete_data": sorted({*deleted} - there)}
+    return {
+        **{name: value for name, value in data.items() if name != "options"},
+        "volumes": [*data["volumes"], *(each.fields for each in kept)],
+        **{name: value for name, value in more.items() if value},
+        "revision": present.next,
+        "base": present.base,
+        "issued": now,
+    }
+
+
+def json_of(text: Fields) -> str:
+    """Return plain data with options as a text."""
+    return json.dumps(msgspec.to_builtins(text))
+
+
+def _version(manager: Manager, text: Fields) -> Version:
+    return Version.read(manager, json_of(text))
+
+
+def _foresee(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
+    """Try a text without a signature, which the server could otherwise use before the customer has agreed."""
+    if not present.waiting and _version(manager, text).orders() == present.counting.orders():
+        return Change(present, remarks=remarks)
+    if not present.runs:
+        message = f"reservation {present.id} differs from the file, and can only change once it runs"
+        error = Conflict(f"{message}: it {present.reply.status.summary}", next_step=f"reservation get {present.id}")
+        error.add_note("To order the file as it is now, take that reservation back with down, and run up again.")
+        raise error
+    try:
+        foreseen = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
+    except InputError as error:
+        raise InputError.of(map(_for_people, error.problems)) from error
+    prices = [
+        {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
+        for each in foreseen.prices
+        if each.amount
+    ]
+    return Change(present, json_of(text | ({"prices": prices} if prices else {})), foreseen, remarks)
+
+
+def _for_people(problem: Problem) -> Problem:
+    """Name the option instead of its field in the text."""
+    return replace(problem, path=DELETE_DATA) if problem.path == "json.delete_data" else problem

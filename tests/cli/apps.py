@@ -1,0 +1,125 @@
+"""A server with a node that carries out changes, and the folder of a project that alice runs there with `up`."""
+
+import json
+import shlex
+import threading
+from contextlib import contextmanager
+
+import workloadmanager
+from workloadmanager.client import NodeAgent
+from workloadmanager.rules import options_in, unseal_options
+from workloadmanager.server import Gedis
+from workloadmanager.signing import unseal
+
+from .conftest import NAMES, NODE, SECRET, TIDS, ask_at
+
+COMPOSE = """\
+services:
+  web:
+    image: nginx:1.27
+  db:
+    image: postgres:15
+    environment:
+      PASSWORD: ${PASSWORD:?}
+    volumes: [data:/data]
+volumes:
+  data:
+"""
+
+
+class Shop:
+    """The project. Its node fails to run images with `broken` in their name, and keeps a list of what it did."""
+
+    def __init__(self, manager, cli, folder):
+        self.manager, self.cli, self.folder, self.did, self.runs, self.digests = manager, cli, folder, [], {}, {}
+        self.is_on = True
+        for name, tid in TIDS.items():
+            manager.phonebook.add(name=name, public_key=NAMES[name].public_key, tid=tid)
+        manager.directory.add_farm(name="green", farmer_tid=TIDS["alice"])
+        manager.directory.add_node(node_id=NODE.node_id, farm_id=1, name="north")
+        total = {"cru": 4, "mru": 8, "sru": 100}
+        manager.nodes_add(
+            node={"node_id": NODE.node_id, "farm_id": 1, "address": "192.0.2.7", "total_resources": total}
+        )
+        self.offer("options", "change")
+        self.write(COMPOSE)
+
+    def offer(self, *features):
+        kinds = ["container", "volume", "network", "zdb"]
+        self.manager.nodes_offer(node_id=NODE.node_id, kinds=kinds, images=["docker"], features=list(features))
+
+    def sell(self):
+        """Let the farm belong to somebody else, who asks 1 EUR for a GiB of disk for 30 days."""
+        prices = [{"currency": "EUR", "sru": 1}]
+        self.manager.farms_edit(farm_id=1, resource_prices=prices, wallet_addresses=["BE68"])
+        self.run("farm edit green --farmer farmer")
+
+    def write(self, text, name="compose.yaml"):
+        (self.folder / name).write_text(text, encoding="utf-8")
+
+    def edit(self, old, new, name="compose.yaml"):
+        text = (self.folder / name).read_text(encoding="utf-8")
+        assert old in text
+        self.write(text.replace(old, new), name)
+
+    def run(self, line, status=0):
+        finished = self.cli(*shlex.split(line))
+        assert finished.status == status, finished.out + finished.err
+        return finished
+
+    def up(self, options="", status=0):
+        self.did.clear()
+        return self.run(f"up --yes --key alice --timeout 20 {options}", status)
+
+    def status(self, number=1):
+        return self.manager.reservation_get(reservation_id=number, status=True).status
+
+    def text(self):
+        """The text that counts."""
+        return json.loads(self.manager.reservation_revisions(reservation_id=1, current=True).revisions[0].json)
+
+    def variables(self, name):
+        """The environment of a container, as its node reads it."""
+        content = self.runs[name]
+        return content["environment"] | {key: unseal(NODE, box) for key, box in content["secret_environment"].items()}
+
+    def options(self, name):
+        return unseal_options(options_in(self.runs[name]), lambda box: unseal(NODE, box))
+
+    def _deploy(self, workload, verb="runs"):
+        name, image = options_in(workload.content).name or workload.workload_id, workload.content.get("flist", "")
+        if "broken" in image:
+            raise RuntimeError("it ended with code 1")
+        self.did.append(f"{verb} {name}")
+        self.runs[name] = workload.content
+        return {"image_digest": self.digests[image]} if image in self.digests else None
+
+    def _delete(self, workload):
+        self.did.append(f"deletes {options_in(workload.content).name or workload.workload_id}")
+
+    def work(self, stop):
+        hooks = {"deploy": self._deploy, "delete": self._delete, "change": lambda _, new: self._deploy(new, "changes")}
+        with NodeAgent(self.manager, key=NODE, **hooks) as agent:
+            while not stop.wait(0.02):
+                if self.is_on:
+                    agent.run_once()
+
+
+@contextmanager
+def shop_in(folder, cli, monkeypatch):
+    """Work in the folder of a project, while its node polls."""
+    (folder / "shop").mkdir()
+    monkeypatch.chdir(folder / "shop")
+    monkeypatch.setenv("PASSWORD", "open sesame")
+    monkeypatch.setattr("workloadmanager.cli._reservation_running.QUICKLY", 0.02)
+    gedis, stop = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET}), threading.Event()
+    with workloadmanager.start(":memory:", gedis=gedis, packages=None) as manager:
+        ask_at(manager.addresses[0], monkeypatch)
+        shop = Shop(manager, cli, folder / "shop")
+        node = threading.Thread(target=shop.work, args=(stop,))
+        node.start()
+        try:
+            yield shop
+        finally:
+            stop.set()
+            node.join()
