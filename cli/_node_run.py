@@ -54,6 +54,7 @@ ROOT = "The root file system of each container; by default 2GiB."
 IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
 REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
 NEW_KEY = "The new key, as the customer told it; then nothing is asked. By default the one that the node has refused."
+TRIAL = "How long a changed container has to run before its earlier version is given up."
 ZDB = "Offer 0-db, with this image."
 
 
@@ -115,6 +116,7 @@ def run(
     allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None,
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = "",
     nameserver: Annotated[str, Option(metavar="ADDRESS", help="The name server of containers.")] = "",
+    trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10,
     folder: NodeFolder = NODE_FOLDER,
     every: Every = 5,
     once: Annotated[bool, Option("--once", help="Poll once, wait until all is done, and exit.")] = False,
@@ -132,7 +134,8 @@ def run(
     root, images = _gibibytes(root_size, "--root-size"), _gibibytes(image_space, "--image-space")
     registries, folder = tuple(map(_registry, allow_registry or ())), _folder(folder)
     root = root or default_root_size(folder)
-    options = Options(folder, root, zdb_image, _resolver(nameserver), _range(public_ip6), images, registries)
+    resolver, public = _resolver(nameserver), _range(public_ip6)
+    options = Options(folder, root, zdb_image, resolver, public, images, registries, trial_time)
     offered = _offered(options, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
     key = _key_in(options.folder)
     session.with_resource(server.logging_to())

@@ -5,6 +5,7 @@ import os
 import posixpath
 import re
 import shlex
+import threading
 from collections.abc import Iterator, Mapping
 from ipaddress import ip_address
 from pathlib import Path
@@ -18,6 +19,8 @@ _SHARES_PER_CORE = 1024
 _DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _SYSCTLS = ("net.ipv4.ip_unprivileged_port_start=0", f"net.ipv4.ping_group_range=0 {UIDS_PER_CUSTOMER - 1}")
 """As under Docker, any user can bind port 80 and ping."""
+_HOSTS = "/etc/hosts"
+_WRITING_HOSTS = threading.Lock()  # a start must not write the names of a moment ago over the present ones
 
 
 def normal_path(path: str) -> str:
@@ -26,14 +29,19 @@ def normal_path(path: str) -> str:
 
 def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
     """Yield the arguments that limit what a container can use, and what it can do."""
-    room, users = container_room(workload.spec["capacity"]), f"0:{workload.uid_base}:{UIDS_PER_CUSTOMER}"
+    room = container_room(workload.spec["capacity"])
     # It may use its whole cores while the machine has time. When that is short, the shares count.
     shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or room.cpu)
     yield from ("--cpus", room.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)
     yield from ("--memory", f"{room.memory}m", "--memory-swap", f"{room.memory}m")
-    yield from ("--uidmap", users, "--gidmap", users, "--network", "none")
+    yield from isolation_arguments(workload)
     for sysctl in _SYSCTLS:
         yield from ("--sysctl", sysctl)
+
+
+def isolation_arguments(workload: LocalWorkload) -> tuple[str, ...]:
+    users = f"0:{workload.uid_base}:{UIDS_PER_CUSTOMER}"
+    return "--uidmap", users, "--gidmap", users, "--network", "none"
 
 
 def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> Iterator[object]:
@@ -90,7 +98,7 @@ def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -
     podman would keep some in /run, where a container could make them grow without a limit.
     """
     texts = {
-        "/etc/hosts": _hosts(workload),
+        _HOSTS: _hosts(workload),
         "/etc/hostname": f"{workload.hostname}\n",
         "/etc/resolv.conf": f"nameserver {HOST_GATEWAY}\n",
         "/run/.containerenv": "",
@@ -100,11 +108,29 @@ def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -
     sources = {}
     for number, (path, file) in enumerate(files.items()):
         source = sources[path] = disk / f"file-{number}"
-        if not source.exists() or source.stat().st_size != len(file.content) or source.read_bytes() != file.content:
-            source.write_bytes(file.content)
+        _write(source, file.content)
         os.chown(source, workload.uid_base, workload.uid_base)
         source.chmod(file.mode & 0o777)
+    for stale in {*disk.glob("file-*")} - {*sources.values()}:  # of another version
+        stale.unlink()
+    write_hosts(workload, options, disk)
     return sources
+
+
+def write_hosts(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> None:
+    """Give a container the present names of its neighbours, also while it runs, unless the file is one of its own."""
+    with _WRITING_HOSTS:
+        if (source := disk / "file-0").exists() and _HOSTS not in map(normal_path, options.files):
+            _write(source, _hosts(workload).encode())
+
+
+def _write(path: Path, content: bytes) -> None:
+    """Write in place, as a container keeps the file that was mounted. It is never empty meanwhile."""
+    path.touch()
+    if path.stat().st_size != len(content) or path.read_bytes() != content:
+        with path.open("r+b") as file:
+            file.write(content)
+            file.truncate()
 
 
 def _hosts(workload: LocalWorkload) -> str:

@@ -55,9 +55,16 @@ class Dependencies:
             found[normal_path(mount["mountpoint"])] = self._wait_for(task, find, missing_volume(mount["volume_id"]))
         return found
 
-    def wait_for_containers(self, task: Task) -> None:
-        """Wait for the containers of ``depends_on``, however long that takes: those that failed are tried again."""
+    def wait_for_containers(self, task: Task, *, has_run: bool) -> None:
+        """Wait for the containers of ``depends_on``, however long that takes: those that failed are tried again.
+
+        A version that has run does not wait for a container that a later revision has removed or renamed.
+        """
+        names = {name for listed in task.workload.spec.get("hosts", {}).values() for name in listed}
         for name, condition in task.workload.options.depends_on.items():
+            is_gone = has_run and name not in names
+            if is_gone and not task.wait_until(partial(self._sibling, task, name), _ARRIVAL_TIMEOUT):
+                continue
             task.waits_for = partial(self._sibling, task, name)
             task.set("pending", _WAITING[condition].format(name))
             task.wait_until(partial(self._is_met, task, name, condition))
@@ -78,7 +85,8 @@ class Dependencies:
     def _volume(self, customer: str, gwid: str) -> Path | None:
         for each in self._tasks:
             if (each.workload.kind, each.workload.customer, each.workload.gwid) == ("volume", customer, gwid):
-                return each.workload.folder / "disk" if each.state == "ok" and not each.deletes else None
+                disk = each.workload.folder / "disk"  # one that failed to grow is still mounted
+                return disk if each.state != "pending" and not each.deletes and disk.is_mount() else None
         return None
 
     def _sibling(self, task: Task, name: str) -> Task | None:

@@ -22,7 +22,7 @@ from ._process import run
 from ._registries import PULL_TIMEOUT, Registries, full_name
 from ._storage import Storage
 from ._tasks import Task, Turns
-from ._workload import RECORD_FILE, Image, LocalWorkload, Record, read_record
+from ._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
 
 logger = logging.getLogger(__name__)
 
@@ -88,7 +88,14 @@ class Images:
             self._users.add(workload.name)
             self._storage.open()
 
-    def provide(self, task: Task, record: Record, name: str, login: RegistryLogin | None = None) -> Image:
+    def keep(self, workload: LocalWorkload, record: Record) -> None:
+        """Save a record with an image that it did not get from `provide`. From then on, the image is not removed."""
+        with self._lock:
+            workload.save_record(record)
+
+    def provide(
+        self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None = None
+    ) -> Image:
         """See that the storage has the image of a container, and return it. A new container gets it into its record."""
         if record.image and self._podman.inspect("image", record.image.id):
             return record.image
@@ -99,14 +106,14 @@ class Images:
                     with self._pulling():
                         image_id = self._fetch(task, record.image, name, login)
                         self._storage.sync()
-                        if image := self._pin(task.workload, record, image_id):
+                        if image := self._pin(workload, record, image_id, name):
                             return image
                 raise RuntimeError("it was removed from the node meanwhile")
         except PodmanHangs:
             raise
         except RuntimeError as error:
             self.remove_unused()
-            if record.image:
+            if record.image and (record.is_prepared or not workload.since):
                 advice = "a retry starts it anew, with the image that has this name now"
                 raise RuntimeError(f"its image {name} is gone from the node, and {error}; {advice}") from error
             raise RuntimeError(f"the image {name} cannot be pulled: {error}") from error
@@ -115,7 +122,7 @@ class Images:
         """Remove what only a deleted container used: its image, and after the last container the storage."""
         with self._lock:
             self._users.discard(workload.name)
-            if not self._users and not any(self._workloads.glob(f"*/{RECORD_FILE}")):
+            if not self._users and not any(self._workloads.glob(f"*/{RECORD_FILES}")):
                 self._storage.remove()
                 return
         self.remove_unused()
@@ -130,7 +137,7 @@ class Images:
                 # Listing also makes podman remove the layer that a killed pull was unpacking.
                 stored = re.findall("[0-9a-f]{64}", self._podman("images", "--all", "--quiet", "--no-trunc"))
                 stored += [] if self._pulls else self._images_of_orphan_layers()
-                records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILE}")))
+                records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILES}")))
                 if unused := set(stored) - {record.image.id for record in records if record.image}:
                     self._podman.slowly("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
             except RuntimeError as error:
@@ -161,9 +168,9 @@ class Images:
                 return self._copy_from_farmer(found["Id"], watch)
             if name.startswith(_LOCAL):
                 raise RuntimeError("the farmer of this node has not built it")
-        if pinned:
+        if digest := pinned.digest if pinned else name.partition("@")[2]:
             repository = re.sub(r"(:[^/:@]+)?(@.*)?$", "", name, count=1)
-            return self._registries.pull(f"{repository}@{pinned.digest}", login, watch)
+            return self._registries.pull(f"{repository}@{digest}", login, watch)
         return self._registries.pull(name, login, watch)
 
     def _copy_from_farmer(self, image_id: str, watch: Callable[[], None]) -> str:
@@ -175,7 +182,7 @@ class Images:
             pull = ("pull", "--quiet", f"dir:{folder}/image")
             return run("podman", *pull, timeout=PULL_TIMEOUT, env=self._podman.env, watch=watch).split()[-1]
 
-    def _pin(self, workload: LocalWorkload, record: Record, image_id: str) -> Image | None:
+    def _pin(self, workload: LocalWorkload, record: Record, image_id: str, name: str) -> Image | None:
         """Write an image into the record of a container, which keeps it from being removed; None if it is too late."""
         with self._lock:
             found = self._podman.inspect("image", image_id)
@@ -183,9 +190,10 @@ class Images:
                 return None
             if found["Architecture"] not in ("", ARCHITECTURE, _ALSO_RUNS.get(ARCHITECTURE)):
                 raise RuntimeError(f"it is made for {found['Architecture']}, but this node has {ARCHITECTURE}")
-            if unsafe := [name for name in found.get("Annotations") or () if name.startswith(_UNSAFE_ANNOTATIONS)]:
+            if unsafe := [each for each in found.get("Annotations") or () if each.startswith(_UNSAFE_ANNOTATIONS)]:
                 raise RuntimeError(f"its annotation {unsafe[0]} asks for privileges on the node")
-            record.image = image_from(found | {"Digest": record.image.digest} if record.image else found)
+            digest = record.image.digest if record.image else name.partition("@")[2]
+            record.image = image_from(found | {"Digest": digest} if digest else found)
             workload.save_record(record)
             return record.image
 

@@ -13,7 +13,7 @@ from ._images import image_from
 from ._podman import Podman
 from ._process import short_hash
 from ._volumes import open_folder
-from ._workload import RECORD_FILE, LocalWorkload, Record, read_record
+from ._workload import RECORD_FILES, LocalWorkload, Record, read_record
 
 _OF_HOLDER = ("/run/.containerenv", "/run/podman-init", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 """The roots of version 0.2 have entries for these files, whose content was in the container that held the image."""
@@ -28,7 +28,7 @@ class Inherited:
 
     def adopt(self, workload: LocalWorkload) -> Record | None:
         """Write and return the first record of a container of version 0.2; None for any other."""
-        if not (workload.folder / "disk.img").exists():
+        if not (workload.folder / "disk.img").exists() or workload.records():
             return None
         record = Record(is_inherited=True, is_prepared=True)
         if workload.kind == "container":
@@ -54,8 +54,8 @@ class Inherited:
         """Remove the images and their holders from the farmer's podman, after the last container has left it."""
         marks = list(self._folder.glob("images/*"))
         for disk in self._folder.glob("workloads/*/disk.img") if marks else ():
-            record = read_record(disk.with_name(RECORD_FILE))
-            if record.is_inherited if record else disk.with_name("root").exists():
+            records = list(filter(None, map(read_record, disk.parent.glob(RECORD_FILES))))
+            if any(each.is_inherited for each in records) if records else disk.with_name("root").exists():
                 return
         if marks:
             (self._folder / "workloads/resolv.conf").unlink(missing_ok=True)  # all of its containers had this one

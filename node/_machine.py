@@ -1,6 +1,8 @@
-"""This machine's workloads: the functions that a node agent calls to deploy, check and delete them."""
+"""This machine's workloads: the functions that a node agent calls to deploy, change, check and delete them."""
 
 import logging
+import threading
+import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -11,8 +13,8 @@ from ..client import InProgress, Workload
 from ..errors import WorkloadManagerError
 from ._api import Api
 from ._containers import Containers
-from ._dependencies import Dependencies, missing_volume
-from ._disks import GIB, bytes_in, make_passable, mount_disk, remove_folder, unmount
+from ._dependencies import Dependencies
+from ._disks import bytes_in, make_passable, remove_folder, unmount
 from ._firewall import Firewall
 from ._images import Images
 from ._inherited import Inherited
@@ -22,13 +24,16 @@ from ._podman import Podman
 from ._process import short_hash
 from ._storage import Storage, default_image_space
 from ._supervisor import Supervisor
-from ._tasks import Task, Tasks
+from ._tasks import Task, Tasks, Trial
+from ._versions import Versions
+from ._volume_tasks import VolumeTasks
 from ._wireguard import NodeHosts, find_endpoints, has_host_names, set_endpoints
-from ._workload import LocalWorkload
+from ._workload import LocalWorkload, since_in
 
 logger = logging.getLogger(__name__)
 
 _RESOLVE_INTERVAL, _RESOLVE_BACKOFF = 300.0, 10.0  # seconds until the names of peers are looked up again
+_RESTART_PAUSE = 10.0  # seconds after which a container that ended is started again while its next image is pulled
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,12 +47,14 @@ class Options:
     public_ip6: IPv6Network | None = None  # the range for public IPv6 addresses of containers, if there is one
     image_space: str = ""  # the size of the file system for images; by default a fifth of the disk, up to 20 GiB
     registries: tuple[str, ...] = ()  # on this machine or in its LAN, which customers can name: HOST or HOST:PORT
+    trial_time: float = 10.0  # seconds that a new version has to run; it has six times as long to become healthy
 
 
 class Machine:
     """The workloads on this machine. Each step can be repeated, so that a node can go on after a crash.
 
-    The work runs in threads. Until it is done, `deploy` and `delete` raise `InProgress`. Call them from one thread.
+    The work runs in threads. Until it is done, `deploy`, `change` and `delete` raise `InProgress`. Call them from one
+    thread, and again when `news` is set.
     ``hosts_of`` returns the addresses of another node, which may then be a WireGuard peer in the farmer's LAN.
     """
 
@@ -56,44 +63,86 @@ class Machine:
     ) -> None:
         folder = make_passable(options.folder.resolve())  # programs have another working folder
         self._node_id, self._options, self._hosts_of = node_id, options, hosts_of
-        self._folder, self._tasks = make_passable(folder / "workloads"), Tasks()
+        self._folder, self.news, changed = make_passable(folder / "workloads"), threading.Event(), threading.Condition()
+        self._tasks = Tasks(changed, self.news)
+        self._chores = Tasks(changed, self.news)  # beside a container: preparing its next version, or releasing others
+        self._untidy: set[str] = set()  # the containers that can have versions to release
         self.firewall = Firewall(options.nameserver, has_public_addresses=options.public_ip6 is not None)
         self.networks = NetworkManager(node_id, unseal, self.firewall, options.public_ip6)
         self.logs = Logs(folder / "logs")
         self._api, farmers = Api(self.logs), Podman()
         storage = Storage(folder, bytes_in(options.image_space) if options.image_space else default_image_space(folder))
+        containers, inherited = Containers(storage.podman, unseal), Inherited(node_id, folder, farmers)
+        images = Images(storage, farmers, self._folder, options.registries)
+        self._versions = Versions(containers, farmers, images, inherited, unseal)
         self._supervisor = Supervisor(
-            containers=Containers(storage.podman, unseal),
+            containers=containers,
             farmers_podman=farmers,
-            images=Images(storage, farmers, self._folder, options.registries),
-            inherited=Inherited(node_id, folder, farmers),
+            images=images,
+            inherited=inherited,
+            versions=self._versions,
             networks=self.networks,
             dependencies=Dependencies(self._tasks, self.networks),
             logs=self.logs,
             unseal=unseal,
             root_size=bytes_in(options.root_size),
         )
+        self._volumes = VolumeTasks(self._tasks, self._supervisor)
 
     @property
     def is_busy(self) -> bool:
         """Whether work is going on. A container that waits for one that failed does not count."""
-        return any(task.state == "pending" and not _is_blocked(task) for task in self._tasks)
+        return any(task.state == "pending" and not _is_blocked(task) for task in (*self._tasks, *self._chores))
 
     def deploy(self, workload: Workload) -> Mapping[str, object]:
         """Make what is missing of a workload, and return facts about it."""
         local = self._local(workload)
         task = self._tasks.get(local.name)
         has_failed = task is not None and task.is_finished and task.state == "failed" and task.is_reported
-        if task is None or task.deletes or has_failed or (task.is_reported and self._drift(task)):
+        if task is None or not _is_for(task, local) or has_failed or (task.is_reported and self._drift(task)):
             self._tasks.start(local, self._work_for(local))
+            self._untidy.add(local.name)
+            raise InProgress
+        self._volumes.pause_users(task)
+        if task.workload.spec.get("hosts") != local.spec.get("hosts"):
+            self.refresh(workload)
+        return self._outcome(task)
+
+    def change(self, earlier: Workload, workload: Workload) -> Mapping[str, object]:
+        """Replace a version of a workload that has run, and return facts about the new one when that has proved itself.
+
+        If this raises, `deploy` brings the earlier version back.
+        """
+        local = self._local(workload)
+        if local.kind != "container":
+            return self.deploy(workload)
+        self._untidy.add(local.name)
+        task = self._tasks.get(local.name)
+        if task is None or not _is_for(task, local):
+            self._prepare(self._local(earlier), local, task)
+            before = self._local(earlier).load_record()
+            has_to_end = local.options.restart != "always" and bool(before and before.is_done)
+            self._tasks.start(local, self._supervisor.run_container, trial=Trial(self._options.trial_time, has_to_end))
             raise InProgress
         return self._outcome(task)
+
+    def refresh(self, workload: Workload) -> None:
+        """Give a container the present names of its neighbours. It goes on running."""
+        local = self._local(workload)
+        if task := self._tasks.get(local.name):
+            task.workload.spec["hosts"] = local.spec.get("hosts", {})
+        self._supervisor.write_hosts(task.workload if task else local)
 
     def check(self, workload: Workload) -> str:
         """Return why a workload does not run, or an empty string. This runs no program, and takes no time."""
         task = self._tasks.get(self._name(workload))
-        if task is None or task.deletes or task.state == "pending":
+        if task is None or task.deletes or task.workload.since != since_in(workload.content):
             return "it is starting"
+        if task.state == "pending":
+            if task.paused_for and not task.is_reported:
+                raise InProgress
+            return "it is starting"
+        self._release_others(task.workload)
         if (status := task.status)[0] == "failed":
             return status[1]
         task.is_reported = True
@@ -107,7 +156,7 @@ class Machine:
     def delete(self, workload: Workload) -> None:
         """Delete a workload with its data, also one that is not there. What uses it stops."""
         work = {"network": self._delete_network, "volume": self._delete_volume}
-        self._remove(workload, work.get(str(workload.type), self._supervisor.delete))
+        self._remove(workload, work.get(str(workload.type), self._delete_container))
 
     def set_aside(self, workload: Workload) -> None:
         """Delete a workload whose id belongs to another reservation now. Its data is kept, and is not used any more."""
@@ -130,12 +179,32 @@ class Machine:
             case "network":
                 return self._run_network
             case "volume":
-                return _run_volume
+                return self._volumes.run
             case "container":
                 return self._supervisor.run_container
             case "zdb" if self._options.zdb_image:
                 return partial(self._supervisor.run_zdb, image_name=self._options.zdb_image)
         raise RuntimeError(f"this node does not offer {workload.kind}")
+
+    def _prepare(self, earlier: LocalWorkload, workload: LocalWorkload, running: Task | None) -> None:
+        """Return when a new version can start. While its image is pulled, the earlier one is kept running."""
+        chore = self._chores.get(workload.name)
+        if chore is None or not _is_for(chore, workload):
+            chore = self._chores.start(workload, partial(self._versions.prepare, earlier=earlier))
+        state, pulling = chore.status
+        has_ended = running and running.is_finished and running.state == "failed"
+        is_due = running is None or (has_ended and time.monotonic() - running.finished > _RESTART_PAUSE)
+        if state == "pending" and pulling and is_due:
+            self._tasks.start(earlier, self._supervisor.run_container)
+        self._outcome(chore)
+
+    def _release_others(self, workload: LocalWorkload) -> None:
+        """Remove the other versions of a container. The agent checks only the one that its journal has as good."""
+        if workload.name in self._untidy:
+            self._untidy.remove(workload.name)
+            chore = self._chores.get(workload.name)
+            if (chore and not chore.deletes) or workload.records().keys() - {workload.since}:
+                self._chores.start(workload, self._versions.release_others, deletes=True)
 
     @staticmethod
     def _outcome(task: Task) -> Mapping[str, object]:
@@ -165,22 +234,21 @@ class Machine:
         local = self._local(workload)
         task = self._tasks.get(local.name)
         if task is None or not task.deletes or task.is_reported:
-            for user in self._users_of(local) if local.kind == "volume" else ():
-                self._tasks.start(user.workload, partial(self._stop_user, volume=local.gwid))
+            if local.kind == "volume":
+                self._volumes.end_users(local)
             self._tasks.start(local, work, deletes=True)
             raise InProgress
         self._outcome(task)
         self._tasks.forget(task)
+        self._untidy.discard(local.name)
+        if chore := self._chores.get(local.name):
+            self._chores.forget(chore)
 
-    def _users_of(self, volume: LocalWorkload) -> list[Task]:
-        """Return the tasks of the containers that mount a volume, but for jobs that are done, and deletions."""
-        own = [each for each in self._tasks if each.workload.customer == volume.customer and not each.deletes]
-        own = [each for each in own if not (each.is_finished and each.state == "ok")]
-        return [each for each in own if volume.gwid in (m["volume_id"] for m in each.workload.spec.get("volumes", ()))]
-
-    def _stop_user(self, task: Task, volume: str) -> None:
-        self._supervisor.stop(task)
-        raise RuntimeError(missing_volume(volume))
+    def _delete_container(self, task: Task) -> None:
+        if chore := self._chores.get(task.workload.name):
+            chore.cancel()
+            task.wait_until(lambda: chore.is_finished)
+        self._supervisor.delete(task)
 
     def _wait_for_containers(self, task: Task) -> None:
         """Wait until the containers of the customer that are being deleted are gone: they use networks and volumes."""
@@ -225,16 +293,15 @@ class Machine:
         """Unmount the disk of a volume or of a 0-db, after all that uses it has stopped."""
         if task.workload.kind == "volume":
             self._wait_for_containers(task)
-            task.wait_until(lambda: all(each.is_finished for each in self._users_of(task.workload)))
+            task.wait_until(lambda: all(each.is_finished for each in self._volumes.users_of(task.workload)))
         else:
             self._supervisor.stop(task)
         unmount(task.workload.folder / "disk")
 
 
-def _run_volume(task: Task) -> None:
-    workload = task.workload
-    mount_disk(workload.folder, workload.spec["size"] * GIB, workload.uid_base)
-    task.facts = {"volume_id": workload.gwid}
+def _is_for(task: Task, workload: LocalWorkload) -> bool:
+    """Return whether a task brings up this version of a workload."""
+    return not task.deletes and task.workload.since == workload.since
 
 
 def _is_blocked(task: Task) -> bool:

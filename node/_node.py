@@ -22,7 +22,7 @@ from ._machine import Machine, Options
 
 logger = logging.getLogger(__name__)
 
-FEATURES = ("options", "networks")
+FEATURES = ("options", "networks", "change")
 """What this node understands beside the models (``docs/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline
@@ -57,6 +57,9 @@ class Node(NodeAgent):
             check=machine.check,
             describe=machine.describe,
             replace=machine.set_aside,
+            change=machine.change,
+            refresh=machine.refresh,
+            news=machine.news,
         )
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)  # each container and each reader of logs takes some
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

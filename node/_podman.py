@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from ._process import COMMAND_TIMEOUT, CommandTimeout, run
 
 QUERY_TIMEOUT = 20.0  # seconds for a question that needs no work
+SINCE_LABEL = "workloadmanager.since"
 
 _MISSING = re.compile("no such (container|object|image)|image not known", re.IGNORECASE)
 _AT_ONCE = threading.Semaphore(2 * (os.cpu_count() or 1))
@@ -29,6 +30,7 @@ class ContainerState(NamedTuple):
     exit_code: int | None = None  # None unless its program has ended by itself, as opposed to with the machine
     is_out_of_memory: bool = False
     layer: Mapping[str, str] = {}  # the folders of its overlay
+    since: int = 0  # of its version
 
     @property
     def is_running(self) -> bool:
@@ -78,4 +80,10 @@ class Podman:
             exit_code=state["ExitCode"] if has_ended else None,
             is_out_of_memory=state["OOMKilled"],
             layer=(found.get("GraphDriver") or {}).get("Data") or {},
+            since=_number((found.get("Config") or {}).get("Labels") or {}, SINCE_LABEL),
         )
+
+
+def _number(labels: Mapping[str, str], name: str) -> int:
+    text = labels.get(name, "")
+    return int(text) if text.isdecimal() else 0

@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from ..rules import WorkloadOptions, unseal_options
+from ._arguments import write_hosts
 from ._containers import Containers, remove_container, remove_secrets
 from ._dependencies import Dependencies
 from ._disks import mount_disk, remove_folder
@@ -23,7 +24,8 @@ from ._networks import NetworkManager
 from ._podman import ContainerState, Podman, PodmanHangs
 from ._probes import healthcheck_of
 from ._tasks import Task, Turns
-from ._watcher import Watcher, describe_end, is_shutting_down, report_of
+from ._versions import Versions
+from ._watcher import Unhealthy, Watcher, describe_end, is_shutting_down, report_of
 from ._workload import Image, LocalWorkload, Record
 from ._zdb import is_configured, start_zdb, zdb_facts
 
@@ -40,6 +42,7 @@ class Supervisor:
     farmers_podman: Podman
     images: Images
     inherited: Inherited
+    versions: Versions
     networks: NetworkManager
     dependencies: Dependencies
     logs: Logs
@@ -50,11 +53,17 @@ class Supervisor:
     _checks: Turns = field(default_factory=partial(Turns, _CHECKS_PER_CUSTOMER))
 
     def run_container(self, task: Task) -> None:
-        """Start a container unless it runs, and watch it. Raise why it ended, unless it is a job that is done."""
+        """Start a container unless it runs, and watch it. Raise why it ended, unless it is a job that is done.
+
+        Another version of it is replaced. That serves a change, the way back, and both after a crash.
+        """
         workload = task.workload
-        record, state = self._look_up(task)
+        record, found = self._look_up(task)
+        state = found if found.since == workload.since else ContainerState()
         task.facts = report_of(workload, record)
         if not state.is_running and self._is_over(workload, record, state):
+            if found is not state:
+                self._remove(workload, record, found)
             return self._finish_job(task, record)
         options = unseal_options(workload.options, self.unseal, workload.spec)
         if state.is_running:
@@ -62,14 +71,17 @@ class Supervisor:
             with self._starts.take(workload.customer, task):
                 addresses = self.networks.attach(workload, namespaces, state.pid)
         else:
-            state, addresses = self._start(task, record, state, options)
+            state, addresses = self._start(task, record, found, options)
         task.has_started, task.pid = True, state.pid
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
         with self._process(state) as pidfd:
             watcher = Watcher(task, record, self._podman_of(record), state.pid, addresses, self._checks)
-            watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
+            try:
+                watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
+            except Unhealthy as error:
+                raise RuntimeError(self._with_output(str(error), workload, record)) from error
         state = self._state_after_end(workload, record)
         if self._is_over(workload, record, state):
             return self._finish_job(task, record)
@@ -83,7 +95,7 @@ class Supervisor:
         is_there = state.is_running and Path(netns.path).samefile(f"/proc/{state.pid}/ns/net")
         if not (is_there and is_configured(workload)):
             self.images.hold_storage(workload)
-            image = self.images.provide(task, record, image_name)
+            image = self.images.provide(task, workload, record, image_name)
             self._remove(workload, record, state)
             log_file = self.logs.create(netns.name, workload.gwid)
             record.is_inherited, record.log_offset = False, log_file.stat().st_size
@@ -100,12 +112,20 @@ class Supervisor:
     def stop(self, task: Task) -> None:
         """Stop a container, and remove it from podman. Its disk stays."""
         workload = task.workload
-        if record := workload.load_record() or self.inherited.adopt(workload):
+        self.inherited.adopt(workload)
+        records = workload.records()
+        for record in {each.is_inherited: each for each in records.values()}.values():  # one for each podman
             if not record.is_inherited:
                 self.images.hold_storage(workload)
             with self._stops.take(workload.customer, task):
                 self._remove(workload, record, self._podman_of(record).state(workload.name))
                 remove_secrets(self._podman_of(record), workload.name)
+                if len(records) > 1 and not record.is_inherited:
+                    self.containers.end_rehearsal(workload)
+
+    def write_hosts(self, workload: LocalWorkload) -> None:
+        """Give a container the names that its workload has now."""
+        write_hosts(workload, unseal_options(workload.options, self.unseal, workload.spec), workload.folder / "disk")
 
     def delete(self, task: Task) -> None:
         """Stop a container, and delete its root file system, its logs, and its image if no other one uses that."""
@@ -120,7 +140,7 @@ class Supervisor:
     def _look_up(self, task: Task) -> tuple[Record, ContainerState]:
         workload = task.workload
         with self._starts.take(workload.customer, task):
-            record = workload.load_record() or self.inherited.adopt(workload) or Record()
+            record = self.versions.record_of(workload)
             if not record.is_inherited:
                 self.images.hold_storage(workload)
             return record, self._podman_of(record).state(workload.name)
@@ -131,19 +151,20 @@ class Supervisor:
         """Create a container anew and start it. Return its state, and its addresses."""
         workload, had_image = task.workload, record.image is not None
         self.images.hold_storage(workload)
-        image = self.images.provide(task, record, image_name(workload), options.registry_login)
+        image = self.images.provide(task, workload, record, image_name(workload), options.registry_login)
         task.facts = report_of(workload, record)
-        self.dependencies.wait_for_containers(task)
+        if old.since <= workload.since:  # the way back waits for nobody
+            self.dependencies.wait_for_containers(task, has_run=record.is_prepared)
         task.set("pending")
         namespaces, volumes = self.dependencies.networks(task), self.dependencies.volumes(task)
         with self._starts.take(workload.customer, task):
             self._remove(workload, record, old)
             disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
             if record.is_inherited:
-                self.inherited.convert_root(workload, disk, has_same_image=had_image)
-                record.is_inherited = False
-                workload.save_record(record)
-                self.inherited.clean_up()
+                self.versions.convert(workload, record, disk, has_same_image=had_image)
+            if not record.is_prepared or old.since != workload.since:
+                self.versions.make_way(task, disk)
+            record.keeps_folders = record.keeps_folders or not record.is_prepared
             log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
             with _program_errors():
                 state = self.containers.prepare(
@@ -184,8 +205,11 @@ class Supervisor:
             raise RuntimeError(record.failure)
 
     def _why_it_ended(self, workload: LocalWorkload, record: Record, state: ContainerState) -> str:
+        return self._with_output(describe_end(workload, state), workload, record)
+
+    def _with_output(self, reason: str, workload: LocalWorkload, record: Record) -> str:
         lines = self.logs.last_lines(workload.gwid, record.log_offset)
-        return f"{describe_end(workload, state)}; its last output: {lines}" if lines else describe_end(workload, state)
+        return f"{reason}; its last output: {lines}" if lines else reason
 
     def _state_after_end(self, workload: LocalWorkload, record: Record) -> ContainerState:
         podman = self._podman_of(record)

@@ -8,7 +8,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from ..errors import InputError, in_words
 from ._podman import PodmanHangs
@@ -26,6 +26,13 @@ class Cancelled(Exception):
     """Ends the thread of a task that another one replaces."""
 
 
+class Trial(NamedTuple):
+    """What a new version of a container has to show before it counts."""
+
+    seconds: float  # for which it has to run
+    has_to_end: bool  # with code 0, as the job before it did
+
+
 class Task:
     """Brings a workload up and watches it, or deletes it. The agent's thread only reads its attributes.
 
@@ -33,7 +40,9 @@ class Task:
     or raises. As long as the work goes on, it can change between the two.
     """
 
-    def __init__(self, workload: LocalWorkload, changed: threading.Condition, *, deletes: bool) -> None:
+    def __init__(
+        self, workload: LocalWorkload, changed: threading.Condition, news: threading.Event, *, deletes: bool
+    ) -> None:
         self.workload, self.deletes = workload, deletes
         self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
         self.facts: Mapping[str, object] | None = None  # the data of its result
@@ -42,7 +51,12 @@ class Task:
         self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
         self.is_finished = False  # whether its thread has ended
         self.is_reported = False  # whether the agent knows that it is no longer pending
-        self._changed, self._is_cancelled = changed, False
+        self.finished = 0.0  # when its thread ended, by `time.monotonic`
+        self.trial: Trial | None = None
+        self.paused_for: Task | None = None  # the volume for whose growth it stops its container, and starts it again
+        self.has_stopped = False  # whether that container is stopped now
+        self.knows_users = False  # of a volume: whether the containers that mount it have been told to stop
+        self._changed, self._news, self._is_cancelled = changed, news, False
         self._wakeup = os.eventfd(0, os.EFD_CLOEXEC)
 
     @property
@@ -51,7 +65,9 @@ class Task:
 
     def set(self, state: State, message: str = "") -> None:
         with self._changed:
-            self.status = state, message
+            if self.status != (state, message):
+                self.status = state, message
+                self._news.set()
             self._changed.notify_all()
 
     def cancel(self) -> None:
@@ -96,7 +112,8 @@ class Task:
             outcome = "failed", str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
         finally:
             with self._changed:
-                self.status, self.is_finished = outcome, True
+                self.status, self.finished, self.is_finished = outcome, time.monotonic(), True
+                self._news.set()
                 os.close(self._wakeup)
                 self._changed.notify_all()
 
@@ -113,11 +130,11 @@ class Task:
 
 
 class Tasks:
-    """The latest task of each workload."""
+    """The latest task of each workload. When the status of one changes, ``changed`` is notified and ``news`` set."""
 
-    def __init__(self) -> None:
+    def __init__(self, changed: threading.Condition, news: threading.Event) -> None:
         self._tasks: dict[str, Task] = {}
-        self._changed = threading.Condition()
+        self._changed, self._news = changed, news
 
     def __iter__(self) -> Iterator[Task]:
         return iter(list(self._tasks.values()))
@@ -125,15 +142,29 @@ class Tasks:
     def get(self, name: str) -> Task | None:
         return self._tasks.get(name)
 
-    def start(self, workload: LocalWorkload, work: Callable[[Task], None], *, deletes: bool = False) -> Task:
+    def start(
+        self,
+        workload: LocalWorkload,
+        work: Callable[[Task], None],
+        *,
+        deletes: bool = False,
+        trial: Trial | None = None,
+        paused_for: Task | None = None,
+    ) -> Task:
         """Start a task, which replaces the one that the workload has."""
-        previous, task = self._tasks.get(workload.name), Task(workload, self._changed, deletes=deletes)
+        previous, task = self._tasks.get(workload.name), Task(workload, self._changed, self._news, deletes=deletes)
+        task.trial, task.paused_for = trial, paused_for
         if previous:
             previous.cancel()
             task.facts = previous.facts
         self._tasks[workload.name] = task
         threading.Thread(target=task.run, args=(work, previous), name=workload.name, daemon=True).start()
         return task
+
+    def notify(self) -> None:
+        """Let the tasks that wait look at their conditions again."""
+        with self._changed:
+            self._changed.notify_all()
 
     def forget(self, task: Task) -> None:
         del self._tasks[task.workload.name]

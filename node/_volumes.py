@@ -18,7 +18,7 @@ from ._process import LIBC, run
 _OPENAT2 = 437  # the number of this system call, on all processors
 _RESOLVE_IN_ROOT, _RESOLVE_NO_MAGICLINKS = 0x10, 0x02
 _STAGE = ".workloadmanager-copy"  # belongs to root of the machine, so no container can enter it
-_COPY_TIMEOUT = 3600.0  # seconds
+COPY_TIMEOUT = 3600.0  # seconds
 
 
 @contextmanager
@@ -84,16 +84,16 @@ def _copy(source: int, volume: Path) -> None:
             raise RuntimeError(f"its volume cannot be filled, as it has a folder {_STAGE}")
         files = Path(f"/proc/{os.getpid()}/fd/{stage}/files")
         if not _is_copied(volume).exists():
-            run("rm", "-rf", files, timeout=_COPY_TIMEOUT)
-            run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", files, timeout=_COPY_TIMEOUT)
-            run("sync", "--file-system", volume, timeout=_COPY_TIMEOUT)
+            run("rm", "-rf", files, timeout=COPY_TIMEOUT)
+            run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", files, timeout=COPY_TIMEOUT)
+            run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
             _is_copied(volume).touch()
             sync(volume.parent)
         for entry in list(files.iterdir()) if files.exists() else ():
             entry.rename(volume / entry.name)
         run("rm", "-rf", files)
         (volume / _STAGE).rmdir()
-        run("sync", "--file-system", volume, timeout=_COPY_TIMEOUT)
+        run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
         _is_copied(volume).unlink()
     finally:
         os.close(stage)

@@ -5,20 +5,21 @@ import subprocess
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 import msgspec
 
 from ..rules import ContainerReport, Healthcheck
-from ._arguments import normal_path
+from ._kept import unmounted_volumes
 from ._networks import Namespace
 from ._podman import ContainerState, Podman
 from ._probes import NOT_HTTP, answers_http, listening_ports, run_healthcheck
 from ._process import spawn
-from ._tasks import Task, Turns, seconds_until
+from ._tasks import Task, Trial, Turns, seconds_until
 from ._workload import Image, LocalWorkload, Record
 
 _SETTLE_TIME = 3.0  # seconds that a program without a health check has to run to count as running
+_HEALTHY_WITHIN = 6  # a new version has this many times the seconds of its trial to pass its health check
 _FIRST_CHECK = 0.25  # seconds after the start
 _MIN_INTERVAL, _MIN_HEALTHY_INTERVAL = 0.5, 30.0  # seconds between health checks: each costs the node a podman command
 _PORT_SEARCH, _BLIND_PORT_SEARCH = 600.0, 30.0  # seconds for which HTTP is looked for; the latter without EXPOSE
@@ -26,13 +27,14 @@ _MAX_LISTED, _MAX_LISTED_LENGTH = 32, 200  # of an image's ports and volumes in 
 _KILLED = 137  # the exit code of a program that got SIGKILL
 
 
+class Unhealthy(RuntimeError):
+    """A new version has not passed its health check in time."""
+
+
 def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ...] = ()) -> dict[str, object]:
     """Return the data of a container's result, without its addresses."""
     image = record.image or Image("")
-    mounted = {normal_path(each["mountpoint"]) for each in workload.spec["volumes"]}
-    mounted |= {normal_path(each.partition(":")[0]) for each in workload.options.tmpfs}
-    paths = (PurePosixPath(normal_path(each)) for each in image.volumes)
-    in_root = [str(path) for path in paths if mounted.isdisjoint(map(str, (path, *path.parents)))]
+    in_root = unmounted_volumes(workload, image)
     ports, volumes = (
         tuple(each[:_MAX_LISTED_LENGTH] for each in part[:_MAX_LISTED]) for part in (image.ports, in_root)
     )
@@ -74,13 +76,19 @@ class Watcher:
     _turns: Turns  # for health checks
     _started: float = field(default_factory=time.monotonic)
     _speaks_http: dict[int, bool] = field(default_factory=dict)  # by port
+    _trial: Trial | None = None  # until it has passed
     _was_healthy: bool = False
     _failures: int = 0  # of its health check, in a row
 
     def watch(self, pidfd: int | None, check: Healthcheck | None, netns: Namespace | None) -> None:
         """Return when the program has ended. ``netns`` is its first network."""
+        self._trial = trial = self._task.trial
         self._task.set("pending", "waiting for its health check to pass" if check else "starting")
-        next_check, next_search = self._started + (_FIRST_CHECK if check else _SETTLE_TIME), math.inf
+        settle_time = trial.seconds if trial else _SETTLE_TIME
+        next_check, next_search = self._started + (_FIRST_CHECK if check else settle_time), math.inf
+        if trial and trial.has_to_end:
+            self._task.set("pending", "waiting for it to complete")
+            next_check = math.inf
         while pidfd is not None:
             due = min(next_check, next_search)
             if self._task.sleep(None if due == math.inf else seconds_until(due), pidfd=pidfd):
@@ -108,6 +116,8 @@ class Watcher:
 
         As under Docker, a container is not restarted if its health check fails.
         """
+        if self._trial and (pause := self._judge_trial(self._trial, check, problem)):
+            return pause
         if not problem or not check:
             self._was_healthy, self._failures = True, 0
             self._task.set("ok")
@@ -121,6 +131,18 @@ class Watcher:
         if is_unhealthy:
             self._task.set("failed", f"its health check fails: {problem}")
         return max(interval, _MIN_INTERVAL, min(self._failures / 10, _MIN_HEALTHY_INTERVAL))
+
+    def _judge_trial(self, trial: Trial, check: Healthcheck | None, problem: str) -> float:
+        """Return the seconds until the next look at a new version, or 0 if it has passed."""
+        if problem and check:
+            if self._age > (limit := max(_HEALTHY_WITHIN * trial.seconds, check.start_period + trial.seconds)):
+                raise Unhealthy(f"its health check did not pass in {limit:g} seconds: {problem}")
+            return max(min(check.start_interval, check.interval, trial.seconds), _MIN_INTERVAL)
+        if (left := trial.seconds - self._age) > 0:
+            self._task.set("pending", f"the new version has to run for {trial.seconds:g} seconds")
+            return left
+        self._trial = None
+        return 0
 
     def _search_http(self, netns: Namespace | None) -> float:
         """Find the ports that answer HTTP, and return when to look again."""

@@ -3,7 +3,7 @@
 import re
 import subprocess
 from collections.abc import Callable, Iterable, Mapping
-from ipaddress import IPv4Address, IPv6Address, ip_network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 from typing import Any, NamedTuple
 
 from ._lan import Lan, has_ipv6, resolve
@@ -46,7 +46,15 @@ def configure_tunnel(interface: str, netns_path: str, resource: Mapping[str, Any
     with enter_netns(netns_path):
         run("wg", "syncconf", interface, "/dev/stdin", stdin="\n".join(lines))
     usable = [cidr for cidr in routes if cidr.version == 4 or has_ipv6()]
-    ip_batch([f"link set {interface} up", *(f"route replace {cidr} dev {interface}" for cidr in usable)], netns_path)
+    commands = [f"link set {interface} up", *(f"route replace {cidr} dev {interface}" for cidr in usable)]
+    commands += [f"route delete {cidr} dev {interface}" for cidr in _routes_of(interface, netns_path) - routes]
+    ip_batch(commands, netns_path)
+
+
+def _routes_of(interface: str, netns_path: str) -> set[IPv4Network | IPv6Network]:
+    """Return the routes that earlier peers have got, but for default routes."""
+    lines = ip(f"route show table all dev {interface} proto boot", netns_path).splitlines()
+    return {ip_network(line.split()[0]) for line in lines if not line.startswith("default") and " table " not in line}
 
 
 class Endpoints(NamedTuple):

@@ -1,6 +1,6 @@
 """A workload as this machine knows it, and what the node remembers of its container."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -30,7 +30,7 @@ class Image(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Record(msgspec.Struct, omit_defaults=True):
-    """What outlasts a container's processes, podman's own state, and a restart of the machine."""
+    """What outlasts the processes of one version of a container, podman's own state, and a restart of the machine."""
 
     image: Image | None = None  # the container keeps the image that its name meant at the first pull
     is_inherited: bool = False  # whether it is still in the farmer's podman, where version 0.2 started it
@@ -39,6 +39,9 @@ class Record(msgspec.Struct, omit_defaults=True):
     boot_id: str = ""  # of the machine at the last start
     is_done: bool = False  # whether it is a job that ended with code 0
     failure: str = ""  # why a job that must not restart has failed
+    image_name: str = ""  # a later version keeps the image if it has the same name, and no higher `pull`
+    pull: int = 0
+    keeps_folders: bool = False  # whether its VOLUME folders are beside its root; releases up to 0.3 left them in it
 
 
 @dataclass(frozen=True)
@@ -66,6 +69,29 @@ class LocalWorkload:
     def hostname(self) -> str:
         return f"workload-{self.gwid}"
 
+    @property
+    def since(self) -> int:
+        """What tells its versions apart; 0 for one that no revision has changed."""
+        return since_in(self.spec)
+
+    def at(self, since: int) -> "LocalWorkload":
+        """Return it with the record and the root of another version."""
+        return replace(self, spec={**self.spec, "revision": {"since": since}})
+
+    @property
+    def record_file(self) -> Path:
+        return self.folder / f"container{self._suffix}.json"
+
+    @property
+    def root_folders(self) -> dict[str, Path]:
+        """The folders of its overlay that are on its disk, by podman's names for them."""
+        names = {"UpperDir": "changes", "WorkDir": "work"}
+        return {kind: self.folder / "disk" / f"{name}{self._suffix}" for kind, name in names.items()}
+
+    @property
+    def _suffix(self) -> str:
+        return f"-{self.since}" if self.since else ""
+
     @cached_property
     def options(self) -> WorkloadOptions:
         """Its options, without what is sealed."""
@@ -76,14 +102,23 @@ class LocalWorkload:
         return f"v{short_hash(self.name, index) if index else short_hash(self.name)}"
 
     def load_record(self) -> Record | None:
-        return read_record(self.folder / RECORD_FILE)
+        return read_record(self.record_file)
+
+    def records(self) -> dict[int, Record]:
+        """Return the records of all its versions by their `since`, the earliest first."""
+        found = {int(path.stem.partition("-")[2] or 0): read_record(path) for path in self.folder.glob(RECORD_FILES)}
+        return {since: record for since in sorted(found) if (record := found[since])}
 
     def save_record(self, record: Record) -> None:
         self.folder.mkdir(exist_ok=True, mode=0o700)
-        replace_private_file(self.folder / RECORD_FILE, msgspec.json.encode(record))
+        replace_private_file(self.record_file, msgspec.json.encode(record))
 
 
-RECORD_FILE = "container.json"
+RECORD_FILES = "container*.json"
+
+
+def since_in(content: dict[str, Any]) -> int:
+    return int(content.get("revision", {}).get("since", 0))
 
 
 def read_record(path: Path) -> Record | None:

@@ -14,12 +14,13 @@ from support.hosts import FAR, NEAR, TIMEOUT, Host, Internet, run, until
 from support.images import busybox
 from support.nodes import PodmanHost, RealNode, containers_conf, missing, new_keys
 from support.registries import Registry
+from support.revisions import App
 from world import World
 
 import workloadmanager
 from workloadmanager.signing import seal
 
-__all__ = ["IMAGE", "Grid", "configure_podman", "missing", "run", "sealed", "shell", "until"]
+__all__ = ["IMAGE", "Grid", "Revisions", "configure_podman", "missing", "run", "sealed", "shell", "until"]
 
 IMAGE = "docker://docker.io/library/busybox:1"
 SMALL = ("--root-size", "1GiB", "--image-space", "2GiB")
@@ -242,3 +243,40 @@ class Grid:
     def traces(self):
         """What workloads have left on the nodes."""
         return [trace for node in self.nodes for trace in node.traces()]
+
+
+class Revisions(App):
+    """The revisions of a reservation in a `Grid`."""
+
+    def __init__(self, grid, reservation):
+        self.world, self.reservation, self.id = grid.world, reservation, reservation.id
+
+    def sign(self, fields=None, options=None, draft=None):
+        """Sign a revision with other fields and options, both by workload number. The farmer confirms added room."""
+        draft = draft or self.draft()
+        for family in ("containers", "volumes", "options"):
+            for each in draft.get(family, ()):
+                each.update(((options if family == "options" else fields) or {}).get(each["workload_id"], {}))
+        self.change(draft)
+        if self.outcome() == "waiting":
+            self.answer("change-paid", self.world.frank)
+
+    def run(self, *arguments, **more):
+        """Sign a revision, wait until the nodes have done all of it, and return its outcome."""
+        self.sign(*arguments, **more)
+        nodes, polled = {each.node_id for each in self.status().workloads}, self.world.manager.workloads_list
+
+        def is_done():
+            return not any(polled(node_id=node_id, cursor=self.id + 1).workloads for node_id in nodes)
+
+        until(is_done, "the change", timeout=300)
+        return self.outcome()
+
+    def outcome(self):
+        """That of the latest revision."""
+        return max(self.history().revisions, key=lambda each: each.number).outcome
+
+    def message(self, number):
+        """That of the last result of a workload."""
+        results = self.world.get(self.reservation).reservation.results
+        return next(each.message for each in results if each.workload_id == f"{self.id}-{number}")

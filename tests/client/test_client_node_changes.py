@@ -1,6 +1,8 @@
 """The node agent carries out revisions: it changes what they touch, goes back if that fails, and says which runs."""
 
 import json
+import threading
+import time
 
 import pytest
 from support.revisions import App, container
@@ -278,3 +280,26 @@ def test_an_agent_without_a_function_for_changes_leaves_them_alone(app, host):
     with host.agent(change=None) as agent:
         assert agent.run_once().reported == 0
     assert (host.did, outcome(app)) == ([], "starting")
+
+
+def until(condition):
+    deadline = time.monotonic() + 10
+    while not condition():
+        assert time.monotonic() < deadline
+        threading.Event().wait(0.005)
+
+
+def test_a_waiting_poll_ends_at_work_at_news_and_at_a_stop(app, host):
+    stop, news = threading.Event(), threading.Event()
+    with host.agent(interval=60, news=news) as agent:
+        thread = threading.Thread(target=agent.run, args=(stop,), daemon=True)
+        thread.start()
+        until(lambda: host.polls[-1].get("wait") == 60)
+        app.change(app.edited(4, **image("web:2")))
+        until(lambda: outcome(app) == "ok" and "wait" in host.polls[-1])
+        host.runs.clear()
+        news.set()
+        until(lambda: len(host.runs) == 4)
+        stop.set()
+        thread.join(10)
+        assert not thread.is_alive()
