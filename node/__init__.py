@@ -7,6 +7,8 @@ from ._checks import capacity_of, check_containers_once, default_root_size, exam
 from ._machine import Machine, Options
 from ._node import Node
 from ._storage import run_podman
+from ._trust import known_customer as known_customer  # these two for the command line alone
+from ._trust import trust_key as trust_key
 
 __all__ = ["Machine", "Node", "Options", "capacity_of", "check_containers_once", "default_root_size", "examine"]
 __all__ += ["problems", "run_podman"]

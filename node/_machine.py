@@ -1,6 +1,7 @@
 """This machine's workloads: the functions that a node agent calls to deploy, change, check and delete them."""
 
 import logging
+import re
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -171,6 +172,8 @@ class Machine:
 
     def _local(self, workload: Workload) -> LocalWorkload:
         gwid, customer = workload.workload_id, str(workload.user)
+        if not re.fullmatch(r"[0-9]+-[0-9]+\.[0-9]+", f"{gwid}.{customer}"):  # they name a folder that root removes
+            raise RuntimeError("the server does not say whose it is")
         folder = self._folder / f"{gwid}.{customer}.{workload.created}"
         return LocalWorkload(gwid, str(workload.type), customer, workload.content, self._name(workload), folder)
 

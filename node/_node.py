@@ -7,7 +7,7 @@ import resource
 import threading
 import time
 from collections.abc import Callable, Mapping
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from ._disks import GIB, bytes_in
 from ._firewall import ChangeMonitor
 from ._images import ARCHITECTURE
 from ._machine import Machine, Options
+from ._trust import Trust
 
 logger = logging.getLogger(__name__)
 
@@ -47,20 +48,27 @@ class Node(NodeAgent):
         self._capacity, self._options = capacity, options
         self._reported, self._ports, self._closed = -math.inf, list[int](), threading.Event()
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
-        super().__init__(
-            manager,
-            key=key,
-            interval=interval,
-            journal=options.folder / "journal",
-            deploy=machine.deploy,
-            delete=self._delete,
-            check=machine.check,
-            describe=machine.describe,
-            replace=machine.set_aside,
-            change=machine.change,
-            refresh=machine.refresh,
-            news=machine.news,
-        )
+        with ExitStack() as undo:
+            self._trust = undo.enter_context(closing(Trust(manager, key.node_id, options.folder)))
+            super().__init__(
+                manager,
+                key=key,
+                interval=interval,
+                journal=options.folder / "journal",
+                deploy=machine.deploy,
+                delete=self._delete,
+                check=machine.check,
+                describe=machine.describe,
+                replace=machine.set_aside,
+                change=machine.change,
+                refresh=machine.refresh,
+                verify=self._trust.verify,
+                news=machine.news,
+            )
+            undo.callback(super().close)
+            entries = self._journal.workloads.values()
+            self._trust.adopt(each.workload for each in entries if each.is_verified and each.state != "deleted")
+            undo.pop_all()
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)  # each container and each reader of logs takes some
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         threading.Thread(target=self._keep_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
@@ -92,6 +100,7 @@ class Node(NodeAgent):
     def close(self) -> None:
         """Release the journal for another agent. Workloads go on."""
         self._closed.set()
+        self._trust.close()
         super().close()
 
     def _offer(self) -> None:
@@ -112,6 +121,7 @@ class Node(NodeAgent):
     def _delete(self, workload: Workload) -> None:
         """Delete a workload. The server hears of a free port first, so that the same can be ordered again at once."""
         self._machine.delete(workload)
+        self._trust.forget(workload)
         self._report_ports()
 
     def _report_ports(self) -> None:

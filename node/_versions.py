@@ -44,7 +44,7 @@ class Versions:
             return record
         if workload.kind != "container":
             return Record()
-        records = list(workload.records().values())
+        records = [each for each in workload.records().values() if each.image]
         record = Record(image_name=image_name(workload), pull=workload.options.pull)
         earlier = earlier or (records[-1] if records else None)
         if earlier and earlier.image_name == record.image_name and earlier.pull >= record.pull:
@@ -108,16 +108,18 @@ class Versions:
         self._images.hold_storage(workload)
         has_started = workload.since in records and records[workload.since].is_prepared
         state = self._containers.podman.state(workload.name)
+        is_mounted, released = (workload.folder / "disk").is_mount(), []
         for since, record in records.items():
-            is_needed = since < workload.since and record.is_prepared and not has_started  # it can have the data
-            if since != workload.since and not is_needed and not (state.status and state.since == since):
-                if record.is_prepared and not (workload.folder / "disk").is_mount():
-                    continue  # its root is out of reach
-                _remove_root(workload.at(since))
-                workload.at(since).record_file.unlink()
+            has_data = record.is_prepared and ((since < workload.since and not has_started) or not is_mounted)
+            if since != workload.since and not has_data and not (state.status and state.since == since):
+                released.append(other := workload.at(since))
+                _remove_root(other)
+                other.save_record(Record())  # it frees the image, and reminds the next agent of what is left to do
         self._containers.end_rehearsal(workload)
         self._images.remove_unused()
         self._inherited.clean_up()
+        for other in released:
+            other.record_file.unlink()
 
     def _keep_folders(self, task: Task, earlier: LocalWorkload, record: Record, disk: Path) -> None:
         """Take the ``VOLUME`` folders out of the root of a container that an earlier release has started."""

@@ -178,7 +178,7 @@ def test_an_agent_that_is_killed_at_each_step_finishes_the_change(grid):
                 node.start_agent()
             return not steps.read_text() and app.outcome() != "starting" and then() and node.process.poll() is None
 
-        until(is_done, "the change", timeout=300)
+        until(is_done, "the change", timeout=150)
         until(lambda: here.laptop.fetch("http://10.10.1.2"), "an answer")
         pages = (here.laptop.fetch(f"http://10.10.1.2/{path}") for path in ("", "notes/second", "data/third"))
         return app.outcome(), *pages
