@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import io
+import json
 import os
+import socket
 import statistics
 import sys
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from datetime import datetime
+from functools import partial
 from itertools import count, pairwise
 from pathlib import Path
 from typing import Any
@@ -24,12 +27,13 @@ from support.registries import Registry
 from world import World
 
 import workloadmanager
-from workloadmanager.signing import seal
+from workloadmanager.node._process import enter_netns
+from workloadmanager.signing import seal, sign
 
 FILES = 135_000
 NETWORKS, CONTAINERS_EACH = 50, 2
 EXTRA = 1.0
-"""The seconds that a start may take longer than by hand."""
+"""The seconds that a start, or the gap in service of a change, may take longer than by hand."""
 SILENCE = 10.0
 """The most seconds between two polls."""
 MINUTES = 2
@@ -38,7 +42,7 @@ TIMEOUT = 1800
 
 
 def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
-    """Compare the start of a container with that by hand, and a node that has many containers with fixed limits."""
+    """Compare the start and the change of a container with those by hand, and a full node with fixed limits."""
     try:
         if reason := missing():
             raise Missing(reason)
@@ -52,6 +56,8 @@ def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         grid.start_node("--every", "0.05")
         yield _start("start of nginx, its image present", grid, images[0], rounds)
         yield _start(f"the same with {FILES:,} more files", grid, images[1], rounds)
+        newer = grid.registry.push("library/nginx:2", nginx.but({"/etc/newer": ""}))
+        yield _gap(grid, (images[0], newer), rounds)
         grid.start_node()
         yield from _many_containers(grid, images[0])
 
@@ -96,6 +102,22 @@ class Grid:
         reservation = self.wm.reservation_register(reservation=order)
         self.wm.sign_farmer(**self.world.payment(reservation.id, order["json"]))
         return reservation
+
+    def change_image(self, reservation: Any, image: str) -> None:
+        """Give the first container of a reservation another image, and wait until that counts."""
+        known = self.wm.reservation_revisions(reservation_id=reservation.id, current=True)
+        draft = json.loads(known.revisions[0].json) | {"revision": known.next, "base": known.base}
+        draft["containers"][0]["flist"] = image
+        about = {"json": json.dumps(draft), "reservation_id": reservation.id}
+        signature = sign(self.world.customer, "change", tid=self.world.customer_tid, number=known.next, **about)
+        self.wm.reservation_change(**about, signature=signature)
+
+        def outcome() -> str:
+            (revision,) = self.wm.reservation_revisions(reservation_id=reservation.id, current=True).revisions
+            return "" if revision.outcome == "starting" else str(revision.outcome)
+
+        if (found := until(outcome, "the change", TIMEOUT)) != "ok":
+            raise RuntimeError(f"the change of reservation {reservation.id} is {found}")
 
     def wait(self, reservation: Any) -> Any:
         """Wait until all workloads of a reservation run."""
@@ -156,6 +178,59 @@ def _start(what: str, grid: Grid, image: str, rounds: int) -> Row:
     ours, theirs = (statistics.median(side) for side in zip(*found, strict=True))
     ratios = [here / (there + EXTRA) for here, there in found]
     return row_of(what, f"{ours:.2f} s", f"{theirs:.2f} s + {EXTRA:g} s", ratios, "≤ 1.00")
+
+
+def _gap(grid: Grid, images: tuple[str, str], rounds: int) -> Row:
+    """Measure for how long nginx does not answer when its image changes. By hand, it needs no network of its own."""
+    network, names = grid.network(), [each.removeprefix("docker://") for each in images]
+    reservation = grid.wait(grid.order(networks=[network], containers=[grid.container(images[0], network, 2)]))
+    (namespace,) = grid.node.namespaces()
+    run = ("podman", "run", "--detach", "--network", "host", "--memory", "128m", "--cpus", "1")
+    grid.node.run("podman", "pull", "--quiet", *names, timeout=TIMEOUT)
+    grid.node.run(*run, "--name", "web0", names[0])
+
+    def by_hand(turn: int) -> None:
+        grid.node.run("podman", "stop", f"web{turn - 1}")
+        grid.node.run(*run, "--name", f"web{turn}", names[turn % 2])
+
+    found = []
+    for turn in range(1, rounds + 2):
+        change = partial(grid.change_image, reservation, images[turn % 2])
+        ordered = _longest_silence(grid.node.path(f"/run/netns/{namespace}"), "10.30.1.2", change)
+        found.append((ordered, _longest_silence(f"/proc/{grid.node.pid}/ns/net", "127.0.0.1", partial(by_hand, turn))))
+    grid.node.run("podman", "rm", "--force", "--time", "0", *(f"web{turn}" for turn in range(rounds + 2)))
+    grid.delete(reservation)
+    ours, theirs = (statistics.median(side) for side in zip(*found[1:], strict=True))
+    ratios = [here / (there + EXTRA) for here, there in found[1:]]
+    what = "gap in service when an image changes"
+    return row_of(what, f"{ours:.2f} s", f"{theirs:.2f} s + {EXTRA:g} s", ratios, "≤ 1.00")
+
+
+def _longest_silence(namespace: Path | str, address: str, change: Callable[[], None]) -> float:
+    """Return the most seconds between two answers of a web server, from before a change until after it."""
+    answers: list[float] = []
+    done = threading.Event()
+
+    def ask() -> None:
+        with enter_netns(str(namespace)):
+            while not done.wait(0.01):
+                with suppress(OSError), socket.create_connection((address, 80), timeout=0.05) as connection:
+                    connection.settimeout(1)
+                    connection.sendall(b"HEAD / HTTP/1.0\r\n\r\n")
+                    if connection.recv(12).endswith(b"200"):
+                        answers.append(time.monotonic())
+
+    asker = threading.Thread(target=ask)
+    asker.start()
+    try:
+        until(lambda: answers, "an answer")
+        change()
+        changed = time.monotonic()
+        until(lambda: answers[-1] > changed, "an answer after the change")
+    finally:
+        done.set()
+        asker.join()
+    return max(later - earlier for earlier, later in pairwise(answers))
 
 
 def _unix_time(quoted: str) -> float:

@@ -189,7 +189,7 @@ def test_an_agent_that_is_killed_at_each_step_finishes_the_change(grid):
         "pull *site:2", "create *-idle *", *swap, "images --all *", fields=new, then=lambda: is_tidy(node, 1)
     )
     assert found == ("ok", "two", "mine", "mine")
-    found = killed(swap[3], swap[3], fields={3: {"entrypoint": "false"}})
+    found = killed(swap[3], "create *httpd*", fields={3: {"entrypoint": "false"}})
     assert found == ("reverted", "two", "mine", "mine")
     found = killed("--length 2147483648 *", "*/disk", "* e2fsck *", "* resize2fs *", fields={2: {"size": 2}})
     assert found[1:] == ("two", "mine", "mine")

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 from node_grids import application
-from real_node import sealed, until
+from real_node import Revisions, sealed, until
 from support.images import busybox
 from support.nodes import COMMAND
 
@@ -115,6 +115,31 @@ def test_an_upgrade_leaves_containers_running_and_they_keep_their_data_and_image
     assert [node.run("podman", *words) for words in (("ps", "-aq"), ("images", "-aq"), ("secret", "ls", "-q"))] == [
         ""
     ] * 3
+
+
+def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_changes(here):
+    """It is in its root. The first change fails, so the container also goes back to that root."""
+    (node,) = here.nodes
+    images = [busybox({"/srv/index.html": each, "/srv/notes/first": each}, Volumes={"/srv/notes": {}}) for each in "12"]
+    first, second = (here.registry.push(f"example/site:{number}", each) for number, each in enumerate(images, 1))
+    reservation = here.wait(here.order(networks=[here.network(node)], containers=[here.container(node, flist=first)]))
+    here.connect_laptop()
+    name = node.run("podman", "ps", "--filter", "name=^wm-[0-9]", "--format", "{{.Names}}")
+    node.run("podman", "exec", name, "sh", "-c", "echo mine | tee /srv/notes/second /srv/root")
+
+    def pages(*paths):
+        return [here.laptop.fetch(f"http://10.10.1.2/{path}", "--fail") for path in paths]
+
+    node.program = COMMAND
+    node.restart_agent("--image-space", "2GiB", "--trial-time", "1")
+    until(lambda: "change" in here.world.manager.nodes_get(node_id=node.node_id).features, "the new offer")
+    app = Revisions(here, reservation)
+    assert app.run({2: {"flist": second, "entrypoint": "false"}}) == "reverted"
+    assert pages("", "root", "notes/second") == ["1", "mine", "mine"]
+    assert app.run({2: {"entrypoint": ""}}) == "ok"
+    assert pages("", "root", "notes/first", "notes/second") == ["2", "", "1", "mine"]
+    here.delete(reservation)
+    assert (here.traces(), node.run("podman", "ps", "-aq"), node.run("podman", "images", "-aq")) == ([], "", "")
 
 
 def test_the_new_node_works_at_the_released_server_and_says_what_is_missing(grid, released):
