@@ -202,7 +202,7 @@ tid = (I)              # the threebot id of the signer
 signature = (S)        # made with the signer's private key, 128 hex digits""",
     }
 
-    def _answer(
+    def _answer_request(
         self,
         purpose: rules.Purpose,
         reservation_id: int,
@@ -252,7 +252,7 @@ class SignExtend(_AnsweringCall):
     """
 
     def sign_extend(self, *, reservation_id: int, until: int, tid: int, signature: str) -> Future[object]:
-        return self._answer(rules.Purpose.extend, reservation_id, tid, signature, until=until)
+        return self._answer_request(rules.Purpose.extend, reservation_id, tid, signature, until=until)
 
 
 class SignExtendPaid(_AnsweringCall):
@@ -267,7 +267,7 @@ class SignExtendPaid(_AnsweringCall):
     """
 
     def sign_extend_paid(self, *, reservation_id: int, until: int, tid: int, signature: str) -> Future[object]:
-        return self._answer(rules.Purpose.extend_paid, reservation_id, tid, signature, until=until)
+        return self._answer_request(rules.Purpose.extend_paid, reservation_id, tid, signature, until=until)
 
 
 class SignDecline(_AnsweringCall):
@@ -294,7 +294,7 @@ class SignDecline(_AnsweringCall):
         purpose, reason = rules.Purpose.decline, stored_line(reason)
         if revision:
             return self._answer_revision(purpose, self._record(reservation_id), revision, tid, signature, reason)
-        return self._answer(purpose, reservation_id, tid, signature, reason=reason)
+        return self._answer_request(purpose, reservation_id, tid, signature, reason=reason)
 
 
 class _CustomerCall(StateCall):
