@@ -9,7 +9,7 @@ from itertools import pairwise
 import pytest
 from node_grids import application
 
-from .pages import REPOSITORY, Block
+from .pages import REPOSITORY, Block, blocks
 from .terminal import commands_of, variables
 
 HEADING = "## A first container"
@@ -32,11 +32,13 @@ def start(*words, **options):
 
 
 class Terminal:
-    """Types commands in a folder, perhaps on another computer."""
+    """Types commands in a folder with the files of the README, perhaps on another computer."""
 
     def __init__(self, folder, computer=None):
         self._folder, self._start = folder, computer.start if computer else start
         self._environment = computer.environment if computer else {**os.environ, **variables(folder)}
+        for block in blocks(REPOSITORY / "README.md", "yaml"):
+            (folder / block.file).write_text(block.text, encoding="utf-8")
 
     def type(self, command):
         """Type a command, and return what it prints."""
@@ -78,11 +80,11 @@ def test_each_command_prints_what_the_readme_shows_until_the_page_answers(grid, 
         for step in others:
             printed = terminal.type(step.text)
             assert step.prints(printed), printed
-        connect, address = (line.rpartition(" ")[2] for line in printed.splitlines()[-2:])
+        connect, address = (line.removesuffix(" (web)").rpartition(" ")[2] for line in printed.splitlines()[-2:])
         terminal.type(f"wg-quick up {connect}")
         assert "Welcome to nginx!" in here.laptop.fetch(address)
         terminal.type(f"wg-quick down {connect}")
-        terminal.type("workloadmanager reservation delete 1 --key alice")
+        terminal.type("workloadmanager down --yes")
         terminal.type("workloadmanager reservation watch 1 --until deleted --timeout 60")
 
 

@@ -1,0 +1,84 @@
+"""Five services from one Compose file on a real node, and the changes that `up` makes to them."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from node_grids import application
+from real_node import until
+
+pytestmark = pytest.mark.slow
+
+ORDERS = Path(__file__).with_name("orders")
+START = 600
+"""Seconds for pulling the images, and for the first start of a database, on a busy machine."""
+
+
+@pytest.fixture
+def here(grid):
+    """A node whose farmer trusts alice, and her computer with the Compose file."""
+    found = grid(1, "--cpu", "2", "--image-space", "3GiB")
+    for name, image in (("nginx:stable", "nginx"), ("postgres:15", "postgres"), ("redis:7", "redis")):
+        found.registry.push(f"library/{name}", application(image))
+    for version in (1, 2):
+        found.registry.push(f"example/guestbook:{version}", application("guestbook", version))
+    broken = application("guestbook", 3).but({"/app/guestbook": "#!/bin/sh\necho no such table; exit 4\n"})
+    found.registry.push("example/guestbook:3", broken)
+    found.wait_for_offers()
+    found.give_laptop_to_alice()
+    found.laptop.environment["PASSWORD"] = "correct horse"  # noqa: S105 - it protects nothing
+    shutil.copytree(ORDERS, found.laptop.home, dirs_exist_ok=True)
+    typed(found, f"farm edit {found.farm} --accept {found.world.alice.tid}")
+    return found
+
+
+def typed(here, command, status=0):
+    """What a command prints that alice types."""
+    with here.laptop.start(
+        "workloadmanager", *command.split(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+    ) as run:
+        printed = run.communicate(timeout=START + 10)[0].decode()
+    assert run.returncode == status, printed
+    return printed
+
+
+def up(here, options="", status=0):
+    return typed(here, f"up --key ./alice.seed --yes --timeout {START} {options}", status)
+
+
+def test_five_services_keep_their_data_through_a_new_image_a_broken_one_and_a_larger_volume(here):
+    connect, places = up(here, "--volume-size files=1GiB").splitlines()[-2:]
+    here.laptop.run("wg-quick", "up", connect.rpartition(" ")[2])
+    address = places.partition(" (web)")[0].rpartition(" ")[2]
+    reservation = here.world.call("reservation_get", reservation_id=1)
+
+    def visit(version):
+        until(lambda: here.laptop.fetch(address) == f"guestbook {version}", "an answer")
+        return here.laptop.fetch(f"{address}/visit", "--max-time", "60").removeprefix(f"guestbook {version} ")
+
+    def others():
+        lines = here.nodes[0].podman("ps", "--format", "{{.Names}} {{.Pid}}").splitlines()
+        return sorted(each for each in lines if not each.startswith("wm-1-2-"))
+
+    assert visit(1) == "migrations=1 postgres=1 redis=1 file=1"
+    before = others()
+    del here.laptop.environment["PASSWORD"]
+    up(here, "--image app=example/guestbook:2")
+    assert visit(2) == "migrations=1 postgres=2 redis=2 file=2"
+
+    printed = up(here, "--image app=example/guestbook:3", status=1)
+    assert ("1/app went back" in printed, "no such table" in printed) == (True, True), printed
+    assert visit(2) == "migrations=1 postgres=3 redis=3 file=3"
+
+    up(here, "--image app=example/guestbook:2 --volume-size files=2GiB")
+    assert visit(2) == "migrations=1 postgres=4 redis=4 file=4"
+    assert int(here.inside(reservation, 2, "df --output=size -m /data | tail -1")) > 1500
+
+    typed(here, f"reservation rollback 1 --to 1 --key ./alice.seed --yes --timeout {START}")
+    assert visit(1) == "migrations=1 postgres=5 redis=5 file=5"
+    assert others() == before
+
+    typed(here, "down --key ./alice.seed --yes")
+    typed(here, "reservation watch 1 --until deleted --timeout 80")
+    assert here.traces() == []
