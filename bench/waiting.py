@@ -7,6 +7,7 @@ import json
 import os
 import random
 import resource
+import statistics
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -109,10 +110,9 @@ def waiting(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             delays, shares = uvloop.run(_measure(process, port, polling, wait, paid))
             how = f"{NODES:,} connections, `wait={wait}`"
             yield limited(f"last signature until the node has the work, {how}", 0.2, delays)
-            shown = f"{sorted(shares)[len(shares) // 2]:.1%}"
-            yield row_of(
-                "the server's share of a core meanwhile", shown, "10%", [10 * each for each in shares], "≤ 1.00"
-            )
+            most = 0.1 if wait == LONG else 1.0  # with the short one, it also answers each node every five seconds
+            shown = f"{statistics.median(shares):.1%}", f"{most:.0%}"
+            yield row_of("the server's share of a core meanwhile", *shown, [each / most for each in shares], "≤ 1.00")
 
 
 async def _measure(

@@ -216,7 +216,7 @@ def trust(
             raise InputError(
                 "there is no terminal to ask at: name the key that the customer told you with --public-key"
             )
-        if not confirm("Has the customer told you this key? It gets all their data on this node.", err=True):
+        if not confirm("Has the customer told you this key? It gets all their data on this node."):
             session.note("Nothing is changed.")
             raise Exit(1)
     trust_key(folder, known.tid, new)

@@ -5,16 +5,17 @@ import json
 import hiredis
 import httpx
 import pytest
+from support.revisions import offer_change
 from world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
 from workloadmanager.directory import WISHES, Wishes
 from workloadmanager.errors import WorkloadManagerError
-from workloadmanager.rules import WorkloadKind
+from workloadmanager.rules import WorkloadKind, digest_of
 from workloadmanager.server import Gedis
 from workloadmanager.server._front import Names
 from workloadmanager.server.http._table import BASE, TABLE, WITH_BODY
-from workloadmanager.signing import Key, sign_user
+from workloadmanager.signing import Key, sign, sign_user
 
 from ..hosting import Client, command
 
@@ -32,6 +33,11 @@ sign_delete                     yes yes yes yes yes yes yes yes
 sign_extend                     yes yes yes yes yes yes yes yes
 sign_extend_paid                yes yes yes yes yes yes yes yes
 sign_decline                    yes yes yes yes yes yes yes yes
+reservation_keys                yes yes yes -   yes -   -   -
+reservation_change              yes yes yes yes yes yes yes yes
+reservation_revisions           yes yes yes -   yes yes -   -
+sign_change                     yes yes yes yes yes yes yes yes
+sign_change_paid                yes yes yes yes yes yes yes yes
 payment_returned                yes -   -   -   yes -   -   -
 workloads_list                  yes yes yes yes yes yes yes -
 node_workloads                  yes yes yes -   yes yes yes -
@@ -168,6 +174,8 @@ def arguments_of(name, world):
     arguments = {
         "reservation_register": {"reservation": {"customer_tid": world.alice.tid, "data_reservation": world.order()}},
         "reservation_get": {"reservation_id": one.id, "history": True},
+        "reservation_revisions": {"reservation_id": one.id, "current": True},
+        "reservation_keys": {"reservation_id": one.id},
         "reservation_delete": {"reservation_id": one.id},
         "sign_customer": signed("customer", world.alice),
         "sign_provision": signed("provision", world.bob),
@@ -218,6 +226,23 @@ def to_extend(world, purpose, person):
     return {"reservation_id": one.id, "until": until, "tid": person.tid, "signature": signature}
 
 
+def to_change(world, *signers):
+    """A revision with a larger volume, signed by its customer, or else by the last of some people after the others."""
+    offer_change(world, world.north)
+    one = world.bring("deploy")
+    data = json.loads(one.json) | {"revision": 2, "base": digest_of(one.json)}
+    data["volumes"][0]["size"] += 1
+    about = {"reservation_id": one.id, "json": json.dumps(data)}
+    call = "reservation_change"
+    arguments = about | {"signature": sign(world.alice.key, "change", tid=world.alice.tid, number=2, **about)}
+    for person in signers:
+        world.call(call, **arguments)
+        call, purpose = "sign_change", "change-paid" if person is world.frank else "change"
+        signature = sign(person.key, purpose, tid=person.tid, number=2, **about)
+        arguments = {"reservation_id": one.id, "number": 2, "tid": person.tid, "signature": signature}
+    return arguments
+
+
 def to_decline(world):
     """An order that its farmer does not take."""
     one = world.register()
@@ -251,6 +276,9 @@ ABOUT_RUNNING = {
     "sign_extend": lambda world: to_extend(world, "extend", world.alice),
     "sign_extend_paid": lambda world: to_extend(world, "extend-paid", world.frank),
     "sign_decline": to_decline,
+    "reservation_change": to_change,
+    "sign_change": lambda world: to_change(world, world.bob),
+    "sign_change_paid": lambda world: to_change(world, world.bob, world.carol, world.frank),
     "payment_returned": to_return,
     "workload_retry": to_retry,
 }
