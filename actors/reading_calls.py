@@ -30,8 +30,6 @@ from ._lost_nodes import hear_of_node
 from ._reading import Page, check_numbers, reading
 from ._status import Statuses, warnings_for
 from ._waiting import MAX_WAIT, WaitingPolls
-from ._waiting import WaitingRequest as WaitingRequest  # for the server
-from ._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
 
 
 class ReservationGet(CallActor):

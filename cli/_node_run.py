@@ -191,7 +191,7 @@ def trust(
     It shows both keys, and asks. Compare the new one with what the customer tells you, and not by way of the server.
     The node can go on running: it starts what it has refused by itself.
     """
-    from ..node._trust import known_customer, trust_key
+    from ..node import known_customer, trust_key
 
     try:
         known = known_customer(folder, customer)

@@ -13,7 +13,7 @@ from typing import Any, cast
 
 import msgspec
 
-from ..actors.reading_calls import seconds_to_wait
+from ..actors import seconds_to_wait
 from ..directory import FarmEntry, NodeEntry, Proof, UserEntry, errors_by_argument, same_name
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ..host import Health, call_method

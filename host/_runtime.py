@@ -10,8 +10,7 @@ from typing import Any, Self
 
 import pykka
 
-from ..actors import Context, Inbox, Meters, Reply, Request, ask_async, ask_into
-from ..actors.reading_calls import seconds_to_wait
+from ..actors import Context, Inbox, Meters, Reply, Request, ask_async, ask_into, seconds_to_wait
 from ..bcdb import is_database
 from ..errors import NotFound, Overloaded, Unavailable
 from ..schema import near_miss

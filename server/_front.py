@@ -10,8 +10,7 @@ from typing import Any
 
 import pykka
 
-from ..actors import CALLS, Call, CallActor, Caller, Context, Role, call_of
-from ..actors.reading_calls import WaitingRequest
+from ..actors import CALLS, Call, CallActor, Caller, Context, Role, WaitingRequest, call_of
 from ..address import Address
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import NotFound

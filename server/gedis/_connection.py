@@ -9,8 +9,7 @@ from contextlib import suppress
 from time import perf_counter
 from typing import cast
 
-from ...actors import Role
-from ...actors.reading_calls import WaitingRequest
+from ...actors import Role, WaitingRequest
 from ...address import Address
 from ...errors import InputError, Overloaded, WorkloadManagerError
 from .._front import STOP_SECONDS, Front

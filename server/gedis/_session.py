@@ -14,8 +14,7 @@ from typing import Any
 
 import msgspec
 
-from ...actors import Caller, ErrorDetails, Request, Role, check_access
-from ...actors.reading_calls import WaitingRequest, seconds_to_wait
+from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, check_access, seconds_to_wait
 from ...directory import LONGEST_NODE_ID
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember

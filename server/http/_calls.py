@@ -14,8 +14,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from ... import actors
-from ...actors import NAMED, Caller, Role, check_access
-from ...actors.reading_calls import WaitingRequest, seconds_to_wait
+from ...actors import NAMED, Caller, Role, WaitingRequest, check_access, seconds_to_wait
 from ...errors import InputError, NotFound, Problem, WorkloadManagerError
 from ...rules import node_key
 from ...schema import brief, near_miss

@@ -15,8 +15,7 @@ import pytest
 from support.revisions import App
 from world import NOW, World, node
 
-from workloadmanager.actors import Request
-from workloadmanager.actors.reading_calls import WaitingRequest
+from workloadmanager.actors import Request, WaitingRequest
 from workloadmanager.client import connect as connect_client
 from workloadmanager.errors import InputError
 from workloadmanager.server import Gedis, Limits
