@@ -8,11 +8,11 @@ from typing import Any, NamedTuple
 
 from ..actors import Happened
 from ..bcdb import Filter
-from ..rules import PURPOSE_OF, SIGNING, NextAction, is_free
+from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
 from ..words import DAY, HOUR, count, span
 from ._history import Line, lines_of
-from ._reservation import items_of
-from ._site import EVERYBODY, Facts, Visit, node_path, sign_path
+from ._reservation import first_failure, items_of
+from ._site import EVERYBODY, Facts, Visit, node_path, task_path
 from ._words import ACTS, in_a_line, isolated, line_of, noun_of
 
 _FEW = 7
@@ -85,12 +85,14 @@ def _otherwise(visit: Visit, actor: Any, invalid: str) -> str:  # noqa: ANN401 -
 
 
 _DOES = {
-    "look": ("has a {} that failed", ""),
+    "look": ("has a {} that {}", ""),
     "sign_customer": ("has to sign a reservation", "has to sign {} reservations"),
     "sign_provision": ("is asked to agree to a reservation", "is asked to agree to {} reservations"),
     "sign_farmer": ("has to confirm a payment", "has to confirm {} payments"),
     "sign_extend": ("is asked to agree to a later end", "is asked to agree to {} later ends"),
     "sign_extend_paid": ("has to confirm the payment of a later end", "has to confirm the payment of {} later ends"),
+    "sign_change": ("is asked to agree to a change", "is asked to agree to {} changes"),
+    "sign_change_paid": ("has to confirm the payment of more room", "has to confirm {} payments for more room"),
     "refund": ("has to return a payment", "has to return the payments of {} reservations"),
     "payment_returned": ("gets a payment back", "gets the payments of {} reservations back"),
     "end": ("should extend what ends soon, or copy its data", "should extend {} that end soon, or copy their data"),
@@ -102,6 +104,11 @@ _FREE = {
         "has to accept a free later end",
         "has to accept {} free later ends",
         "has to answer {} later ends",
+    ),
+    "sign_change_paid": (
+        "has to accept a free change",
+        "has to accept {} free changes",
+        "has to answer {} changes",
     ),
 }
 """The same for farmers if nothing is paid, and for several of which only some may be free."""
@@ -130,18 +137,14 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
         one, several, mixed = _FREE[actor.does]
         several = several if all(free) and actor.number == len(free) else mixed
     if actor.does == "look":
-        failures = ((each.kind, each.message) for each in items_of(visit, cases[0]) if each.look == "error")
-        kind, message = next(failures, ("container", "it no longer exists"))
-        message = in_a_line(message, _MOST_MESSAGE) or "the node gave no reason"
-        link = f"/reservations/{cases[0].reservation.id}"
-        return Actor(kind, name, one.format(noun_of(kind)), (), message, "failed", is_urgent=True, link=link)
+        return _failure(visit, name, cases[0])
     first, purpose = cases[0].reservation.id, PURPOSE_OF.get(actor.does)
     link, button = (f"/remind?person={actor.who}", "Remind…") if purpose else (f"/reservations/{first}", "View")
     if purpose and actor.who == str(visit.caller.tid):
-        link, button = sign_path(first, purpose, actor.who), "Sign…"
+        link, button = task_path(cases[0], purpose, visit.caller.tid), "Sign…"
     return Actor(
         icon="person"
-        if actor.does in ("sign_customer", "sign_provision", "sign_extend", "end") or any(free)
+        if actor.does in ("sign_customer", "sign_provision", "sign_extend", "sign_change", "end") or any(free)
         else "coin",
         who=name,
         does=one if actor.number == 1 else several.format(actor.number),
@@ -152,6 +155,19 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
         link=link,
         button=button,
     )
+
+
+def _failure(visit: Visit, name: str, case: Case) -> Actor:
+    """Return the row of a customer whose workload failed, or went back to its earlier version."""
+    first = first_failure(items_of(visit, case))
+    kind, message, word = (
+        (first.kind, first.message, first.word) if first else ("container", "it no longer exists", "failed")
+    )
+    message, link = (
+        in_a_line(message, _MOST_MESSAGE) or "the node gave no reason",
+        f"/reservations/{case.reservation.id}",
+    )
+    return Actor(kind, name, _DOES["look"][0].format(noun_of(kind), word), (), message, word, is_urgent=True, link=link)
 
 
 def _farmer(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above

@@ -39,8 +39,7 @@ from ..rules import (
 )
 from ._order_again import Earlier
 from ._order_form import PARTS, OrderForm, person_of
-from ._sign import signing
-from ._sign_words import afterwards, keep_in_mind, terms_of_order, words_of
+from ._sign_words import afterwards, keep_in_mind, signing, terms_of_order, words_of
 from ._site import Facts, Redirect, Visit, sign_path
 from ._words import title_of
 

@@ -38,13 +38,15 @@ class Copy(NamedTuple):
 
 
 class Earlier:
-    """An earlier order, as far as the user may read it."""
+    """An earlier order with the revision that counts, as far as the user may read it."""
 
     def __init__(self, visit: Visit, reservation_id: int) -> None:
         self._visit = visit
-        self._reservation = visit.call("reservation_get", reservation_id=reservation_id)
-        self._data = self._reservation.data_reservation
-        workloads = workloads_of(self._data, options_of(self._reservation.json))
+        self._reservation = visit.call("reservation_get", reservation_id=reservation_id, current=True)
+        self._data, text = self._reservation.data_reservation, self._reservation.json
+        if text:  # only parties get one, and it is the first
+            text = visit.call("reservation_revisions", reservation_id=reservation_id, current=True).revisions[0].json
+        workloads = workloads_of(self._data, options_of(text))
         self._found = {str(each.workload.workload_id): each for each in workloads}
         self._volumes = {
             name: str(each.workload_id)
@@ -232,6 +234,8 @@ class Earlier:
 
 def _fit(options: _Fields, copy: Copy, neighbours: Sequence[str], *, is_same: bool) -> list[str]:
     """Remove the options that a new container cannot have, and return what it lacks."""
+    for name in ("attempt", "pull", "secrets"):  # they tell the revisions of the earlier order apart
+        options.pop(name, None)
     if not copy.cores % 1:
         options.pop("millicores", None)
     gone = [name for name in options.get("depends_on", ()) if name not in neighbours]

@@ -8,6 +8,7 @@ from .. import rules
 from ..bcdb import Filter
 from ..rules import Case, Data, NextAction, WorkloadStatus
 from ._site import Visit
+from ._words import present
 
 _MOST_FRAMES = 5  # with more containers, the page has only links
 _MOST_OTHERS = 50  # orders that are searched for the network of a container
@@ -25,7 +26,7 @@ class Output(NamedTuple):
 def outputs_of(visit: Visit, case: Case) -> list[Output]:
     """Return the outputs of the containers in a network, also of those that do not run yet."""
     begun, found = {each.workload_id for each in rules.statuses_of(case) if _has_begun(case, each)}, []
-    for container in case.reservation.data_reservation.containers:
+    for container in present(case).reservation.data_reservation.containers:
         gwid, node_id = rules.format_gwid(case.reservation.id, container.workload_id), container.node_id
         for connection in container.network_connection[:1]:
             orders = _orders_on(visit, case, node_id)
@@ -37,7 +38,8 @@ def outputs_of(visit: Visit, case: Case) -> list[Output]:
 
 
 def _has_begun(case: Case, status: WorkloadStatus) -> bool:
-    is_starting = status.status == "pending" and bool(status.message) and case.state is NextAction.deploy
+    has_run = status.revision > 1 and (status.workload_id, status.node_id) in case.results()  # in an earlier version
+    is_starting = status.status == "pending" and bool(status.message or has_run) and case.state is NextAction.deploy
     return is_starting or status.status in ("ok", "error")
 
 

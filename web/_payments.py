@@ -1,8 +1,10 @@
 """The payments on the page of a reservation."""
 
+from collections.abc import Sequence
+
 from .. import rules
-from ..rules import SIGNING, Case, Payment, PaymentState, Purpose
-from ._money import PAID_DAYS, amount_of, costs_nothing, parts_of, payments_in, sum_of
+from ..rules import SIGNING, Acceptance, Case, Payment, PaymentState, Purpose
+from ._money import PAID_DAYS, amount_of, costs_nothing, key_of, parts_of, payments_in, sum_of
 from ._site import Facts, Visit, sign_path
 
 
@@ -13,7 +15,7 @@ def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
     """
     payments = payments_in(visit, ahead)
     rows = [_row(visit, case, each) for each in payments]
-    references = {(each.farmer_tid, each.number): each.reference for each in payments}
+    references = {key_of(each): each.reference for each in payments}
     cost = ""
     if case.state in SIGNING:
         price = "" if any(row["is_asked"] for row in rows) else sum_of(payments)
@@ -22,7 +24,7 @@ def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
     return {
         "payments": rows,
         "cost": cost,
-        "refunds": [(each, references.get((each.farmer_tid, each.number), "")) for each in rules.refunds_of(case)],
+        "refunds": [(each, references.get(key_of(each), "")) for each in rules.refunds_of(case)],
     }
 
 
@@ -30,7 +32,7 @@ def _row(visit: Visit, case: Case, payment: Payment) -> Facts:
     """Return a payment in words. ``is_asked`` is whether the customer should send it now."""
     key, state = (payment.farmer_tid, payment.number), payment.state
     if state is PaymentState.credit:
-        is_accepted = key in [(each.tid, each.number) for each in case.terms.accepted]
+        is_accepted = key in [(each.tid, each.number) for each in _acceptances(case, payment.revision)]
         is_asked = is_accepted and (case.state not in SIGNING) and bool(amount_of(payment))
         mark, word = "wait" if is_asked else "open", "on credit"
     elif state is PaymentState.due:
@@ -53,8 +55,16 @@ def _row(visit: Visit, case: Case, payment: Payment) -> Facts:
     }
 
 
+def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
+    """Return what rules have accepted of a revision; with 0, of the order and its later ends."""
+    if not revision:
+        return case.terms.accepted
+    return [one for each in rules.changes_of(case).growths if each.revision == revision for one in each.accepted]
+
+
 def _confirm_path(visit: Visit, case: Case, payment: Payment) -> str:
     """Return where the farmer confirms a payment that is on credit; empty for other users."""
     purpose, tid = Purpose.extend_paid if payment.number else Purpose.farmer, payment.farmer_tid
-    path = sign_path(case.reservation.id, purpose, tid) + f"&request={payment.number}" * bool(payment.number)
+    path = sign_path(case.reservation.id, Purpose.change_paid if payment.revision else purpose, tid, payment.revision)
+    path += f"&request={payment.number}" * bool(payment.number)
     return path if visit.caller.tid in (0, tid) else ""

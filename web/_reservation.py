@@ -10,11 +10,12 @@ from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Purpos
 from ..schema import NOT_SET
 from ..words import as_sentence, count, date, span
 from ._history import lines_of, together
-from ._money import costs_nothing, foreseen, state_word
+from ._money import as_ordered, costs_nothing, foreseen, state_word, without_proposal
 from ._output import framed, outputs_of
 from ._payments import payment_facts
 from ._reservations import Standing, can_extend, standing_of
-from ._site import LATER, PAYMENTS, Facts, Visit, sign_path
+from ._revisions import revision_facts, revision_signings
+from ._site import CHANGING, LATER, PAYMENTS, Facts, Visit, sign_path, task_path
 from ._words import ACTS, STATES, contents_of, image_of, in_a_line, kinds_of, noun_of, title_of
 
 _MOST_IMAGE = 60  # characters in the list of parts
@@ -28,6 +29,7 @@ _WORDS = {
     "ok": ("ok", "running"),
     "done": ("ok", "done"),
     "error": ("bad", "failed"),
+    "reverted": ("bad", "went back"),
     "deleted": ("ok", "removed"),
     "silent": ("wait", "last seen running"),
     "leaving": ("wait", "not removed yet"),
@@ -100,6 +102,7 @@ def reservation_page(visit: Visit) -> Facts:
     looks, outputs = {each.look for each in items}, outputs_of(visit, case)
     hidden = [] if data.signing_request_provision.signers else [Purpose.provision, Purpose.extend]  # nobody co-signs
     hidden += [] if rules.quorum(case, Purpose.extend_paid).needed else LATER  # nobody asked for a later end
+    signings = [_signing(visit, case, ahead, purpose, reply.history) for purpose in _TITLES if purpose not in hidden]
     return {
         "id": reservation_id,
         "title": title_of(case),
@@ -111,10 +114,12 @@ def reservation_page(visit: Visit) -> Facts:
         "headline": headline,
         "note": note,
         "failed": next((each for each in items if each.look == "error"), None),
+        "reverted": [each for each in items if each.look == "reverted"],
         "late": next((each for each in items if each.mark == "wait"), None),
         **_asked(visit, case),
         "case": case,
         **payment_facts(visit, case, ahead),
+        **revision_facts(visit, case, ahead),
         "networks": [each.iprange for each in data.networks],
         "answers_at": rules.answers_at(data, reply.status.workloads),
         "warnings": [as_sentence(each) for each in reply.status.warnings],
@@ -127,9 +132,7 @@ def reservation_page(visit: Visit) -> Facts:
         "items": items,
         "same": items[0].word if len(looks) == 1 else "",
         "standing": standing,
-        "signings": [
-            _signing(visit, case, ahead, purpose, reply.history) for purpose in _TITLES if purpose not in hidden
-        ],
+        "signings": [*revision_signings(visit, case, ahead), *signings],
         "lines": together(lines)[::-1],
         "never_ran": never_ran,
     }
@@ -137,7 +140,7 @@ def reservation_page(visit: Visit) -> Facts:
 
 def _contents(visit: Visit, case: Case, statuses: Iterable[WorkloadStatus]) -> Facts:
     """Return the image of each container and all that it runs, by its id. Only parties see them."""
-    digests = {each.workload_id: each.image_digest for each in statuses}
+    digests = {each.workload_id: each.image_digest for each in statuses if not _is_earlier(each)}
     containers = {
         rules.format_gwid(case.reservation.id, found.workload.workload_id): found
         for found in rules.workloads_of(case.reservation.data_reservation, case.options)
@@ -147,6 +150,11 @@ def _contents(visit: Visit, case: Case, statuses: Iterable[WorkloadStatus]) -> F
         "images": {gwid: in_a_line(image_of(found), _MOST_IMAGE) for gwid, found in containers.items()},
         "contents": {gwid: contents_of(found, digests.get(gwid, "")) for gwid, found in containers.items()},
     }
+
+
+def _is_earlier(status: WorkloadStatus) -> bool:
+    """Return whether what a node has reported is about an earlier version of a workload."""
+    return status.reverted or (status.revision > 1 and status.status == "pending")
 
 
 def _steps(visit: Visit, case: Case, history: Sequence[Any]) -> list[Facts]:
@@ -188,9 +196,9 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
         return "It is deleted", _what_is_left(visit, items)
     if case.state is NextAction.delete:
         return f"Waits for {standing.waits_for}", "It stays in this state until every node has reported."
-    running = sum(each.look in ("ok", "done") for each in items)
+    running = sum(each.look in ("ok", "done", "reverted") for each in items)
     runs = f"{running} of {count(len(items), 'part')} run{'s' * (running == 1)}"
-    if first := next((each for each in items if each.look == "error"), None):
+    if (first := first_failure(items)) and first.look == "error":
         reason = first.message.rstrip().removesuffix(".") or "The node gave no reason"
         note = f"{reason}\n{runs}." if "\n" in reason else f"{reason}. {runs}."  # it can end with lines of a log
         return f"The {noun_of(first.kind)} {first.label} failed", note
@@ -199,10 +207,16 @@ def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) 
     headline = (
         "Everything runs" if standing.all_run else f"Waits for {standing.waits_for}" if standing.waits_for else runs
     )
+    headline = f"{runs}, but not as revision {case.revision} says" if first else headline
     if case.ends > visit.deadline_time:
         return headline, f"{note}Ends in {visit.left(case.ends)}, on {date(case.ends)}."
     awaited = "an answer" if costs_nothing(case) else "the payment"
     return headline, f"{note}Its end has passed. Without {awaited}, it is deleted in {left}."
+
+
+def first_failure(items: Sequence[Item]) -> Item | None:
+    """Return the first workload that failed, or else the first that went back to its earlier version."""
+    return next((each for look in ("error", "reverted") for each in items if each.look == look), None)
 
 
 def _what_is_left(visit: Visit, items: Sequence[Item]) -> str:
@@ -221,7 +235,6 @@ def _asked(visit: Visit, case: Case) -> Facts:
     """Return who can sign here now, whether others can be reminded, and where this user can delete."""
     tid, number, asked = visit.caller.tid, case.reservation.id, signatures_wanted(case)
     signers = rules.can_sign(case, Purpose.delete, visit.deadline_time)
-    own = [each for each in asked if tid in (0, each[0])]  # the browsers of others may have several keys
     delete = ""
     if signers and visit.may_delete:
         delete = f"/reservations/{number}/delete"
@@ -229,11 +242,20 @@ def _asked(visit: Visit, case: Case) -> Facts:
         delete = sign_path(number, Purpose.delete, tid or signers[0])
     return {
         "is_own": tid in (0, case.reservation.customer_tid),
-        "own": [(visit.person(each), visit.key(each), sign_path(number, purpose, each)) for each, purpose in own],
-        "remind": any(each != tid for each, _ in asked),
-        "answers": rules.who_signs(case, visit.person) if case.state is NextAction.deploy else "",
+        **_buttons(visit, case, [each for each in asked if each[1] not in CHANGING]),
+        "of_revision": _buttons(visit, case, [each for each in asked if each[1] in CHANGING]),
+        "answers": rules.who_signs(without_proposal(case), visit.person) if case.state is NextAction.deploy else "",
         "can_extend": can_extend(case),
         "delete": delete,
+    }
+
+
+def _buttons(visit: Visit, case: Case, asked: Sequence[tuple[int, Purpose]]) -> Facts:
+    """Return which of some signatures can be made here, and whether others can be reminded of theirs."""
+    own = [each for each in asked if visit.caller.tid in (0, each[0])]  # the browsers of others may have several keys
+    return {
+        "own": [(visit.person(tid), visit.key(tid), task_path(case, purpose, tid)) for tid, purpose in own],
+        "remind": any(tid != visit.caller.tid for tid, _ in asked),
     }
 
 
@@ -243,10 +265,12 @@ def items_of(visit: Visit, case: Case, *, never_ran: bool = False) -> list[Item]
     found = {each.workload.workload_id: each for each in workloads}
     pairs = sorted(zip(case.placements, rules.statuses_of(case), strict=True), key=lambda pair: pair[0].workload_id)
     renamed = {"deleted": "never"} if never_ran else {"pending": "leaving"} if case.state is NextAction.delete else {}
-    return [
-        _item(visit, found[placement.workload_id], status, renamed.get(status.status, status.status))
-        for placement, status in pairs
-    ]
+    items = []
+    for placement, status in pairs:
+        is_leaving = status.status == "pending" and placement.workload_id in case.removed
+        look = "leaving" if is_leaving else renamed.get(status.status, status.status)
+        items.append(_item(visit, found[placement.workload_id], status, look))
+    return items
 
 
 def _item(visit: Visit, found: Found, status: WorkloadStatus, look: str) -> Item:
@@ -265,7 +289,9 @@ def _item(visit: Visit, found: Found, status: WorkloadStatus, look: str) -> Item
         what = f"{'worker' if workload.master_ips else 'master'}, size {workload.size}"
     else:
         what = f"{workload.size:,} GiB"
-    if status.done:
+    if status.reverted:
+        look = "reverted"
+    elif status.done:
         look = "done"
     elif look == "ok" and visit.silence(status.node_id):
         look = "silent"
@@ -318,6 +344,7 @@ def _signing(visit: Visit, case: Case, ahead: Case, purpose: Purpose, history: S
         for tid in rules.signers_of(case, purpose)
     ]
     done = f"{min(len(counted.signed), counted.needed)} of {counted.needed}"
-    is_unpaid = costs_nothing(ahead) or (by_rule and not counted.needed)
+    is_unpaid = costs_nothing(as_ordered(ahead) if purpose is Purpose.farmer else without_proposal(ahead))
+    is_unpaid = is_unpaid or (by_rule and not counted.needed)
     title = _UNPAID_TITLES.get(purpose, _TITLES[purpose]) if is_unpaid else _TITLES[purpose]
     return {"title": title, "counted": done if counted.needed or not by_rule else "", "signers": signers}

@@ -46,11 +46,14 @@ def standing_of(visit: Visit, case: Case) -> Standing:
     used = [each.node_id for each in case.placements if each.node_id not in lost and not case.is_ending(*each.row)]
     silent = next(filter(visit.silence, [*open_nodes, *used]), "")  # what it reported before may no longer be true
     all_run = is_running and done == len(statuses) and not silent
-    part = "all run" if all_run else f"{done} of {len(statuses)}"
+    went_back = len(rules.reverted(case)) * is_running
+    part = "all run" if all_run and not went_back else f"{done} of {len(statuses)}"
     if failed:
         return Standing(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
     if lost and is_running:
         return Standing(part, is_stuck=True, problem=f"node {visit.node(next(iter(lost)))} was given up")
+    if went_back and not silent:
+        return Standing(part, is_stuck=True, problem=f"{count(went_back, 'container')} went back")
     if silent:
         return Standing(part, f"node {visit.node(silent)}, silent for {span(visit.silence(silent))}", is_stuck=True)
     if not open_nodes:

@@ -7,20 +7,23 @@ from .. import rules
 from ..errors import Conflict, InputError
 from ..rules import PURPOSE_OF, Answer, Answered, Case, PaymentState, Purpose
 from ..words import DAY, date
-from ._money import money_after, payments_in
+from ._money import money_after, payments_in, without_proposal
 from ._reservation import signatures_wanted
 from ._reservations import can_extend
+from ._sign_revision import revision_page
 from ._sign_words import (
     afterwards,
+    heading,
     keep_in_mind,
     otherwise,
+    signing,
     terms_of_order,
     terms_of_payment,
     terms_of_request,
     words_of,
 )
-from ._site import EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path
-from ._words import line_of, title_of
+from ._site import CHANGING, EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path, task_path
+from ._words import line_of
 
 QUESTIONS = {
     Purpose.customer: ("Order this?", "Sign the order"),
@@ -45,9 +48,12 @@ def sign_page(visit: Visit) -> Facts:
     Its words and the text to sign come from one reading of the reservation.
     """
     case, reservation_id = visit.case, visit.case.reservation.id
-    purpose, tid, after = _asked(visit, case)
+    purpose = _purpose(visit, case)
+    if purpose in CHANGING or (purpose is Purpose.decline and (case.growth or visit.number("revision"))):
+        return revision_page(visit, purpose)
+    tid, after = _asked(visit, case, purpose)
     requests, is_new = after.terms.requests, after.terms.requests != case.terms.requests
-    is_free = purpose in PAYMENTS and rules.is_free(case, tid)
+    is_free = purpose in PAYMENTS and rules.is_free(without_proposal(case), tid)
     question, button = (_FREE_QUESTIONS if is_free else QUESTIONS)[purpose]
     number = after.terms.paid[-1].number if purpose is Purpose.extend_paid else len(requests)
     until = requests[number - 1].until if number else 0
@@ -61,7 +67,10 @@ def sign_page(visit: Visit) -> Facts:
     asked = () if is_new else rules.can_sign(case, purpose, visit.deadline_time)
     words = [*words_of(visit, case, tid if purpose in (*PAYMENTS, Purpose.decline) else 0, is_whole=bool(json))]
     words += _terms(visit, after, purpose, tid, number)
-    words += keep_in_mind(reply.status.warnings, _replaced(visit, tid) if purpose in LATER and not is_new else ())
+    remarks = _replaced(visit, tid) if purpose in LATER and not is_new else []
+    if is_new and case.proposal and not after.proposal:
+        remarks.append(f"This withdraws revision {case.proposal.number}, which waits for more room.")
+    words += keep_in_mind(reply.status.warnings, remarks)
     is_credit = purpose in PAYMENTS and _payments(visit, purpose, tid, number)[:1] == [PaymentState.credit]
     closing = (
         ["It no longer counts as credit. Nothing else changes."]
@@ -73,11 +82,12 @@ def sign_page(visit: Visit) -> Facts:
         **signing(visit, purpose, tid, text or b""),
         "button": button,
         "others": [(visit.person(other), sign_path(reservation_id, purpose, other)) for other in asked if other != tid],
+        "current": case.revision,
         "until": until if purpose in LATER else 0,
         "requests": len(case.terms.requests) if purpose in (*LATER, Purpose.decline) and not is_credit else "",
         "can_decline": purpose in PAYMENTS
         and not is_credit
-        and tid in rules.can_sign(case, Purpose.decline, visit.deadline_time),
+        and tid in rules.can_sign(without_proposal(case), Purpose.decline, visit.deadline_time),
         **visit.command(f"reservation {_command(visit, purpose, number, until)} --key KEY", tid),
     }
 
@@ -125,19 +135,23 @@ def _replaced(visit: Visit, tid: int) -> list[str]:
     ]
 
 
-def signing(visit: Visit, purpose: Purpose, tid: int, text: bytes) -> Facts:
-    """Return what the browser needs to sign a text. It gets the bytes, too, as it changes the ends of lines."""
-    signer = {"tid": tid, "name": visit.person(tid), "key": visit.key(tid)}
-    return {"purpose": purpose, "signer": signer, "text": text.decode(), "bytes": text.hex()}
+def _purpose(visit: Visit, case: Case) -> Purpose:
+    """Return what is signed on this page.
+
+    Raises:
+        Redirect: the reservation, if the address names no purpose, and no signature is needed.
+    """
+    wanted = sorted(signatures_wanted(case), key=lambda each: each[0] != visit.caller.tid)
+    word = visit.request.query_params.get("purpose") or next((purpose for _, purpose in wanted), "")
+    if not word:  # the link of a reminder that came too late; what could be signed now is the deletion
+        raise Redirect(f"/reservations/{case.reservation.id}")
+    if word not in list(Purpose):
+        raise InputError(f"must be one of {', '.join(Purpose)}", path="purpose")
+    return Purpose(word)
 
 
-def heading(visit: Visit, question: str, words: Iterable[tuple[str, Iterable[str]]]) -> Facts:
-    """Return what each page says about its reservation."""
-    return {"id": visit.case.reservation.id, "title": title_of(visit.case), "question": question, "words": list(words)}
-
-
-def _asked(visit: Visit, case: Case) -> tuple[Purpose, int, Case]:
-    """Return the purpose, who signs on this page, and the reservation as it is with this signature.
+def _asked(visit: Visit, case: Case, purpose: Purpose) -> tuple[int, Case]:
+    """Return who signs on this page, and the reservation as it is with this signature.
 
     Raises:
         Redirect: the reservation, if this signature is not needed; or this page with purpose and signer in its address,
@@ -145,12 +159,6 @@ def _asked(visit: Visit, case: Case) -> tuple[Purpose, int, Case]:
     """
     reservation_id, given = case.reservation.id, visit.request.query_params
     done, now = Redirect(f"/reservations/{reservation_id}"), visit.deadline_time
-    word = given.get("purpose") or next((purpose for _, purpose in signatures_wanted(case)), "")
-    if not word:  # the link of a reminder that came too late; what could be signed now is the deletion
-        raise done
-    if word not in list(Purpose):
-        raise InputError(f"must be one of {', '.join(Purpose)}", path="purpose")
-    purpose = Purpose(word)
     asked = rules.can_sign(case, purpose, now)
     tid = visit.number("as") or (visit.caller.tid if visit.caller.tid in asked else next(iter(asked), 0))
     try:
@@ -165,7 +173,7 @@ def _asked(visit: Visit, case: Case) -> tuple[Purpose, int, Case]:
         raise done
     if not {"purpose", "as"} <= given.keys():
         raise Redirect(sign_path(reservation_id, purpose, tid))
-    return purpose, tid, after
+    return tid, after
 
 
 def extend_page(visit: Visit) -> Facts:
@@ -209,7 +217,7 @@ def remind_page(visit: Visit) -> Facts:
         for tid, purpose in signatures_wanted(case):
             if tid == person or (not person and tid != visit.caller.tid):
                 names[visit.person(tid)] = None
-                path, until = sign_path(case.reservation.id, purpose, tid), date(rules.next_deadline(case))
+                path, until = task_path(case, purpose, tid), date(rules.next_deadline(case))
                 lines.append((visit.person(tid), f"{line_of(case)}, before {until}: {base}{path}"))
     if not lines:
         raise Redirect(back)

@@ -6,12 +6,23 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from .. import rules
 from ..rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
 from ..words import as_sentence, date, span
-from ._money import PAID_DAYS, foreseen, payments_in, price_words
+from ._money import PAID_DAYS, foreseen, payments_in, price_words, without_proposal
 from ._reservation import items_of
-from ._site import LATER, PAYMENTS, Visit
-from ._words import contents_of, image_of, variables_of
+from ._site import LATER, PAYMENTS, Facts, Visit
+from ._words import contents_of, image_of, present, title_of, variables_of
 
 _Words = Iterator[tuple[str, Iterable[str]]]
+
+
+def signing(visit: Visit, purpose: Purpose, tid: int, text: bytes) -> Facts:
+    """Return what the browser needs to sign a text. It gets the bytes, too, as it changes the ends of lines."""
+    signer = {"tid": tid, "name": visit.person(tid), "key": visit.key(tid)}
+    return {"purpose": purpose, "signer": signer, "text": text.decode(), "bytes": text.hex()}
+
+
+def heading(visit: Visit, question: str, words: Iterable[tuple[str, Iterable[str]]]) -> Facts:
+    """Return what each page says about its reservation."""
+    return {"id": visit.case.reservation.id, "title": title_of(visit.case), "question": question, "words": list(words)}
 
 
 def words_of(visit: Visit, case: Case, farmer: int = 0, *, is_whole: bool = False) -> _Words:
@@ -19,9 +30,11 @@ def words_of(visit: Visit, case: Case, farmer: int = 0, *, is_whole: bool = Fals
 
     ``is_whole`` is whether it says what containers run, which only participants see.
     """
+    case = present(case)
     items = items_of(visit, case)
     items = [each for each in items if case.owner_of(each.node_id) == farmer] or items
     yield "Ordered by", [visit.person(case.reservation.customer_tid)]
+    yield from [("Revision", [str(case.revision)])] * (case.revision > 1)
     parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
     numbers = Counter(", ".join(filter(None, (each.title, each.what))) for each in parts)
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]
@@ -94,13 +107,13 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
             yield name, dict.fromkeys(lines)
 
 
-def _who_else(visit: Visit, case: Case, purpose: Purpose) -> Iterator[str]:
+def who_else(visit: Visit, case: Case, purpose: Purpose) -> Iterator[str]:
     """Yield who else has to sign, and who has to be paid."""
     for step, counted in rules.still_needed(case, purpose):
-        if step not in PAYMENTS:
+        if step not in (*PAYMENTS, Purpose.change_paid):
             yield f"{counted.who(visit.person)} must sign, too."
             continue
-        ahead = case if purpose in PAYMENTS else foreseen(visit, case)
+        ahead = case if purpose in (*PAYMENTS, Purpose.change_paid) else foreseen(visit, case)
         missing = rules.quorum(ahead, step).missing
         free = [visit.person(tid) for tid in missing if rules.is_free(ahead, tid)]
         if paid := [visit.person(tid) for tid in missing if not rules.is_free(ahead, tid)]:
@@ -109,20 +122,25 @@ def _who_else(visit: Visit, case: Case, purpose: Purpose) -> Iterator[str]:
             yield f"{' and '.join(paid)} must confirm the payment."
         if free:
             yield f"{' and '.join(free)} must accept it."
-        for each in ahead.terms.accepted[len(case.terms.accepted) :]:
+        for each in [each for each in _acceptances(ahead) if each not in _acceptances(case)]:
             credit = "" if rules.is_free(ahead, each.tid) else ", and is paid afterwards"
             yield f"{visit.person(each.tid)} accepts it by a rule{credit}."
 
 
+def _acceptances(case: Case) -> list[rules.Acceptance]:
+    return [*case.growth.accepted] if case.growth else [*case.terms.accepted]
+
+
 def afterwards(visit: Visit, case: Case, purpose: Purpose, tid: int = 0) -> Iterator[str]:
     """Yield what happens after a signature, which the reservation has: who else has to sign, and what the nodes do."""
+    case = without_proposal(case)
     if purpose in PAYMENTS and case.terms.paid and case.terms.paid[-1].is_late:
         money = (
             "" if rules.is_free(case, tid) else f" Return the money to {visit.person(case.reservation.customer_tid)}."
         )
         yield f"It comes too late to count.{money}"
         return
-    yield from _who_else(visit, case, purpose) if tid else ()
+    yield from who_else(visit, case, purpose) if tid else ()
     is_running = case.state in (NextAction.deploy, NextAction.delete)
     if purpose in LATER:
         yield f"Then it runs until {date(case.terms.requests[-1].until)}."

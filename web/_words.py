@@ -3,7 +3,7 @@
 from collections import Counter
 from unicodedata import bidirectional
 
-from ..rules import Case, Found, describe_options, workloads_of
+from ..rules import Case, Found, describe_options, without_workloads, workloads_of
 from ..words import count
 
 _LONG_ID = 14
@@ -37,9 +37,14 @@ def in_a_line(text: str, most: int) -> str:
     return line if len(line) <= most else f"{line[: most - 1]}…"
 
 
+def present(case: Case) -> Case:
+    """Return a reservation without what a revision has removed, though its nodes may not have deleted it yet."""
+    return without_workloads(case, case.removed) if case.removed else case
+
+
 def kinds_of(case: Case) -> str:
     """Return the workloads, such as ``1 disk, 2 containers``. Networks are named only if there is nothing else."""
-    counted = Counter(each.kind.name for each in workloads_of(case.reservation.data_reservation))
+    counted = Counter(each.kind.name for each in workloads_of(present(case).reservation.data_reservation))
     others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
     return ", ".join(others) or count(counted["network"], "network")
 
@@ -71,9 +76,9 @@ def isolated(name: str) -> str:
 
 
 def title_of(case: Case) -> str:
-    """Return the description of a reservation, or its workloads if it has none."""
+    """Return the description of a reservation, or else its name, or its workloads."""
     description = case.reservation.data_reservation.description.strip()
-    return description or f"{kinds_of(case)} without a description"
+    return description or case.terms.name or f"{kinds_of(case)} without a description"
 
 
 def line_of(case: Case) -> str:

@@ -5,10 +5,9 @@ const form = $("#sign");
 // On the page of a reservation, let the button name and lead to the signer whose key this browser has.
 async function nameSigner() {
   for (const link of $$("a[data-key]"))
-    if (link.dataset.key && await keyOf(link.dataset.key)) {
+    if (link.dataset.key && await keyOf(link.dataset.key) && !link.parentNode.firstElementChild.hidden) {
       link.parentNode.firstElementChild.hidden = true;
       link.hidden = false;
-      return;
     }
 }
 
@@ -34,24 +33,32 @@ async function register({bytes: text, tid, token, key}) {
   Object.assign(form.dataset, {id, bytes: hex(new TextEncoder().encode(shown.replace(" 0 ", ` ${id} `)))});
 }
 
-// The signature names the request that the page shows. If there is a newer one, it would buy no time, so the signer reads first.
-async function checkRequest({id, requests, key, tid}) {
+// The signature names the request or the revision that the page shows. If that no longer waits, it would buy nothing, so the signer reads first.
+async function checkRequest({id, requests, revision, key, tid}) {
   const found = await send("GET", `reservations/${id}`, undefined, "Nothing was signed: ").catch(error => {
     if (error.status !== 401 && error.status !== 403) throw error;
     return logIn(key, tid).then(() => send("GET", `reservations/${id}`));  // the session has ended since the page was made
   });
-  if (found.status.requests === +requests) return;
+  const {status} = found;
+  if (revision ? status.waiting === +revision : status.requests === +requests) return;
   form.hidden = true;
   $("#again").hidden = false;
-  throw new Error("Nothing was signed: the customer has replaced the request since you opened this page.");
+  let why = "the customer has replaced the request";
+  if (revision) {
+    const latest = status.waiting || status.revision;
+    why = latest > +revision ? `revision ${latest} has replaced revision ${revision}`
+      : latest === +revision ? `others have signed revision ${revision}` : `revision ${revision} was declined or withdrawn`;
+  }
+  throw new Error(`Nothing was signed: ${why} since you opened this page.`);
 }
 
 async function sign() {
-  if (form.dataset.requests) await checkRequest(form.dataset);
+  if (form.dataset.requests || form.dataset.waits) await checkRequest(form.dataset);
   if (form.dataset.id === "0") await register(form.dataset);
-  const {id, purpose, tid, until, key, bytes: text} = form.dataset;
+  const {id, purpose, tid, until, revision, key, bytes: text} = form.dataset;
   const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), bytes(text)));
-  await send("PUT", `reservations/${id}/signatures/${purpose}/${tid}`, {signature, ...(+until && {until: +until}), ...Object.fromEntries(new FormData(form))}, "Nothing was signed: ");
+  const inPath = revision && purpose !== "decline", about = +until ? {until: +until} : revision && !inPath ? {revision: +revision} : {};
+  await send("PUT", `reservations/${id}${inPath ? `/revisions/${revision}` : ""}/signatures/${purpose}/${tid}`, {signature, ...about, ...Object.fromEntries(new FormData(form))}, "Nothing was signed: ");
   location.replace(`${root}reservations/${id}`);  // the back button does not lead here
   return new Promise(() => {});  // meanwhile, the button stays off
 }
