@@ -1,0 +1,163 @@
+"""Those for whom a revision waits are told of it, and its customer of what became of it."""
+
+import pytest
+from receivers import serving_mail
+from support.money import DAY, set_prices
+from support.notifying import GRID, Grid, look
+from support.revisions import App
+
+PAYMENT = "Amount: 2.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1 revision 2\n"
+
+
+@pytest.fixture
+def grid():
+    """A grid in which 10 GiB at north cost 1 EUR for 30 days."""
+    with Grid() as grid:
+        set_prices(grid)
+        yield grid
+
+
+@pytest.fixture(scope="module")
+def mail():
+    """A mail server."""
+    with serving_mail() as server:
+        yield server
+
+
+@pytest.fixture
+def told(grid, mail):
+    """Lets the server look, and returns the texts of the mails that it sent."""
+    notifier = grid.notifier(mail=mail.url)
+
+    def read():
+        look(notifier)
+        return [text for _, _, text in iter(lambda: None if mail.is_empty() else mail.next(), None)]
+
+    return read
+
+
+@pytest.fixture
+def running(grid, told):
+    """Starts an app whose customer, farmer and co-signer get all messages."""
+
+    def start(**changes):
+        app = App(grid, **changes)
+        for person in (grid.alice, grid.bob, grid.frank):
+            grid.wish(person)
+        told()
+        return app
+
+    return start
+
+
+def with_bob(grid):
+    """What makes bob a co-signer."""
+    return {"signing_request_provision": {"signers": [grid.bob.tid, grid.carol.tid], "quorum_min": 2}}
+
+
+def titles(texts):
+    """The first line of each message."""
+    return [text.splitlines()[0] for text in texts]
+
+
+def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_runs(grid, running, told):
+    app = running(**with_bob(grid))
+    app.change(app.edited(4, flist="docker://registry.example/web:2", environment={"MODE": "hunter2"}))
+    (text,) = told()
+    assert text.startswith("Order 1: Agree that the customer changes it\n")
+    assert "- change container web: image registry.example/web:1 → registry.example/web:2; environment MODE\n" in text
+    assert "hunter2" not in text
+    assert text.endswith(f"{GRID}/reservations/1/sign?purpose=change&as={grid.bob.tid}&revision=2")
+    for person in (grid.bob, grid.carol):
+        app.answer("change", person)
+    assert told() == []
+    app.work()
+    assert titles(told()) == ["Order 1: Revision 2 runs"]
+    assert told() == []
+
+
+def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(grid, running, told):
+    app = running(**with_bob(grid))
+    app.change(app.edited(4, entrypoint="serve"))
+    told()
+    app.change(app.without(2, 3, delete_data=[2]))
+    (text,) = told()
+    assert "Revision 3:\n" in text
+    assert "It deletes the data of volume data.\n" in text
+    assert told() == []
+
+
+def test_customer_and_farmer_get_the_payment_of_the_added_room_alone(grid, running, told):
+    app = running()
+    app.change(app.edited(2, size=30))
+    texts = told()
+    assert titles(texts) == ["Order 1: Pay the farmers", "Order 1: Confirm the payment of the customer for more room"]
+    assert [(PAYMENT in text, text.count("Amount:")) for text in texts] == [(True, 1), (True, 1)]
+    app.change(app.edited(2, size=40))
+    assert ["Reference: order 1 revision 3\n" in text for text in told()] == [True, True]
+    app.answer("change-paid", grid.frank)
+    app.work()
+    assert titles(told()) == ["Order 1: Revision 3 runs"]
+
+
+def test_no_message_about_free_room_speaks_of_paying(grid, running, told):
+    set_prices(grid, hru=0)
+    app = running()
+    app.change(app.edited(2, size=30))
+    texts = told()
+    app.answer("decline", grid.frank)
+    texts += told()
+    assert titles(texts) == ["Order 1: Accept that the customer uses more room", "Order 1: Revision 2 was declined"]
+    assert not [text for text in texts if "pay" in text.lower() or "paid" in text.partition("https:")[0].lower()]
+
+
+def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running, told):
+    app = running()
+    app.change(app.edited(2, size=30))
+    app.answer("decline", grid.frank, reason="no disks left")
+    (text,) = told()
+    assert text.startswith("Order 1: Revision 2 was declined\n")
+    assert ("no disks left" in text, "ask the farmer to confirm" in text) == (True, True)
+    grid.answer("extend", app.reservation, grid.alice, until=grid.clock.now + 40 * DAY)
+    grid.answer("decline", app.reservation, grid.frank)
+    assert titles(told()) == ["Order 1: The later end was declined"]
+
+
+def test_money_for_a_replaced_revision_is_returned_with_its_own_reference(grid, running, told):
+    app = running()
+    app.change(app.edited(2, size=30))
+    app.change(app.draft())
+    app.answer("change-paid", grid.frank, number=2)
+    texts = told()
+    assert titles(texts) == ["Order 1: Get your payment back", "Order 1: Return the payment of the customer"]
+    assert [(text.count("Amount:"), "Reference: order 1 revision 2\n" in text) for text in texts] == [(1, True)] * 2
+
+
+def test_room_on_credit_is_told_with_its_payment_also_after_the_next_revision(grid, running, told):
+    app = running()
+    grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
+    app.change(app.edited(2, size=30))
+    app.change(app.edited(4, entrypoint="serve"))
+    (text,) = told()
+    assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the room that revision 2 added"], True)
+    app.work()
+    assert told() == []
+
+
+def test_a_customer_hears_that_a_container_went_back_but_not_what_it_wrote(running, told):
+    app = running()
+    app.change(app.edited(4, flist="docker://registry.example/web:2"))
+    app.work(message="it ended with code 1: password hunter2", reverted=True)
+    (text,) = told()
+    assert text.startswith("Order 1: Look at the container that went back")
+    assert ("Data does not go back." in text, "hunter2" in text) == (True, False)
+
+
+def test_ten_deployments_that_need_nobody_are_no_message(running, told):
+    app, texts = running(), []
+    for version in range(2, 12):
+        app.change(app.edited(4, flist=f"docker://registry.example/web:{version}"))
+        texts += told()
+        app.work()
+        texts += told()
+    assert texts == []

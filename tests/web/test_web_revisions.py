@@ -1,0 +1,229 @@
+"""The pages of an order that is changed: who signs what, what it costs, and what became of it."""
+
+import pytest
+from http_app import Server
+from support.money import DAY, set_prices
+from support.revisions import App, container
+
+from .conftest import looking
+
+PAGE = "/reservations/1"
+IMAGE = "registry.example/a-team-with-a-long-name/a-project-with-a-long-name/web:2"
+PEOPLE = ("alice", "bob", "carol", "frank", "mallory")
+
+
+@pytest.fixture
+def read(own):
+    """Read a page as one of the people."""
+    secrets = {f"user:{getattr(own, name).tid}": f"{name}-0123456789-abcdef" for name in PEOPLE}
+    server = Server(own, secrets=secrets)
+    yield lambda path, name="alice", **more: looking(server)(
+        path, secret=f"{name}-0123456789-abcdef", follow_redirects=True, **more
+    )
+    server.stop()
+
+
+@pytest.fixture
+def app(own):
+    """An app that alice changes alone. 10 GiB cost 1 EUR for 30 days."""
+    set_prices(own)
+    return App(own)
+
+
+@pytest.fixture
+def shared(own):
+    """The same, but bob and carol have to agree."""
+    set_prices(own)
+    return App(own, signing_request_provision={"signers": [own.bob.tid, own.carol.tid], "quorum_min": 2})
+
+
+def shown(page):
+    """The words of a page to sign, without what is folded away."""
+    return str(page).partition("The exact text")[0]
+
+
+def signed(page):
+    """The bytes that the browser signs."""
+    return next(bytes.fromhex(mark["data-bytes"]) for _, mark in page.elements if mark.get("id") == "sign")
+
+
+def link(page, part):
+    """The first link of a page that has a text in it."""
+    return next(each for each in page.links if part in each)
+
+
+def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(own, shared, read):
+    mounts = [{"volume_id": "-2", "mountpoint": "/db"}]
+    draft = shared.edited(4, flist=f"docker://{IMAGE}", environment={"MODE": "a\u202eb"}, volumes=mounts)
+    draft["options"][2] |= {"command": ["rm", "-r", "/db"], "entrypoint": ["env"]}
+    shared.change(draft)
+    page = read(link(read("/", "bob"), "/sign?"), "bob")
+    for words in (
+        f"image {IMAGE} before: registry.example/web:1",
+        "entrypoint env",
+        "command rm -r /db",
+        "mounts disk 1-2 (data) at /db",
+        r"setting MODE=a\u202eb before: MODE=plain",
+        "Afterwards carol.3bot must sign, too.",
+    ):
+        assert words in shown(page)
+    assert ("db:1" in shown(page), "deletes data" in page) == (False, False)
+    text = shared.history(number=2).revisions[0].json
+    assert signed(page) == f"tfgrid.workloads/2 change 1 {own.bob.tid} 2\n{text}".encode()
+    assert "reservation sign change 1 --revision 2 --key KEY" in page
+
+
+def test_secrets_are_only_named_and_no_change_goes_unmentioned(shared, read):
+    def revise(sealed, content):
+        draft = shared.edited(4, secret_environment={"TOKEN": sealed * 60})
+        draft["options"][2] |= {"files": {"/etc/key": {"content": content}}, "pull": len(content)}
+        shared.change(draft)
+        return shown(read(f"{PAGE}/sign", "bob"))
+
+    first = revise("ab", "/w==")
+    assert ("secret TOKEN, which only its node can read" in first, "abab" in first) == (True, False)
+    for person in (shared.world.bob, shared.world.carol):
+        shared.answer("change", person)
+    second = revise("cd", "/g==")
+    assert ("a new value of TOKEN" in second, "cdcd" in second) == (True, False)
+    assert "file /etc/key (1 byte, mode 644) It differs in a part that only the exact text has." in second
+    assert "its tag is looked up again" in first
+
+
+def test_data_that_a_revision_deletes_comes_first(own, shared, read):
+    draft = shared.without(2, 3, delete_data=[2])
+    draft["containers"].append(container(own, 5, "cache:1", entrypoint="serve --all"))
+    shared.change(draft)
+    page = shown(read(f"{PAGE}/sign", "bob"))
+    assert page.index("It deletes data disk 1-2 (data), 10 GiB") < page.index("Removes container 1-3 (db)")
+    assert "Adds container 1-5 image registry.example/cache:1" in page
+    assert ("entrypoint serve --all" in page, "Agree, and delete the data" in page) == (True, True)
+    assert "It deletes data: disk 1-2 (data)" in read(PAGE, "bob")
+
+
+def test_only_parties_see_what_revisions_do(own, shared, read):
+    shared.change(shared.edited(4, flist=f"docker://{IMAGE}"))
+    assert "Revision 2 waits for bob.3bot and carol.3bot to sign change container web" in read(PAGE, "frank")
+    paths = (PAGE, f"{PAGE}/sign?purpose=change&as={own.bob.tid}", "/now", f"/people/{own.bob.tid}", "/order?again=1")
+    assert [path for path in paths if "web:2" in read(path, "mallory").response.text] == []
+    assert "Only participants can sign here" in read(paths[1], "mallory")
+    assert "Revisions" not in read(PAGE, "mallory")
+
+
+def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
+    shared.change(shared.edited(2, size=30))
+    assert "bob.3bot is asked to agree to a change" in read("/now")
+    assert "Agree that alice.3bot changes it 2.00 EUR" in read("/", "bob")
+    assert f"sign?purpose=change&as={own.bob.tid}&revision=2" in read("/remind?reservation=1")
+    assert "Pay 2.00" not in read(PAGE)
+    for person in (own.bob, own.carol):
+        shared.answer("change", person)
+    assert "frank.3bot has to confirm the payment of more room" in read("/now")
+    assert "Confirm the payment of alice.3bot for more room 2.00 EUR" in read("/", "frank")
+    assert "Pay frank.3bot 2.00 EUR" in read("/")
+    page = read(PAGE)
+    assert "Pay 2.00 EUR to frank.3bot Account first bank. Write “order 1 revision 2”" in page
+    assert "bob.3bot agreed to revision 2" in page
+
+
+def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(own, app, read):
+    app.change(app.edited(2, size=30))
+    page = read(link(read("/", "frank"), "/sign?"), "frank")
+    assert "Added room 20 GiB of hard disk" in page
+    assert "until 2027-02-14 08:00 UTC Price 2.00 EUR to frank.3bot, account first bank" in page
+    assert "Reference order 1 revision 2 Afterwards" in page
+    assert signed(page).startswith(f"tfgrid.workloads/2 change-paid 1 {own.frank.tid} 2\n".encode())
+    decline = read(link(page, "purpose=decline"), "frank")
+    assert "reservation decline 1 --revision 2 --key KEY" in decline
+    arguments = {"reservation_id": 1, "tid": own.frank.tid, "revision": 2, "reason": "no disks left"}
+    own.call("sign_decline", signature=own.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
+    page = read(PAGE)
+    assert ("frank.3bot declined revision 2" in page, "later end" in page) == (True, False)
+    assert "declined change volume data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
+
+
+def test_the_link_to_a_replaced_revision_says_so(own, shared, read):
+    for size in (30, 40):
+        shared.change(shared.edited(2, size=size))
+    page = read(f"{PAGE}/sign?purpose=change&as={own.bob.tid}&revision=2", "bob")
+    assert "Revision 2 no longer waits. This page is about revision 3." in page
+    late = read(f"{PAGE}/sign?purpose=change-paid&as={own.frank.tid}&revision=2", "frank")
+    assert "Price 2.00 EUR" in late
+    assert "too late to count. Return the money to alice.3bot." in late
+    shared.answer("change-paid", own.frank, number=2)
+    assert "has to return 2.00 EUR to alice.3bot It was for “order 1 revision 2”" in read(PAGE)
+    assert "frank.3bot confirmed the payment of revision 2" in read(PAGE)
+
+
+def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(own, read):
+    set_prices(own)
+    own.call("farms_accept", farm_id=1, add=[own.alice.tid])
+    app = App(own)
+    app.change(app.edited(2, size=30))
+    page = read(PAGE, "frank")
+    assert "frank.3bot accepted revision 2 by a rule" in page
+    order, room = (shown(read(each, "frank")) for each in page.links if "/sign?" in each)
+    assert ("Price 1.00 EUR" in order, "2.00 EUR" in order) == (True, False)
+    assert ("Price 2.00 EUR" in room, "1.00 EUR" in room, "no longer counts as credit" in room) == (True, False, True)
+
+
+def test_free_room_does_not_make_a_paid_order_look_free(own, app, read):
+    own.call("nodes_set_free_to_use", node_id=own.north.node_id, free_to_use=True)
+    app.change(app.edited(2, size=30))
+    assert "Give this more room, for free?" in read(f"{PAGE}/sign", "frank")
+    assert "frank.3bot confirmed payment" in read(PAGE)
+    assert "1.00 EUR of 1.00 EUR for “order 1”" in read(f"{PAGE}/sign?purpose=delete")
+
+
+def test_a_later_end_and_a_revision_wait_side_by_side(own, shared, read):
+    shared.change(shared.edited(2, size=30))
+    assert "This withdraws revision 2" in read(f"{PAGE}/extend?days=30")
+    own.answer("extend", shared.reservation, own.alice, until=own.clock.now + 60 * DAY)
+    for person in (own.bob, own.carol):
+        own.answer("extend", shared.reservation, person, until=own.clock.now + 60 * DAY)
+    shared.change(shared.edited(4, entrypoint="serve"))
+    page = read(PAGE)
+    assert "Revision 3 waits for bob.3bot and carol.3bot to sign" in page
+    assert "UTC Waits for frank.3bot to confirm payment." in page
+    assert "EUR" not in read("/", "bob")
+    assert "Do you agree to this change?" in read(f"{PAGE}/sign", "bob")
+
+
+def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
+    app.change(app.edited(4, flist="docker://registry.example/web:2"))
+    assert any(each.endswith("/1-4/log?lines=100") for each in read(PAGE).links), "the earlier version still runs"
+    app.work(message="it ended with code 1: no such table", reverted=True)
+    page = read(PAGE)
+    assert "1-4 (web) went back to its earlier version it ended with code 1: no such table Data does not go" in page
+    assert ("Everything runs" in page, "Try again" in page, "container web an earlier version" in page) == (0, 0, 1)
+    assert "alice.3bot has a container that went back it ended with code 1" in read("/now")
+    assert "Look at the container that went back" in read("/")
+    assert "1 container went back" in read("/reservations")
+    assert not any("no such table" in read(path, "mallory") for path in (PAGE, "/now"))
+
+
+def test_all_pages_have_what_the_revision_that_counts_says(app, read):
+    draft = app.without(3)
+    draft["containers"][0]["flist"] = "docker://registry.example/web:2"
+    draft["options"][1] |= {"command": ["serve", "--new"], "attempt": 1}
+    app.change(draft)
+    page = read(PAGE)
+    assert ("app For alice.3bot" in page, "1 container, 1 disk on 1 node. Revision 2." in page) == (True, True)
+    assert ("not removed yet" in page, any("/1-3/log" in each for each in page.links)) == (True, False)
+    for path in (f"{PAGE}/sign?purpose=delete", f"{PAGE}/extend?days=3", "/order?again=1"):
+        text = read(path).response.text.partition("The exact text")[0]
+        assert [each in text for each in ("web:2", "serve --new", "web:1", "db:1")] == [True, True, False, False], path
+    assert signed(read(f"{PAGE}/sign?purpose=delete")).endswith(app.reservation.json.encode())
+    app.work()
+    page = read(PAGE)
+    assert ("Everything runs" in page, "1-3" in page, "Revision 2 08:00 runs remove container db" in page) == (1, 0, 1)
+
+
+def test_nothing_waits_in_an_order_that_is_deleted(own, app, read):
+    app.change(app.edited(2, size=30))
+    own.sign(app.reservation, "delete", own.alice)
+    for _ in range(2):
+        page = read(PAGE)
+        assert ("Revision 2 waits" in page, "Pay 2.00 EUR" in page) == (False, False)
+        assert "too late" in read(f"{PAGE}/sign?purpose=change-paid&as={own.frank.tid}&revision=2", "frank")
+        app.work()
