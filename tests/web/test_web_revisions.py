@@ -27,7 +27,7 @@ def read(own):
 def app(own):
     """An app that alice changes alone. 10 GiB cost 1 EUR for 30 days."""
     set_prices(own)
-    return App(own)
+    return App(own, description="")
 
 
 @pytest.fixture
