@@ -61,14 +61,14 @@ def up(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
 
 
 def _laptop(grid: Grid) -> Host:
-    """Return the computer of a customer whom the farmer trusts, with her key and the project."""
+    """Return the computer of a customer who owns the farm, with her key and the project."""
     laptop = Host(grid.node.internet, 200)
     shutil.copytree(PROJECT, laptop.home, dirs_exist_ok=True)
     (laptop.home / "seed").touch(mode=0o600)
     (laptop.home / "seed").write_text(grid.world.customer.seed_hex())
     laptop.environment |= {"WORKLOADMANAGER_CONNECT": grid.wm.addresses[0], "PASSWORD": PASSWORD}
     laptop.environment["WORKLOADMANAGER_CHECK_IMAGES"] = "no"  # as the script asks no registry
-    _type(laptop, "farm", "edit", str(grid.world.farm_id), "--accept", str(grid.world.customer_tid))
+    grid.wm.farms_edit(farm_id=grid.world.farm_id, farmer_tid=grid.world.customer_tid)
     return laptop
 
 

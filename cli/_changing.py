@@ -13,10 +13,10 @@ from typer import Option
 from ..errors import Conflict, InputError
 from ._command import OTHERS_SIGN
 from ._confirming import next_signature
-from ._entries import as_it_is, sign_reservation, silences
+from ._entries import as_it_is, sign_reservation
 from ._lazy import drafts
 from ._money import cost_of, say_how_to_pay
-from ._reservation_running import await_running, say_that_it_runs
+from ._reservation_running import await_running, say_that_it_runs, say_warnings
 from ._revision_signing import answer_revision, say_plan
 from ._session import Session
 from ._text import NOT_SET, Look, Record
@@ -134,7 +134,7 @@ class Run:
             session.next_step(next_signature(session, reply))
             raise typer.Exit(OTHERS_SIGN)
         if any(each.status == "pending" for each in reply.status.workloads):
-            self.remark(silences(session.manager, {each.node_id for each in reply.status.workloads}))
+            say_warnings(session, reply)  # such as that its node is offline
         return await_running(session, reply.reservation.id, self.timeout)
 
     def finish(self, reply: Record) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import typer
 
-from ..errors import NotFound, PermissionDenied, printable
+from ..errors import InputError, NotFound, PermissionDenied, printable
 from ..words import count
 from ._changing import DryRun, Run, Yes, confirm
 from ._command import OTHERS_SIGN, command
@@ -40,7 +40,12 @@ def down(
         app = drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")
     else:
         opened = open_file(file)
-        app = opened.app(session, opened.project(may_keep=True), sources_for(opened.folder, (), drafts.Wish()), name)
+        try:
+            project = opened.project(may_keep=True)
+        except InputError as error:
+            error.add_note(f"Without the file: {session.command_line('down --name NAME')}")
+            raise
+        app = opened.app(session, project, sources_for(opened.folder, (), drafts.Wish()), name)
     run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, 0, {"remarks": []})
     found = app.find(run.customer.tid)
     if found is None:

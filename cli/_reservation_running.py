@@ -38,8 +38,10 @@ LATER = "The later end, as 2027-03-01 (UTC). Others than the customer sign only 
 
 
 def say_warnings(session: Session, reply: Record) -> None:
-    """Say what can cost a reservation data or end it early, and what it asks for in vain."""
-    for warning in told(reply, "warnings"):
+    """Say what can cost a reservation data or end it early, and what it asks for in vain. Each is said once."""
+    said: set[str] = session.obj.setdefault("warnings", set())
+    for warning in (each for each in told(reply, "warnings") if each not in said):
+        said.add(warning)
         named = re.sub("^threebot ([0-9]+)", lambda found: f"the farmer {session.name_of(int(found[1]))}", warning)
         session.note(as_sentence(named), Look.WARNING)
 

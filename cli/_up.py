@@ -18,6 +18,7 @@ from ._changing import DeleteData, DryRun, Run, Yes, confirm
 from ._command import Timeout, command, naming_option
 from ._customer import OwnKey, customer_of
 from ._ended_access import marked, remove_ended_access
+from ._entries import silences
 from ._lazy import drafts, rules
 from ._money import payments_in, say_costs
 from ._order import sources_for
@@ -147,7 +148,7 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Recor
     if not session.as_json:
         heading = f"New reservation {name}, on node {nodes}, until {date(data.expiration_reservation)}:"
         session.show(f"{paint(Look.HEADING, printable(heading))}\n{workload_lines(data, reservation.json)}")
-    run.remark(order.remarks)
+    run.remark([*order.remarks, *silences(session.manager, node_ids)])
     say_warnings(session, reply)
     say_costs(session, payments_in(reply))
     run.say_who_signs(

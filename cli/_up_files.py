@@ -40,7 +40,7 @@ class File(NamedTuple):
                     f"--image, --cpu, --memory and --volume-size are for Compose files: edit {self.source}"
                 )
             return None
-        folder = self.path and drafts.folder_at(self.path.parent)
+        folder = drafts.folder_at(self.path.parent) if self.path else None
         return drafts.read_compose(
             self.text, self.source, folder, os.environ, choices, merges_override=self.is_found, may_keep=may_keep
         )

@@ -85,7 +85,7 @@ class App:
             raise InputError(f"{source} has the name {self._file.name}; change it there", path="--name")
         network = next((each["name"] for each in self._whole["networks"]), "")
         self.name = self._file.name or name or reservation_name(network) or reservation_name(folder)
-        self._is_guessed = not (self._file.name or name or reservation_name(network))
+        self._is_guessed = not (self._file.name or name)
         self._network = network or (folder if self._is_guessed else self.name)
         self._knows_names = True
         if not self.name:
@@ -102,7 +102,7 @@ class App:
         One without a name is found by that of its network.
 
         Raises:
-            Conflict: only its folder gave the name, and the reservation has none of its containers.
+            Conflict: nobody chose the name, and the reservation has none of its containers.
         """
         found = self._namesakes(tid)
         live = [(each, status) for each, status in found if each.next_action in LIVE]
@@ -138,8 +138,8 @@ class App:
         file, manager, written = self._file, self._manager, dict(self._file.fields[DATA])
         if duration or not written.get("expiration_reservation"):
             written["expiration_reservation"] = self._now + (duration or DURATION)
-        if self._secrets.options and not self._knows_names:
-            refuse_old_server(manager, customer.tid)
+        if not self._knows_names:
+            self._check_earlier_server(customer.tid)
         with file.placing():
             InputError.raise_if_any([*file.problems, *self._secrets.refusals()])
             placed, remarks = self._place(customer, written)
@@ -149,6 +149,7 @@ class App:
             nodes = sorted({each["node_id"] for each in data["containers"]} - {""})
             if not self._knows_names:
                 remarks.append(f"Warning: {_EARLIER_SERVER}. To change it, you will have to delete it, with its data.")
+                remarks += ["Without a network, up does not find it again there."] * (not data["networks"])
             else:
                 data["name"], is_earlier_node = self.name, not self._changes_later(nodes)
                 remarks += ["Warning: its node cannot change what runs until its farmer upgrades it."] * is_earlier_node
@@ -161,6 +162,13 @@ class App:
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
             raise Conflict("the server answers with another order than that of the file; nothing is signed")
         return NewOrder(foreseen, [*made.remarks, *remarks], file.fields.get("metadata") or "")
+
+    def _check_earlier_server(self, tid: int) -> None:
+        """Refuse what a server without names cannot take. Only the name of the network leads back to an order there."""
+        if self._secrets.options:
+            refuse_old_server(self._manager, tid)
+        for reservation, _ in self._namesakes(tid):
+            raise Unavailable(f"reservation {reservation.id} has the network {self.name} until it is deleted")
 
     def _changes_later(self, node_ids: list[str]) -> bool:
         with suppress(NotFound):  # which the registration reports

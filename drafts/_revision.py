@@ -53,7 +53,8 @@ def label_of(present: Present, number: int) -> str:
 
 def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[int]) -> set[int]:
     """Return the ids of the containers and volumes that people name as ``7-2``, ``2``, ``7/db`` or ``db``."""
-    workloads, known, names = present.counting.of("containers") | present.counting.of("volumes"), {}, []
+    workloads = present.counting.of("containers") | present.counting.of("volumes")
+    known, names = dict[str, int](), list[str]()
     for number, each in workloads.items():
         name = each.options.get("name", "").lower()
         names += [name or format_gwid(present.id, number)] * (number not in staying)
@@ -77,7 +78,7 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
     """
     own = {each["workload_id"] for each in data["volumes"]}
     lacking = {number: each for number, each in present.counting.of("volumes").items() if number not in own}
-    if present.waiting:
+    if present.waiting and present.waiting.delete_data:  # which the option named, so a later run need not
         asked = {*deleted, *present.waiting.delete_data}
         if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
             return Change(present)
@@ -129,7 +130,7 @@ def _version(manager: Manager, text: Fields) -> Version:
 
 def _foresee(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
     """Try a text without a signature, which the server could otherwise use before the customer has agreed."""
-    if not present.waiting and _version(manager, text).orders() == present.counting.orders():
+    if _version(manager, text).orders() == (present.waiting or present.counting).orders():
         return Change(present, remarks=remarks)
     if not present.runs:
         message = f"reservation {present.id} differs from the file, and can only change once it runs"

@@ -136,3 +136,19 @@ def test_a_rollback_brings_a_removed_container_back_with_its_secrets(shop, monke
     shop.write(text.partition("  db:")[0])
     shop.up("--delete-data data")
     assert "which is deleted" in shop.run("reservation rollback 1 --to 1 --yes", 1).err
+
+
+def test_a_deletion_of_data_that_waits_is_neither_replaced_nor_taken_back_by_the_same_file(shop):
+    mounting = ORDER.replace("serve", "serve, volumes: ['data:/data']")
+    shop.write(mounting + "volumes: [{name: data, size: 1 GiB}]\n", "order.yaml")
+    shop.up("order.yaml", 3)
+    shop.run("reservation sign provision 1 --key bob")
+    shop.up("order.yaml")
+    shop.write(ORDER, "order.yaml")
+    for _ in range(2):
+        assert "give the same command again" in shop.up("order.yaml --delete-data data", 3).out
+    shop.run("reservation sign change 1 --key bob")
+    shop.up("order.yaml")
+    shop.up("order.yaml --delete-data data", 3)
+    assert "Nothing differs from revision 3" in shop.up("order.yaml", 3).out
+    assert "remove volume data" in shop.run("reservation sign change 1 --key bob").out

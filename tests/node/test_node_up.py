@@ -17,8 +17,8 @@ START = 600
 
 @pytest.fixture
 def here(grid):
-    """A node whose farmer trusts alice, and her computer with the Compose file."""
-    found = grid(1, "--cpu", "2", "--image-space", "3GiB")
+    """A node of alice, and her computer with the Compose file."""
+    found = grid(1, "--cpu", "2", "--image-space", "3GiB", "--trial-time", "2")
     for name, image in (("nginx:stable", "nginx"), ("postgres:15", "postgres"), ("redis:7", "redis")):
         found.registry.push(f"library/{name}", application(image))
     for version in (1, 2):
@@ -26,10 +26,11 @@ def here(grid):
     broken = application("guestbook", 3).but({"/app/guestbook": "#!/bin/sh\necho no such table; exit 4\n"})
     found.registry.push("example/guestbook:3", broken)
     found.wait_for_offers()
+    manager = found.world.manager
+    manager.farms_edit(farm_id=manager.directory.find_farm(found.farm).id, farmer_tid=found.world.alice.tid)
     found.give_laptop_to_alice()
     found.laptop.environment["PASSWORD"] = "correct horse"  # noqa: S105 - it protects nothing
     shutil.copytree(ORDERS, found.laptop.home, dirs_exist_ok=True)
-    typed(found, f"farm edit {found.farm} --accept {found.world.alice.tid}")
     return found
 
 

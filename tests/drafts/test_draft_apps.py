@@ -1,0 +1,103 @@
+"""Programs order and change a file as `up` does, also at servers that are earlier versions or do not tell the truth."""
+
+import time
+
+import pytest
+
+from workloadmanager.drafts import App, Customer, Sources, read_compose
+from workloadmanager.errors import Conflict, InputError, Unavailable
+from workloadmanager.signing import sign
+
+from .conftest import ALICE, NODE, OTHER
+
+CUSTOMER = Customer(1, ALICE)
+COMPOSE = "services: {web: {image: 'nginx:1', environment: {A: b}}}"
+
+
+def app_at(manager, text=COMPOSE):
+    app = App(manager, read_compose(text, "compose.yaml"), "compose.yaml", int(time.time()), Sources(), "", "shop")
+    return app, app.find(CUSTOMER.tid)
+
+
+def ordered(manager):
+    app, _ = app_at(manager)
+    order = app.first(CUSTOMER)
+    number = order.sign(manager, CUSTOMER)
+    signature = sign(ALICE, "farmer", json=order.foreseen.reservation.json, reservation_id=number, tid=1)
+    manager.sign_farmer(reservation_id=number, tid=1, signature=signature)
+    return order
+
+
+class Between:
+    """Stands before a manager, and has some calls of its own."""
+
+    def __init__(self, manager):
+        self._manager = manager
+
+    def __getattr__(self, name):
+        return getattr(self._manager, name)
+
+
+class WithoutRevisions(Between):
+    """A server of version 0.3.0."""
+
+    def reservation_list(self, **arguments):
+        if "current" in arguments:
+            raise InputError("is not an argument of reservation_list", path="current")
+        return self._manager.reservation_list(**arguments)
+
+
+class Swapping(Between):
+    """A server that answers with texts of its own."""
+
+    def reservation_register(self, **arguments):
+        reply = self._manager.reservation_register(**arguments)
+        reply.reservation.json = reply.reservation.json.replace("nginx", "miner")
+        return reply
+
+    def reservation_revisions(self, **arguments):
+        reply = self._manager.reservation_revisions(**arguments)
+        reply.revisions[0].signature = "0" * 128
+        return reply
+
+
+def test_a_node_that_can_change_is_chosen_before_one_with_more_room(grid):
+    grid.add_node(OTHER, "south", cores=1, features=["options", "change"])
+    order = ordered(grid.manager)
+    assert order.foreseen.reservation.data_reservation.containers[0].node_id == OTHER.node_id
+    app, found = app_at(grid.manager, COMPOSE.replace("nginx:1", "nginx:2"))
+    reply = app.revise(CUSTOMER, found.id).sign(grid.manager, CUSTOMER)
+    assert (reply.number, [each.fields for each in reply.plan]) == (2, [["flist"]])
+
+
+def test_an_earlier_server_takes_the_order_without_name_and_digests_and_changes_nothing(grid):
+    earlier = WithoutRevisions(grid.manager)
+    order = ordered(earlier)
+    assert ('"secrets"' in order.foreseen.reservation.json, order.foreseen.status.name) == (False, "")
+    assert any("earlier version" in each for each in order.remarks)
+    app, found = app_at(earlier)
+    with pytest.raises(Unavailable):
+        app.revise(CUSTOMER, found.id)
+    grid.manager.nodes_offer(
+        node_id=NODE.node_id, kinds=["container"], images=["docker"], features=["options", "change"]
+    )
+    app, found = app_at(grid.manager)  # after the upgrade
+    assert [each.fields for each in app.revise(CUSTOMER, found.id).foreseen.plan] == [["secret_environment.A"]]
+
+
+def test_a_text_that_the_server_made_up_is_not_signed_unnoticed(grid):
+    with pytest.raises(Conflict):
+        ordered(Swapping(grid.manager))
+    ordered(grid.manager)
+    app, found = app_at(Swapping(grid.manager))
+    assert any("not signed with this key" in each for each in app.revise(CUSTOMER, found.id).remarks)
+
+
+def test_a_reservation_of_that_name_which_somebody_else_wrote_is_not_taken_over(grid):
+    app, _ = app_at(grid.manager)
+    grid.manager.reservation_register(
+        reservation={"customer_tid": 1, "json": app.first(CUSTOMER).foreseen.reservation.json}
+    )
+    with pytest.raises(Conflict) as refused:
+        app.revise(CUSTOMER, 1)
+    assert refused.value.next_step == "reservation get 1"
