@@ -88,8 +88,7 @@ def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
     """Return a reservation with the terms that follow from an acceptance. Its state stays."""
     terms, farmer, growth = case.terms, acceptance.tid, case.growth
     if growth and terms.changes:
-        free = _with_free(growth.free, farmer, growth.prices)
-        accepted = with_fields(growth, accepted=(*growth.accepted, acceptance), free=free)
+        accepted = with_fields(growth, accepted=(*growth.accepted, acceptance))
         return case.changed(growths=(*terms.changes.growths[:-1], accepted))
     after = case.agreed_on(accepted=(*terms.accepted, acceptance))
     return (

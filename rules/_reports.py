@@ -62,7 +62,8 @@ def reverted(case: Case) -> list[Placement]:
     """Return the workloads whose revision failed, and which run an earlier version."""
     reports = case.reports() if case.terms.changes else ()
     ok = [(each, result) for each, result in reports if result and result.state == ResultState.ok]
-    return [each for each, result in ok if not case.is_pending(each, result) and report_of(result).reverted]
+    settled = [each for each, result in ok if not case.is_pending(each, result) and report_of(result).reverted]
+    return [each for each in settled if each.node_id not in case.terms.lost]
 
 
 def without_logs(case: Case) -> Case:

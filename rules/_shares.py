@@ -89,16 +89,20 @@ def growth_of(
     """Return the added room of a revision, at today's prices until the end; None if it adds none.
 
     Raises:
-        Conflict: a farm has another currency now.
+        Conflict: a farm has another currency now, or the end has come.
     """
     if not (added := added_rooms(case, proposal)):
         return None
     ends = {farmer: case.end_of(farmer) for farmer in sorted(set(map(case.owner_of, added)))}
     begins = max(now, proposal.epoch)
+    if min(ends.values()) <= begins:  # it runs on after an outage, or the clock is ahead: the room would cost nothing
+        raise Conflict(
+            f"reservation {case.reservation.id} cannot grow: by the clock, its end has come; extend it first"
+        )
     prices, free = list[Price](), list[int]()
     for farmer, end in ends.items():
         own = {node_id: room for node_id, room in added.items() if case.owner_of(node_id) == farmer}
-        asked = prices_of(own.items(), tariffs, max(end - begins, 0))
+        asked = prices_of(own.items(), tariffs, end - begins)
         is_known = farmer in case.terms.free or all(each in tariffs or each in free_nodes for each in own)
         prices, free = prices + list(asked), free + [farmer] * (is_known and not asked)
     currencies = {each.farm_id: each.currency for each in farm_prices(case)}

@@ -332,3 +332,10 @@ def test_a_name_that_a_client_signs_for_itself_is_left_alone(own):
     assert [own.status(own.register_signed(own.order(name="My Shop"))).name for _ in range(2)] == ["", ""]
     with pytest.raises(InputError, match="small letters"):
         own.register(own.order(name="My Shop"))
+
+
+def test_nobody_has_to_look_at_a_reverted_container_whose_node_is_lost(own, app):
+    app.change(app.edited(4, flist=NEW))
+    app.work(reverted=True)
+    own.call("nodes_remove", node_id=own.north.node_id, lost=True)
+    assert "look" not in [each.does for each in app.status().tasks]

@@ -184,3 +184,10 @@ def test_a_revision_needs_free_room_when_it_is_signed_and_when_it_begins_to_coun
         with pytest.raises(Conflict) as refusal:
             app.answer("change-paid", own.frank)
         assert refusal.value.next_step.startswith("reservation decline")
+
+
+def test_a_trusted_customer_adds_room_on_credit_where_the_price_is_agreed_elsewhere(own):
+    app = App(own)
+    own.call("farms_accept", farm_id=1, add=[own.alice.tid])
+    app.change(app.edited(2, size=11))
+    assert [each.state for each in app.status().payments] == ["paid", "credit"]
