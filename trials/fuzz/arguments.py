@@ -27,7 +27,7 @@ CALLERS = (
     Caller(Role.guest),
     Caller(Role.stranger),
 )
-READING = {name for name in NAMES if name.endswith(("_get", "_list", "users_counter", "farms_terms", "farms_earnings"))}
+READING = {name for name in NAMES if name.endswith(("_get", "_list", "_counter", "_terms", "_earnings", "_revisions"))}
 FIRST = ord("A")
 
 grids = []

@@ -39,7 +39,8 @@ class Actors(dict):
 class Grid:
     """The store and the actors.
 
-    Users 1 to 4 are a customer, a farmer, a co-signer, and an unrelated user.
+    Users 1 to 4 are a customer, a farmer, a co-signer, and an unrelated user. Revision 2 of reservation 4, which runs,
+    waits for its co-signer and adds room.
     """
 
     def __init__(self):

@@ -30,5 +30,5 @@ class Target(NamedTuple):
         return import_module(f"fuzz.{self.name}").TestOneInput
 
 
-SIZES = {"schema_text": 8192, "manifest": 4096, "archive": 8192, "arguments": 4096, "frames": 4096}
+SIZES = {"schema_text": 8192, "manifest": 4096, "archive": 8192, "arguments": 4096, "frames": 4096, "compose": 4096}
 TARGETS = {name: Target(name, longest) for name, longest in SIZES.items()}

@@ -104,7 +104,7 @@ FAULTS = {
         ),
         "a reported workload stays in the queue of its node": Fault(
             "rules/_states.py",
-            "Step(after, dequeue=((event.node_id, event.workload_id),))",
+            "Step(after, dequeue=(row,))",
             "Step(after)",
             "test_a_result_is_kept_and_leaves_the_queue",
         ),
@@ -143,8 +143,8 @@ FAULTS = {
         ),
         "the limits for free orders count each order by itself": Fault(
             "rules/_accept_rules.py",
-            "*accepted):",
-            "):",
+            "for other in others():",
+            "for other in ():",
             "test_the_limits_count_all_free_orders_of_one_customer",
         ),
         "a rule for everybody starts orders beyond its limits": Fault(
@@ -180,7 +180,7 @@ FAULTS = {
     "Secrets": {
         "everybody sees the private fields of a reservation": Fault(
             "actors/_access.py",
-            "    return with_fields(case, reservation=without_secrets(case.reservation), options=())",
+            "    return with_fields(case, reservation=without_secrets(case.reservation), options=(), proposal=None)",
             "    return case",
             "test_everybody_sees_what_is_theirs",
         ),
