@@ -44,7 +44,7 @@ FREE_TASK_WORDS = {
     "sign_change_paid": ("person", "Accept that {customer} uses more room", "Accept…"),
 }
 """The same for the tasks of farmers about what costs nothing."""
-WENT_BACK = "Look at the container that went back to its earlier version"
+WENT_BACK = "Look at what went back to its earlier version"
 """The words for ``look`` if nothing else failed."""
 _CANNOT_EXTEND = ("Copy your data, as it cannot be extended", "View…")
 _NODE_TASKS = {

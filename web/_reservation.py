@@ -345,6 +345,6 @@ def _signing(visit: Visit, case: Case, ahead: Case, purpose: Purpose, history: S
     ]
     done = f"{min(len(counted.signed), counted.needed)} of {counted.needed}"
     is_unpaid = costs_nothing(as_ordered(ahead) if purpose is Purpose.farmer else without_proposal(ahead))
-    is_unpaid = is_unpaid or (by_rule and not counted.needed)
+    is_unpaid = is_unpaid or (bool(by_rule) and not counted.needed)
     title = _UNPAID_TITLES.get(purpose, _TITLES[purpose]) if is_unpaid else _TITLES[purpose]
     return {"title": title, "counted": done if counted.needed or not by_rule else "", "signers": signers}

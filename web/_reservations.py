@@ -53,7 +53,7 @@ def standing_of(visit: Visit, case: Case) -> Standing:
     if lost and is_running:
         return Standing(part, is_stuck=True, problem=f"node {visit.node(next(iter(lost)))} was given up")
     if went_back and not silent:
-        return Standing(part, is_stuck=True, problem=f"{count(went_back, 'container')} went back")
+        return Standing(part, is_stuck=True, problem=f"{count(went_back, 'part')} went back")
     if silent:
         return Standing(part, f"node {visit.node(silent)}, silent for {span(visit.silence(silent))}", is_stuck=True)
     if not open_nodes:

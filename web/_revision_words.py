@@ -12,8 +12,19 @@ from ..words import count
 from ._words import noun_of
 
 _VERBS = {"add": "Adds", "change": "Changes", "remove": "Removes"}
-_OPTIONS = ("aliases", "command", "user", "working_dir", "init", "shm_size", "tmpfs", "healthcheck", "depends_on")
-_OPTIONS += ("restart", "sealed")
+_OPTIONS = (
+    "aliases",
+    "command",
+    "user",
+    "working_dir",
+    "init",
+    "shm_size",
+    "tmpfs",
+    "healthcheck",
+    "depends_on",
+    "restart",
+    "sealed",
+)
 _UNSHOWN = {
     "attempt": ("restart", "it is started again"),
     "pull": ("image", "its tag is looked up again, and can lead to another image"),
@@ -52,12 +63,22 @@ def changes_in(case: Case, proposal: Proposal) -> list[Change]:
         was, becomes = (_rows_of(each, disks) if each else {} for each in (old, new))
         title = f"{_VERBS[step.action]} {noun_of(step.kind)} {_label(case, step)}"
         if old and new:
-            rows = [_differing(field, was.get(field), becomes.get(field), old, new) for field in step.fields]
+            fields = [field for field in dict.fromkeys((*becomes, *step.fields)) if field in step.fields]
+            rows = [_differing(field, was.get(field), becomes.get(field), old, new) for field in fields]
             changes.append(Change(title, rows, [row for field, row in becomes.items() if field not in step.fields]))
         else:
             removed = [row for field, row in was.items() if field in ("flist", "size")]
             changes.append(Change(title, removed or [row for field, row in becomes.items() if field != "name"]))
+    described = [printable(each.description) for each in (proposal.data, case.reservation.data_reservation)]
+    if described[0] != described[1]:
+        row = Row("description", *([text] * bool(text) for text in described))
+        changes.append(Change("Changes the description", [row]))
     return changes
+
+
+def in_short(kind: str, text: str) -> str:
+    """Return the line of a plan about a workload, with what people call its kind."""
+    return text.replace(kind, noun_of(kind), 1)
 
 
 def losses_of(case: Case, proposal: Proposal) -> list[str]:

@@ -7,7 +7,7 @@ from .. import rules
 from ..actors import sees_secrets
 from ..rules import Case, NextAction, PaymentState, Proposal, Purpose
 from ._money import payments_in, sum_of
-from ._revision_words import losses_of
+from ._revision_words import in_short, losses_of
 from ._site import Facts, Visit, sign_path
 
 _OUTCOMES = {
@@ -56,7 +56,7 @@ def _waiting(visit: Visit, case: Case, ahead: Case, proposal: Proposal, *, is_pa
         "number": proposal.number,
         "waits_for": rules.who_signs(case.agreed_on(requests=()), visit.person),
         "cost": cost,
-        "plan": [str(each) for each in rules.plan_of(case, proposal)] if is_party else [],
+        "plan": [in_short(each.kind, str(each)) for each in rules.plan_of(case, proposal)] if is_party else [],
         "losses": losses_of(case, proposal) if is_party else [],
         "decline": sign_path(case.reservation.id, Purpose.decline, tid, proposal.number) if may_decline else "",
     }
@@ -68,7 +68,8 @@ def _listed(case: Case, revision: Any) -> Facts:  # noqa: ANN401 - an object of 
     counts = revision.number == case.revision and case.state <= NextAction.deploy
     if revision.outcome == "waiting" and case.state > NextAction.deploy:
         mark, word = "open", "never counted"
-    lines = [each.text for each in revision.plan] or ["the order" if revision.number == 1 else "no part changes"]
+    lines = [in_short(each.kind, each.text) for each in revision.plan]
+    lines = lines or ["the order" if revision.number == 1 else "no part changes"]
     return {
         "number": revision.number,
         "at": revision.epoch,

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from .. import rules
 from ..actors import sees_secrets
 from ..errors import Conflict
-from ..rules import Answer, Case, Growth, NextAction, Proposal, Purpose, RevisionAnswered, Room
+from ..rules import Answer, Case, Growth, NextAction, Purpose, RevisionAnswered, Room
 from ..words import date, span
 from ._money import foreseen, payments_in, price_words
 from ._revision_words import changes_in, losses_of, room_in_words
@@ -40,10 +40,10 @@ def revision_page(visit: Visit, purpose: Purpose) -> Facts:
     text = json and rules.signed_bytes(
         "bound", json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number
     )
-    words = [("Changed by", [visit.person(case.reservation.customer_tid)]), ("Revision", [str(number)])]
-    words += [*_terms(visit, purpose, tid, growth, proposal if json else None), *_remarks(visit, purpose, number)]
-    is_shown = bool(json) and purpose is Purpose.change
-    losses = losses_of(case, proposal) if proposal and is_shown else []
+    about = ("Changed by", [visit.person(case.reservation.customer_tid)]), ("Revision", [str(number)])
+    words = [*about, *_terms(visit, purpose, tid, growth), *_remarks(visit, purpose, number)]
+    shown = proposal if json and purpose is Purpose.change else None
+    losses = losses_of(case, shown) if shown else []
     closing = _afterwards(visit, after, purpose) if waits else _too_late(visit, growth, tid)
     others = [each for each in rules.can_sign(case, purpose, visit.deadline_time) if each != tid and waits]
     verb = "decline" if purpose is Purpose.decline else f"sign {purpose}"
@@ -51,7 +51,7 @@ def revision_page(visit: Visit, purpose: Purpose) -> Facts:
         **heading(visit, question, words),
         **signing(visit, purpose, tid, text or b""),
         "template": "sign_revision",
-        "changes": changes_in(case, proposal) if proposal and is_shown else [],
+        "changes": changes_in(case, shown) if shown else [],
         "losses": losses,
         "afterwards": list(closing),
         "button": "Agree, and delete the data" if losses else button,
@@ -98,8 +98,8 @@ def _text_of(visit: Visit, number: int) -> str:
     return str(reply.revisions[0].json)
 
 
-def _terms(visit: Visit, purpose: Purpose, tid: int, growth: Growth | None, proposal: Proposal | None) -> _Words:
-    """Yield the added room with its time and price. A farmer gets her part, and what it is for."""
+def _terms(visit: Visit, purpose: Purpose, tid: int, growth: Growth | None) -> _Words:
+    """Yield the added room with its time and price. A farmer gets her part."""
     case, farmer = visit.case, 0 if purpose is Purpose.change else tid
     if growth is None:
         yield "Price", ["nothing more, as it needs no more room"]
@@ -107,8 +107,6 @@ def _terms(visit: Visit, purpose: Purpose, tid: int, growth: Growth | None, prop
     shares = {node_id: each for node_id, each in growth.shares.items() if farmer in (0, case.owner_of(node_id))}
     rooms = [f"{room_in_words(Room.of(each.room))}, at node {visit.node(node_id)}" for node_id, each in shares.items()]
     yield "Added room", rooms
-    if farmer and proposal:
-        yield "For", [str(each) for each in rules.plan_of(case, proposal) if shares.keys() & {*each.node_ids}]
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
     yield "How long", [f"{span(end - growth.begins)}, until {date(end)}" for end in ends]
     payments = payments_in(visit, case if farmer else foreseen(visit, case), 0, farmer, growth.revision)
@@ -132,13 +130,15 @@ def _remarks(visit: Visit, purpose: Purpose, number: int) -> _Words:
 
 def _afterwards(visit: Visit, after: Case, purpose: Purpose) -> Iterator[str]:
     """Yield what happens after the signature of a revision that waits."""
+    case = visit.case
     if purpose is Purpose.decline:
         yield f"Nothing changes: revision {after.revision} stays."
         return
     yield from who_else(visit, after, purpose)
     yield "Then its nodes change what differs, and nothing else."
-    if purpose is Purpose.change:
-        yield "A container that fails goes back to its earlier version. Data does not go back."
+    plan = rules.plan_of(case, case.proposal) if case.proposal and purpose is Purpose.change else ()
+    if any((each.kind, each.action) == ("container", "change") for each in plan):
+        yield "A changed container starts anew. If it fails, it goes back to its earlier version; its data does not."
 
 
 def _too_late(visit: Visit, growth: Growth | None, tid: int) -> Iterator[str]:

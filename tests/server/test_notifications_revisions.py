@@ -149,7 +149,7 @@ def test_a_customer_hears_that_a_container_went_back_but_not_what_it_wrote(runni
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
     app.work(message="it ended with code 1: password hunter2", reverted=True)
     (text,) = told()
-    assert text.startswith("Order 1: Look at the container that went back")
+    assert text.startswith("Order 1: Look at what went back")
     assert ("Data does not go back." in text, "hunter2" in text) == (True, False)
 
 

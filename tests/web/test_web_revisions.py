@@ -90,6 +90,19 @@ def test_secrets_are_only_named_and_no_change_goes_unmentioned(shared, read):
     assert "its tag is looked up again" in first
 
 
+def test_a_co_signer_reads_who_gets_into_the_network_and_what_is_taken_away(shared, read):
+    draft, key = shared.edited(4, environment={}) | {"description": "Wiki"}, "A" * 43 + "="
+    peer = {"public_key": key, "iprange": "10.1.9.0/24", "allowed_iprange": ["10.1.9.0/24"]}
+    draft["networks"][0]["network_resources"][0]["peers"] = [peer]
+    shared.change(draft)
+    page = read(f"{PAGE}/sign", "bob")
+    assert f"who can connect to 10.1.1.0/24 key {key}, for 10.1.9.0/24" in page
+    assert ("setting no longer: MODE=plain" in page, "description Wiki before: order 1" in page) == (True, True)
+    for person in (shared.world.bob, shared.world.carol):
+        shared.answer("change", person)
+    assert "Revision 2 changed which devices can connect" in read(PAGE)
+
+
 def test_data_that_a_revision_deletes_comes_first(own, shared, read):
     draft = shared.without(2, 3, delete_data=[2])
     draft["containers"].append(container(own, 5, "cache:1", entrypoint="serve --all"))
@@ -139,7 +152,7 @@ def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(own, app, read):
     own.call("sign_decline", signature=own.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
     page = read(PAGE)
     assert ("frank.3bot declined revision 2" in page, "later end" in page) == (True, False)
-    assert "declined change volume data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
+    assert "declined change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
 
 
 def test_the_link_to_a_replaced_revision_says_so(own, shared, read):
@@ -197,8 +210,8 @@ def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     assert "1-4 (web) went back to its earlier version it ended with code 1: no such table Data does not go" in page
     assert ("Everything runs" in page, "Try again" in page, "container web an earlier version" in page) == (0, 0, 1)
     assert "alice.3bot has a container that went back it ended with code 1" in read("/now")
-    assert "Look at the container that went back" in read("/")
-    assert "1 container went back" in read("/reservations")
+    assert "Look at what went back" in read("/")
+    assert "1 part went back" in read("/reservations")
     assert not any("no such table" in read(path, "mallory") for path in (PAGE, "/now"))
 
 
