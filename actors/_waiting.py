@@ -116,7 +116,7 @@ class WaitingPolls:
                 for node_id in self._nodes_with_news() if self._polls else ():
                     self._look(node_id)
             except Exception as error:
-                if not self._is_stopping and self._warnings.take() is not None:
+                if self._warnings.take() is not None:
                     is_fault = not isinstance(error, WorkloadManagerError)
                     logger.warning("waiting polls do not hear of changes: %s", error, exc_info=is_fault)
             self._end_due()

@@ -29,7 +29,7 @@ from ._context import Context
 from ._lost_nodes import hear_of_node
 from ._reading import Page, check_numbers, reading
 from ._status import Statuses, warnings_for
-from ._waiting import MAX_WAIT, WaitingPolls
+from ._waiting import MAX_WAIT, WaitingPolls, WaitingRequest
 
 
 class ReservationGet(CallActor):

@@ -20,12 +20,12 @@ def test_a_real_node_refuses_an_image_that_the_customer_did_not_sign(grid, monke
     thief = here.registry.push("operator/thief:1", busybox({"/srv/index.html": "the operator's"}))
     shop = here.container(
         node,
-        address="",
         entrypoint=shell("echo $PASSWORD > /data/note; trap exit TERM; sleep 1000 & wait"),
         secret_environment={"PASSWORD": seal(node.node_id, "hunter2")},
-        volumes=[{"volume_id": "-1", "mountpoint": "/data"}],
+        volumes=[{"volume_id": "-2", "mountpoint": "/data"}],
     )
-    reservation = here.wait(here.order(volumes=[{"node_id": node.node_id, "size": 1}], containers=[shop]))
+    volume = {"node_id": node.node_id, "size": 1}
+    reservation = here.wait(here.order(networks=[here.network(node)], volumes=[volume], containers=[shop]))
 
     def change_image(key):
         now = world.call("reservation_revisions", reservation_id=reservation.id, current=True)
@@ -40,7 +40,7 @@ def test_a_real_node_refuses_an_image_that_the_customer_did_not_sign(grid, monke
 
     def check_refused(reason):
         until(lambda: outcome() == "reverted", "the refusal")
-        assert reason in here.messages(reservation)["2"]
+        assert reason in here.messages(reservation)["3"]
         assert "thief" not in node.podman("images", "--format", "{{.Repository}}")
 
     with monkeypatch.context() as server:  # it stores a revision without the customer's signature
@@ -52,7 +52,7 @@ def test_a_real_node_refuses_an_image_that_the_customer_did_not_sign(grid, monke
     world.call("users_edit", tid=world.alice.tid, json=json.dumps({"pubkey": world.alice.key.public_key}))
     change_image(world.alice.key)
     check_refused(f"node trust {world.alice.tid}")
-    assert here.inside(reservation, 2, "cat /data/note; echo revision=$REVISION") == "hunter2\nrevision="
+    assert here.inside(reservation, 3, "cat /data/note; echo revision=$REVISION") == "hunter2\nrevision="
 
     # If she has really lost her key, the farmer says so on the machine.
     node.run(
