@@ -53,7 +53,7 @@ def test_an_empty_list_says_how_to_begin(cli):
     for noun in ("user", "farm", "node", "reservation", "workload"):
         assert cli(noun, "list").out.count("workloadmanager ") == 1, noun
         assert cli(noun, "list", "--json").document == {f"{noun}s": []}
-    assert "reservation new order.yaml" in cli("reservation", "list", "--limit", "5").out
+    assert "Next: workloadmanager up" in cli("reservation", "list", "--limit", "5").out
     assert "reservation new" not in cli("reservation", "list", "--state", "pay").out
 
 
