@@ -3,7 +3,8 @@
 from collections import Counter
 from itertools import count
 
-from histories.year.life import KINDS, Year
+from histories.year.kinds import KINDS
+from histories.year.life import Year
 
 A_YEAR = 20_000
 """For so many steps of the other histories, one more year passes."""
@@ -12,7 +13,7 @@ SPARE = 2
 
 
 def test_orders_are_looked_after_until_their_end(amount, first_seed, tmp_path):
-    """What is paid for runs, what is over goes, who is asked to act can do it, and the money adds up to the cent."""
+    """What is signed and paid for runs, what is over goes, no disk is lost, and the money adds up to the cent."""
     met, years = Counter(), 1 + amount["steps"] // A_YEAR
     for passed in count(1):
         seed = first_seed + passed - 1

@@ -128,8 +128,8 @@ FAULTS = {
         ),
         "all nodes of a farm have the same share of a payment": Fault(
             "rules/_payments.py",
-            "{node: rates[node] for",
-            "{node: Decimal(1) for",
+            "_Bill(period, price, rates) for",
+            "_Bill(period, price, dict.fromkeys(rates, Decimal(1))) for",
             "test_a_lost_node_costs_the_farmer_its_own_share_of_the_rest",
         ),
         "what the operator deletes counts as given up by its customer": Fault(
@@ -155,6 +155,33 @@ FAULTS = {
             "not (self.terms.is_released and self.state < NextAction.deploy)",
             "True",
             "test_an_unpaid_order_holds_its_room_for_seven_days",
+        ),
+        "a revision counts without those who decide on deletion": Fault(
+            "rules/_quorum.py",
+            "(_request(case, Purpose.provision), _request(case, Purpose.delete))",
+            "(_request(case, Purpose.provision),)",
+            A_YEAR,
+        ),
+        "a late result of an earlier version counts": Fault(
+            "rules/_states.py",
+            "if stamp.since and since_of(event.result) != stamp.since:",
+            "if False:",
+            "test_a_late_result_of_an_earlier_version_does_not_count",
+        ),
+        "a revision deletes a volume that it does not name": Fault(
+            "rules/_plan.py",
+            "old.kind is WorkloadKind.volume or report_of(results[0]).image_volumes",
+            "report_of(results[0]).image_volumes",
+            "test_a_volume_goes_only_if_the_revision_names_it",
+        ),
+        "a volume goes while an earlier version runs that mounts it": Fault(
+            "rules/_plan.py",
+            "if mounts or stamp.is_pending or (stamp.since and other in unsettled):",
+            "if mounts or stamp.is_pending:",
+            "test_a_volume_stays_while_a_version_that_mounts_it_may_run",
+        ),
+        "added room costs a month, whenever the order ends": Fault(
+            "rules/_shares.py", "tariffs, end - begins)", "tariffs, 30 * 86_400)", A_YEAR
         ),
         "a guest brings a lost node back": Fault(
             "actors/reading_calls.py",

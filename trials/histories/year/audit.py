@@ -9,11 +9,11 @@ from datetime import UTC, datetime
 from fractions import Fraction
 
 from histories.year.books import PARTS
-from histories.year.times import DAY, HOUR
+from histories.year.running import HOLD, Running
+from histories.year.texts import total
+from histories.year.times import HOUR
 
 from workloadmanager.actors import current_tasks
-
-HOLD = 7 * DAY
 
 
 def month_of(time):
@@ -21,7 +21,7 @@ def month_of(time):
     return f"{datetime.fromtimestamp(time, UTC):%Y-%m}"
 
 
-class Audit:
+class Audit(Running):
     """The checks of a year."""
 
     def __init__(self, year):
@@ -39,6 +39,7 @@ class Audit:
             self._follow(order, reply)
             self._state(order, str(reply.reservation.next_action), reply.status)
             self._hold(order, any(each.call == "hold_released" for each in reply.history))
+            self.revisions(order, reply.status)
             self._payments(order, reply.status)
             self._refunds(order, reply.status)
         except AssertionError as error:
@@ -51,10 +52,12 @@ class Audit:
         for entry in reply.history[order.read :]:
             if entry.call.startswith("accepted_as_"):
                 farmer = int(entry.who)
-                assert farmer in order.awaited, "a rule took what did not wait for its farmer"
+                revision = order.changes.waiting.number if farmer in order.changes.awaited else 0
+                assert revision or farmer in order.awaited, "a rule took what did not wait for its farmer"
                 assert entry.call == self.rule_for(order, farmer), "it was accepted without a rule that allows it"
-                order.accept(farmer, entry.call)
-                self.met[entry.call + " for an extension" * bool(order.requests)] += 1
+                order.accept(farmer, entry.call, revision)
+                self.met[entry.call + (" for room" if revision else " for an extension" * bool(order.requests))] += 1
+        self.count(order)
         order.read = len(reply.history)
         if order.state == "waiting" and order.is_agreed and not order.awaited:
             order.deploy(self._moved(order, reply.status.ends - order.data.expiration_reservation))
@@ -71,24 +74,28 @@ class Audit:
         if not farms:
             return "accepted_as_trusted"
         # Without prices, a rule makes an order free. One that its farmer had to sign has an agreed price.
-        costs = any(each.farm or (order.requests and each.state != "free") for each in order.bills_of(farmer, 0))
+        is_running, grows = order.state == "running", farmer in order.changes.awaited
+        costs = any(each.farm or (is_running and each.state != "free") for each in order.bills_of(farmer, 0))
         if costs or not all(farm.everybody for farm in farms):
             return "no rule"
         own = [each for each in year.orders.values() if each.customer.tid == customer and each.is_open]
         own = [each for each in own if each is order or farmer in each.by_everybody]
         rooms = [
-            share.room
+            each.changes.room(node)
             for each in own
             for node, share in each.shares.items()
             if share.farmer == farmer and (counts_ended or not (farmer in each.stops or node in each.dropped))
         ]
-        end = order.requests[-1].until if order.requests else order.ends[farmer]
-        fits = all(farm.allows(map(sum, zip(*rooms, strict=True)), end - year.now) for farm in farms)
+        rooms += [each.room for each in order.changes.waiting.added.values() if each.farmer == farmer] if grows else []
+        end = order.requests[-1].until if order.requests and not grows else order.ends[farmer]
+        fits = all(farm.allows(total(rooms), end - year.now) for farm in farms)
         return "accepted_as_free" if fits else "beyond the limits"
 
     def none_waits_in_vain(self, order, farmers):
         """Check that no rule of some farmers would take what still waits for them."""
-        for farmer in {*farmers} & {*order.awaited}:
+        changes = order.changes
+        is_blocked = changes.waiting and any(changes.obstacles(changes.waiting, self.year.machines))
+        for farmer in {*farmers} & {*order.awaited, *(() if is_blocked else changes.awaited)}:
             reason = self.rule_for(order, farmer, counts_ended=True)
             assert not reason.startswith("accepted"), f"order {order.signed.id} is not {reason} by {farmer}"
             self.met[reason] += 1
@@ -123,34 +130,40 @@ class Audit:
             self.met["a released hold"] += is_released
 
     def _payments(self, order, status):
-        listed = {(each.farmer_tid, each.number, each.farm_id): each for each in status.payments}
+        listed = {(each.farmer_tid, each.number, each.revision, each.farm_id): each for each in status.payments}
         assert len(listed) == len(status.payments), "a payment is listed twice"
         for bill in order.bills:
-            shown = listed.pop((bill.farmer, bill.number, bill.farm), None)
-            parts = order.parts(bill, self.year.now)
+            shown = listed.pop((bill.farmer, bill.number, bill.revision, bill.farm), None)
             if shown is not None:
-                self._payment(order, bill, parts, shown)
+                self._payment(order, bill, shown)
             elif bill.state == "credit":
-                assert bill.amount - parts["owed"] <= bill.unit, f"what is on credit is forgotten: {bill}"
+                owed = order.parts(bill, self.year.now)["owed"]
+                assert bill.amount - owed <= bill.unit, f"what is on credit is forgotten: {bill}"
             else:
                 is_wanted = bill.number == len(order.requests) and bill.farmer in order.awaited
+                if bill.revision:
+                    is_wanted = not bill.is_void and bill.farmer in order.changes.awaited
                 assert bill.state != "paid", f"a payment is forgotten: {bill}"
                 assert not is_wanted or not bill.monthly, f"nobody is asked for {bill}"
         assert not listed, f"the books have no bill for {listed}"
 
-    def _payment(self, order, bill, parts, shown):
+    def _payment(self, order, bill, shown):
         assert str(shown.state) == bill.state, f"{shown} should be {bill.state}"
         if bill.state == "free":
             assert not Fraction(shown.amount or 0)
             return
         bill.reference = bill.reference or shown.reference
         assert shown.reference == bill.reference, f"the reference was {bill.reference}"
-        key = order.signed.id, bill.number, bill.farm
+        key = order.signed.id, bill.number, bill.revision, bill.farm
         assert self.references.setdefault((bill.farmer, shown.reference), key) == key, "two have one reference"
         if not bill.farm:
             assert not shown.amount
             return
         assert (shown.account, shown.currency) == (self.year.farms[bill.farm].account, bill.currency)
+        parts = order.parts(bill, self.year.now)
+        before, bill.checked = bill.checked, (shown, parts)
+        if before == bill.checked:
+            return
         amount = Fraction(shown.amount)
         if bill.state == "credit":
             expected = bill.amount - parts["owed"]
@@ -170,44 +183,55 @@ class Audit:
         owed, named = defaultdict(Counter), defaultdict(Counter)
         for each in status.payments:
             if each.farm_id and str(each.state) == "paid" and Fraction(each.owed):
-                owed[each.farmer_tid, each.number][each.currency] += Fraction(each.owed)
+                owed[each.farmer_tid, each.number, each.revision][each.currency] += Fraction(each.owed)
         for bill in order.bills:
-            if not bill.farm and bill.state == "paid" and order.parts(bill, 0)["owed"]:
-                owed[bill.farmer, bill.number].update()
+            if not bill.farm and bill.state == "paid" and order.parts(bill, self.year.now)["owed"]:
+                owed[bill.farmer, bill.number, bill.revision].update()
         for each in status.refunds:
             assert each.reason
-            amounts = named[each.farmer_tid, each.number]
+            amounts = named[each.farmer_tid, each.number, each.revision]
             for amount, currency in re.findall(r"([0-9.]+) ([A-Z]{3})", each.amount):
                 amounts[currency] += Fraction(amount)
         assert named == owed, f"the refunds should be {dict(owed)}"
 
     # A node
 
-    def handout(self, order, gwid, machine, *, to_delete):
-        """Check that a node starts only what was taken, and deletes nothing that is paid for, by the true time."""
-        farmer = machine.farm.farmer.tid
+    def handout(self, order, workload, machine):
+        """Check that a node starts only what was signed, and deletes nothing that is paid for, by the true time.
+
+        Return what it has to run.
+        """
+        farmer, gwid = machine.farm.farmer.tid, workload.workload_id
+        number = int(gwid.partition("-")[2])
         assert order.state == "running", f"workload {gwid} is handed out without all signatures"
-        if not to_delete:
-            order.handed.add((machine.node_id, gwid))
+        if not workload.to_delete:
+            order.handed[number] = order.changes.versions.get(number)
+            return self.version(order, number, workload.content)
+        if number in order.changes.removed:
+            self.removal(order, number, machine)
         elif gwid not in order.tried and machine.node_id not in order.dropped:
             assert farmer in order.stops, f"workload {gwid} is deleted, and nobody has ended it: {order}"
             _, who = order.stops[farmer]
             is_over = self.times.now + HOUR >= order.ends[farmer]
             assert is_over or who != "deadline", f"workload {gwid} is paid until {order.ends[farmer]}, and deleted"
+        return None
 
     def machine(self, machine):
         """Check that a node that has polled has all that is paid for; and no more, but for the manager's outages."""
         farmer, node = machine.farm.farmer.tid, machine.node_id
         for gwid in machine.runs:
-            order = self.year.orders[int(gwid.partition("-")[0])]
+            order = self.year.order_of(gwid)
+            assert gwid in map(order.gwid, order.changes.current.workloads), f"workload {gwid} is removed, and runs on"
             latest = order.stops_at(farmer) + self.times.late
             assert self.times.now <= latest, f"workload {gwid} runs on at {self.times}, and ended at {latest}"
             assert farmer in order.running, f"workload {gwid} runs on, though it was ended"
             assert node not in order.dropped, f"workload {gwid} runs on, though the money for it is back"
         for order in self.year.orders.values():
             if node in order.shares and farmer in order.running and node not in order.dropped:
-                missing = {(node, gwid) for gwid in order.workloads[node] - order.tried} - order.handed
-                assert not missing, f"what is paid for is not handed out: {missing}"
+                for number, one in order.changes.current.workloads.items():
+                    is_handed = order.handed.get(number) == order.changes.versions[number]
+                    is_due = one.node == node and order.gwid(number) not in order.tried
+                    assert is_handed or not is_due, f"{order.gwid(number)} is paid for, and not handed out: {order}"
 
     # Everything
 
@@ -224,9 +248,9 @@ class Audit:
         for farm in self.year.farms.values():
             reply = self.year.world.call("farms_earnings", farm_id=farm.id)
             bills = [(one, bill) for one in self.year.orders.values() for bill in one.bills if bill.farm == farm.id]
-            paid = {(one.signed.id, bill.number, bill.amount) for one, bill in bills if bill.state == "paid"}
+            paid = [(one.signed.id, b.number, b.revision, b.amount) for one, b in bills if b.state == "paid"]
             listed = [each for each in reply.payments if each.state == "paid"]
-            assert sorted(paid) == sorted((each.reservation_id, each.number, Fraction(each.amount)) for each in listed)
+            assert sorted(paid) == sorted((e.reservation_id, e.number, e.revision, Fraction(e.amount)) for e in listed)
             self._months(farm, bills, reply.months)
             if not self.times.behind:
                 self._closed_months(farm, reply.months)

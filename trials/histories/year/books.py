@@ -6,12 +6,14 @@ They are told what people and nodes did, and when by the time that deadlines fol
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import InitVar, dataclass, field
 from fractions import Fraction
+from functools import cached_property
 from math import ceil
 from typing import Any, NamedTuple
 
 from histories.orders import GRACE
+from histories.year.revisions import Changes, Revision
 from histories.year.times import DAY
 
 MONTH = 30 * DAY
@@ -20,18 +22,23 @@ DIGITS = {"EUR": 2, "USD": 2, "JPY": 0, "KWD": 3}
 
 
 class Share(NamedTuple):
-    """What an order has on one node, as it was at the registration."""
+    """Room on one node, at the prices of the day on which it was ordered."""
 
     farmer: int
     farm: int
     currency: str
-    monthly: Fraction | None  # its price for 30 days; None if the farm has no prices
-    room: tuple[int, int, int]  # thousandths of cores, MiB of memory, GiB of disk
+    prices: tuple[Fraction, ...] | None  # for 30 days of each unit of the room; None if the farm has no prices
+    room: tuple[int, int, int, int]
+
+    @property
+    def monthly(self):
+        """Its price for 30 days; None if the farm has no prices."""
+        return None if self.prices is None else sum(map(Fraction.__mul__, self.prices, self.room))
 
 
 @dataclass
 class Bill:
-    """What the order or an extension costs at one farm. Without a price, the farm is 0, and 1 stands for all of it."""
+    """What the order, an extension or more room costs at a farm. Without a price, the farm is 0, and 1 is all."""
 
     farmer: int
     number: int
@@ -40,6 +47,9 @@ class Bill:
     begins: int
     ends: int
     monthly: dict[str, Fraction]  # the price for 30 days of each node that it is for
+    revision: int = 0  # the one whose added room it is for
+    waited: int | None = None  # the seconds that are owed as that waited; None until it counts
+    is_void: bool = False  # whether it never counts
     price: Fraction = Fraction(1)
     waived: Fraction = Fraction(0)  # what she did not pay of a price on credit, as it was cut off by then
     state: str = "due"  # or paid, credit, free
@@ -47,6 +57,8 @@ class Bill:
     reference: str = ""  # the first one that was shown
     month: str = ""  # in which it was confirmed
     back: list[tuple[str, Fraction]] = field(default_factory=list)  # what was returned, and in which month
+    divided: tuple = field(default=(None, None), repr=False)
+    checked: tuple = field(default=(), repr=False)  # what the audit has compared last
 
     def __post_init__(self):
         if self.farm:
@@ -68,6 +80,23 @@ class Bill:
         """What the customer has back."""
         return sum(amount for _, amount in self.back)
 
+    def divide(self, spans):
+        """Return its parts, given for how many seconds of each node they are. The last result is kept, for speed."""
+        key = spans, self.waived, len(self.back)
+        if self.divided[0] != key:
+            parts, whole = Counter(), sum(self.monthly.values()) * (self.ends - self.begins)
+            settled = self.waived + self.returned
+            for name in ("owed", "forfeited", "remaining", "ran"):  # a node can come back after its price was waived
+                share = sum(
+                    rate * each[name] for rate, each in zip(self.monthly.values(), spans, strict=True) if each[name]
+                )
+                part = share and self.price * share / whole
+                less = min(part, settled)
+                parts[name], settled = part - less, settled - less
+            parts["returned"] = self.returned
+            self.divided = key, parts
+        return self.divided[1]
+
 
 @dataclass
 class Request:
@@ -75,6 +104,7 @@ class Request:
 
     until: int
     agreed: set[int]
+    sizes: dict[str, tuple]  # the room on each node that it is for
     answered: set[int] = field(default_factory=set)  # the farmers who confirmed or declined it, or whose rule took it
 
 
@@ -85,7 +115,8 @@ class Order:
     signed: Any = field(repr=False)  # the reservation, as it was registered
     customer: Any = field(repr=False)  # a person
     shares: dict[str, Share]  # by node
-    workloads: dict[str, set[str]] = field(repr=False)  # the global ids, by node
+    workloads: InitVar[dict]  # those of its first text, by id
+    frame: dict = field(repr=False)  # the rest of that text
     times: Any  # a copy of the times at its registration
     state: str = "waiting"  # then running, or invalid if it is never deployed
     signers: set[int] = field(default_factory=set)  # the co-signers who agreed to it
@@ -101,15 +132,18 @@ class Order:
     dropped: set[str] = field(default_factory=set)  # those of them for which the money is back
     deleting: set[int] = field(default_factory=set)  # who signed the deletion
     tried: set[str] = field(default_factory=set)  # the workloads that are deleted to try them again
-    handed: set[tuple[str, str]] = field(
-        default_factory=set, repr=False
-    )  # the workloads that each node was told to run
+    handed: dict[int, int] = field(default_factory=dict)  # the revision of each workload that its node was told to run
+    reports: dict[int, tuple[int, str]] = field(default_factory=dict)  # the revision that it reported on, and how
     read: int = 0  # how many entries of its history were checked
+    changes: Changes = field(init=False)
 
-    def __post_init__(self):
+    def __post_init__(self, workloads):
+        first = Revision(1, self.signed.json, workloads, outcome="counted")
+        self.changes = Changes(self, first, {node: [share] for node, share in self.shares.items()})
         self.ends = dict.fromkeys(self.farmers, self.data.expiration_reservation)
         for farmer in self.farmers:
-            self._bill(farmer, self.times.shown(), self.data.expiration_reservation)
+            monthly = {node: self.shares[node].monthly for node in self.nodes(farmer)}
+            self.bill(farmer, self.times.shown(), self.data.expiration_reservation, monthly)
 
     # What follows from the books
 
@@ -118,7 +152,7 @@ class Order:
         """What was ordered."""
         return self.signed.data_reservation
 
-    @property
+    @cached_property
     def farmers(self):
         """The threebot ids of its farmers."""
         return sorted({each.farmer for each in self.shares.values()})
@@ -153,7 +187,29 @@ class Order:
             return []
         if self.state == "waiting":
             return [tid for tid in self.farmers if tid not in self.taken]
-        return [tid for tid in self.running if self.is_asked(tid) and tid not in self.requests[-1].answered]
+        return self.unanswered
+
+    @property
+    def unanswered(self):
+        """The farmers whom the last request asks, and who have not answered it."""
+        asked = filter(self.is_asked, self.running if self.requests else ())
+        return [tid for tid in asked if tid not in self.requests[-1].answered]
+
+    def gwid(self, number):
+        """Return the global id of a workload."""
+        return f"{self.signed.id}-{number}"
+
+    def version_of(self, gwid):
+        """Return the revision that last changed a workload."""
+        return self.changes.versions[int(gwid.partition("-")[2])]
+
+    def currency_of(self, farm):
+        """Return the currency that a farm had at the registration."""
+        return next(each.currency for each in self.shares.values() if each.farm == farm)
+
+    def is_live(self, node):
+        """Return whether its workloads on a node have to run, and the node is not given up."""
+        return self.shares[node].farmer in self.running and node not in self.lost
 
     def is_asked(self, farmer):
         """Return whether the last request would let something at a farmer's nodes run longer."""
@@ -167,31 +223,25 @@ class Order:
         """Return when the part of a farmer is over: three days later if her answer is missing."""
         return self.ends[farmer] + GRACE * (farmer in self.awaited)
 
-    def bills_of(self, farmer, number):
-        """Return what the order or an extension costs at the farms of a farmer."""
-        return [each for each in self.bills if (each.farmer, each.number) == (farmer, number)]
+    def bills_of(self, farmer, number, revision=0):
+        """Return what the order, an extension or the room of a revision costs at the farms of a farmer."""
+        return [each for each in self.bills if (each.farmer, each.number, each.revision) == (farmer, number, revision)]
 
     def parts(self, bill, now):
         """Return what has become of the amount of a bill."""
-        parts = Counter()
-        for node, monthly in bill.monthly.items():
+        begins, spans = min(bill.begins + (bill.waited or 0), bill.ends), []
+        is_waiting = self.state == "waiting" or (bill.revision and bill.waited is None)
+        for node in bill.monthly:
             when, rest = self._cut(bill, node)
-            when = min(max(when, bill.begins), bill.ends)
-            is_live = bill.farmer in self.running and node not in self.lost
-            ran = bill.begins if self.state == "waiting" else min(max(now, bill.begins), when) if is_live else when
-            second = bill.price * monthly / sum(bill.monthly.values()) / (bill.ends - bill.begins)
-            parts.update({"ran": second * (ran - bill.begins), "remaining": second * (when - ran)})
-            parts[rest] += second * (bill.ends - when)
-        settled = bill.waived + bill.returned
-        for name in ("owed", "forfeited", "remaining", "ran"):  # a node can come back after its price was waived
-            less = min(parts[name], settled)
-            parts[name], settled = parts[name] - less, settled - less
-        parts["returned"] = bill.returned
-        return parts
+            when = min(max(when, begins), bill.ends)
+            ran = begins if is_waiting else min(max(now, begins), when) if self.is_live(node) else when
+            seconds = {"ran": ran - begins, "remaining": when - ran, "owed": begins - bill.begins, "forfeited": 0}
+            spans.append(seconds | {rest: seconds[rest] + bill.ends - when})
+        return bill.divide(spans)
 
     def _cut(self, bill, node):
         """Return when the time of a bill ends on a node, and what the rest of it is."""
-        if bill.is_late or self.state == "invalid":
+        if bill.is_late or bill.is_void or self.state == "invalid":
             return bill.begins, "owed"
         if node in self.lost:
             return self.lost[node], "owed"
@@ -203,58 +253,89 @@ class Order:
     # What the books are told
 
     def ask(self, until):
-        """Note a request for a later end. It costs the same for each day, without the nodes that are lost."""
-        self.requests.append(Request(until, {self.customer.tid}))
+        """Note a request for a later end. It costs the present size, without the nodes that are lost."""
+        changes = self.changes
+        self.requests.append(Request(until, {self.customer.tid}, {node: changes.size(node) for node in self.shares}))
         self.bill_the_request()
+        if self.unanswered and changes.waiting and changes.growing(changes.waiting, changes.size):
+            changes.close("withdrawn")
 
     def bill_the_request(self):
         """Write bills for the farmers whom the last request asks, and who have none yet."""
         for farmer in self.running if self.requests else ():
             if self.is_asked(farmer) and not self.bills_of(farmer, len(self.requests)):
-                self._bill(farmer, self.ends[farmer], self.requests[-1].until)
+                request, share_for = self.requests[-1], self.changes.share_for
+                monthly = {node: share_for(node, request.sizes[node]).monthly for node in self.nodes(farmer)}
+                self.bill(farmer, self.ends[farmer], request.until, monthly, number=len(self.requests))
 
-    def _bill(self, farmer, begins, ends):
+    def bill(self, farmer, begins, ends, monthly, *, number=0, revision=0):
+        """Write the bills of a farmer, given the price for 30 days on each node."""
         farms = {}
-        for node in self.nodes(farmer):
+        for node, price in monthly.items():
             share = self.shares[node]
-            if share.monthly:
-                farms.setdefault((share.farm, share.currency), {})[node] = share.monthly
-            elif share.monthly is None and farmer not in self.given:
+            if price:
+                farms.setdefault((share.farm, share.currency), {})[node] = price
+            elif price is None and farmer not in self.given:
                 farms.setdefault((0, ""), {})[node] = Fraction(1)
-        number = len(self.requests)
-        self.bills += [Bill(farmer, number, *farm, begins, ends, monthly) for farm, monthly in farms.items()]
+        self.bills += [Bill(farmer, number, *farm, begins, ends, nodes, revision) for farm, nodes in farms.items()]
         if not farms:
-            self.bills.append(Bill(farmer, number, 0, "", begins, ends, {}, state="free"))
+            self.bills.append(Bill(farmer, number, 0, "", begins, ends, {}, revision, state="free"))
 
-    def accept(self, farmer, rule):
-        """Note that the rule of a farmer took the order, or its last request."""
-        for bill in self.bills_of(farmer, len(self.requests)):
-            if not bill.farm and not self.requests:
+    def accept(self, farmer, rule, revision=0):
+        """Note that the rule of a farmer took the order, its last request, or the room of a revision."""
+        for bill in self.bills_of(farmer, 0 if revision else len(self.requests), revision):
+            if not bill.farm and self.state == "waiting":
                 bill.state = "free"
                 self.given.add(farmer)
             elif bill.state == "due":
                 bill.state = "credit"
         if rule == "accepted_as_free":
             self.by_everybody.add(farmer)
-        self._take(farmer)
+        self._take(farmer, revision)
 
-    def confirm(self, farmer, number, month):
-        """Note that a farmer confirmed the money for the order or for a request."""
-        bills = self.bills_of(farmer, number)
-        is_taken = self.state != "invalid" and any(each.state == "credit" for each in bills)
+    def confirm(self, farmer, number, revision, month):
+        """Note that a farmer confirmed the money for the order, for a request, or for the room of a revision."""
+        bills = self.bills_of(farmer, number, revision)
+        is_taken = self.state != "invalid" and any(each.state == "credit" and not each.is_void for each in bills)
         counts = self.state == "waiting" or (0 < number == len(self.requests) and self.is_asked(farmer))
+        if counts and number and farmer in self.requests[-1].answered:  # she has declined it
+            counts = not self.changes.has_outgrown(self.requests[-1])
+        if revision:
+            counts = self.changes.revisions[revision - 1] is self.changes.waiting
         for bill in bills:
             if bill.state in ("due", "credit"):
                 bill.state, bill.month, bill.is_late = "paid", month, not (is_taken or counts)
         if counts:
-            self._take(farmer)
+            self._take(farmer, revision)
 
-    def _take(self, farmer):
-        if self.requests:
-            self.requests[-1].answered.add(farmer)
-            self.ends[farmer] = self.requests[-1].until
+    def _take(self, farmer, revision):
+        if revision:
+            self.changes.waiting.given.add(farmer)
+        elif self.requests:
+            request = self.requests[-1]
+            request.answered.add(farmer)
+            self.ends[farmer] = request.until
+            for node in (each for each, share in self.shares.items() if share.farmer == farmer):
+                self.changes.held[node] = [self.changes.share_for(node, request.sizes[node])]
         else:
             self.taken.add(farmer)
+
+    def hear(self, gwid, revision, word):
+        """Note a node's result. One that says deleted is a failure, unless the node was told to delete it."""
+        number = int(gwid.partition("-")[2])
+        if word == "deleted" and (gwid in self.tried or number in self.changes.removed):
+            self.forget(gwid)
+        elif revision == self.changes.versions[number]:
+            self.reports[number] = revision, "error" if word == "deleted" else word
+
+    def forget(self, gwid):
+        """Note that a node has deleted a workload as it was told."""
+        number = int(gwid.partition("-")[2])
+        if gwid in self.tried:  # it is handed out in the next poll
+            self.handed[number] = self.changes.versions[number]
+        self.tried.discard(gwid)
+        self.reports.pop(number, None)
+        self.changes.removed.pop(number, None)
 
     def deploy(self, moved):
         """Note that it runs, and by how many seconds its end has moved."""
@@ -266,13 +347,18 @@ class Order:
         """Note that the customer, the operator or a farmer has ended all of it."""
         if self.state == "waiting":
             self.state = "invalid"
-        self.stops |= dict.fromkeys(self.running, (now, who))
+        self._stop(self.running, now, who)
+
+    def _stop(self, farmers, now, who):
+        self.stops |= dict.fromkeys(farmers, (now, who))
+        if farmers:
+            self.changes.close("withdrawn")
 
     def pass_time(self, now):
         """Note the deadlines that have come."""
         if self.state == "waiting" and now >= self.data.expiration_provisioning:
             self.state = "invalid"
-        self.stops |= {tid: (now, "deadline") for tid in self.running if now >= self.stops_at(tid)}
+        self._stop([tid for tid in self.running if now >= self.stops_at(tid)], now, "deadline")
 
     def lose(self, node, now):
         """Note that a node is given up."""
@@ -294,4 +380,4 @@ class Order:
         if farmer in self.running:
             self.dropped |= {node for node in self.lost if self.shares[node].farmer == farmer}
             if not self.nodes(farmer):
-                self.stops[farmer] = now, "refund"
+                self._stop([farmer], now, "refund")

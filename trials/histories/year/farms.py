@@ -1,12 +1,14 @@
-"""Farms whose prices, accounts and rules change, their machines, and what people order on them."""
+"""Farms whose prices, accounts and rules change, and their machines."""
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import Any
 
 from histories.year.books import Share
+from histories.year.texts import BROKEN, Box
 from histories.year.times import DAY
 from world import Machine as Entry
 from world import key_of, node
@@ -47,7 +49,8 @@ class Farm:
 
     def allows(self, room, seconds):
         """Return whether its rule for everybody allows one customer so much room, for so long."""
-        wanted = zip(self.limits.values(), (*room, seconds), strict=True)
+        cores, memory, hdd, ssd = room
+        wanted = zip(self.limits.values(), (cores, memory, hdd + ssd, seconds), strict=True)
         return self.everybody and all(amount <= limit for limit, amount in wanted if limit)
 
 
@@ -58,7 +61,9 @@ class Machine:
         self.year, self.farm, self.is_free = year, farm, is_free
         self.entry = Entry(key_of(name).node_id, key_of(name))
         self.node_id = self.entry.node_id
-        self.runs, self.cursor, self.is_up, self.is_lost, self.is_scrap = set(), 0, True, False, False
+        self.runs = {}  # the version of each workload that runs, and each disk that exists
+        self.tried = {}  # the revision of each that it was last told to run, and its since
+        self.cursor, self.is_up, self.is_lost, self.is_scrap = 0, True, False, False
         self.enter()
 
     def enter(self):
@@ -77,62 +82,55 @@ class Machine:
         year.times.note()
         if self.is_lost:
             year.find(self, "a lost node polls")
+        has_reported_all = True
         for each in found.workloads:
-            gwid, order = each.workload_id, year.orders[each.content["reservation_id"]]
+            gwid, order = each.workload_id, year.order_of(each.workload_id)
             self.cursor = max(self.cursor, order.signed.id + 1)
-            year.audit.handout(order, gwid, self, to_delete=each.to_delete)
-            if each.to_delete:
-                self.runs.discard(gwid)
-            elif gwid not in self.runs and not year.happens(0.03):
-                self.runs.add(gwid)
+            wanted = year.audit.handout(order, each, self)
+            word = self._delete(gwid) if each.to_delete else self._run(gwid, wanted, each.content.get("revision", {}))
             if year.happens(0.05):
-                continue
-            if each.to_delete:
-                order.tried.discard(gwid)
+                has_reported_all = False
+            elif each.to_delete:
                 world.gone(gwid, self.entry)
+                order.forget(gwid)
             else:
-                world.report(gwid, self.entry, "ok" if gwid in self.runs else "error")
+                self.report(gwid, word)
         year.audit.machine(self)
+        if has_reported_all and found.workloads and year.happens(0.3):
+            year.audit.room(self)
 
-    def share(self, cores, memory, hdd, ssd):
-        """Return what some room costs here now; memory is in MiB."""
-        farm, amounts = self.farm, (Fraction(cores, 1000), Fraction(memory, 1024), hdd, ssd)
-        monthly = sum(map(Fraction.__mul__, farm.prices, amounts)) if farm.currency else None
-        room = cores, memory, hdd + ssd
-        return Share(farm.farmer.tid, farm.id, farm.currency, 0 if self.is_free else monthly, room)
+    def _delete(self, gwid):
+        self.runs.pop(gwid, None)
+
+    def _run(self, gwid, wanted, revision):
+        """Start a version, and return how that went. If it fails, the one that ran before runs on."""
+        self.tried[gwid] = revision.get("number", 1), revision.get("since", 0)
+        fails = (isinstance(wanted, Box) and BROKEN in wanted.image) or self.year.happens(0.03)
+        if self.runs.get(gwid) == wanted or not fails:
+            self.runs[gwid] = wanted
+            return "ok"
+        self.year.met["a version goes back" if gwid in self.runs else "a first version fails"] += 1
+        return "reverted" if gwid in self.runs else "error"
+
+    def word(self, gwid):
+        """Return whether a workload runs in the version that it was last told, or went back."""
+        told = self.year.order_of(gwid).changes.revisions[self.tried[gwid][0] - 1].workloads
+        return "ok" if self.runs[gwid] == told[int(gwid.partition("-")[2])] else "reverted"
+
+    def report(self, gwid, word, message=""):
+        """Say that the version it was last told to run is ok, reverted, deleted, or has an error."""
+        (number, since), order = self.tried[gwid], self.year.order_of(gwid)
+        facts = {"since": since} | ({"reverted": True} if word == "reverted" else {})
+        state = "ok" if word == "reverted" else word
+        reply = self.year.world.report(gwid, self.entry, state, message=message, data_json=json.dumps(facts))
+        order.hear(gwid, number, word)
+        return reply
+
+    def share(self, room):
+        """Return some room at the prices that it has here now."""
+        farm, units = self.farm, (1000, 1024, 1, 1)
+        prices = tuple(price / unit * (not self.is_free) for price, unit in zip(farm.prices, units, strict=False))
+        return Share(farm.farmer.tid, farm.id, farm.currency, prices or None, room)
 
 
-_OFFER = {"images": ["docker"], "features": ["options"]}
-
-
-def workloads(random, machines, number):
-    """Return random workloads for some machines, and the share and the workload ids of each node.
-
-    Each gets a disk, and some a container with a network, which can have a part of a core by its options.
-    """
-    data, shares, ids = {"volumes": [], "networks": [], "containers": [], "options": []}, {}, {}
-
-    def add(family, machine, **fields):
-        workload_id = 1 + sum(map(len, ids.values()))
-        ids.setdefault(machine.node_id, []).append(workload_id)
-        data[family].append({"workload_id": workload_id, **fields})
-        return workload_id
-
-    for place, machine in enumerate(machines):
-        here, name = {"node_id": machine.node_id}, f"net{number}n{place}"
-        size, kind, cores, memory = random.choice([1, 7, 50, 230]), random.choice(["HDD", "SSD"]), 0, 0
-        add("volumes", machine, **here, size=size, type=kind)
-        if random.random() < 0.3:
-            cores, memory = random.choice([250, 1000, 1330, 2000]), random.choice([300, 1024, 4096])
-            resource = {**here, "iprange": "10.1.1.0/24", "wireguard_listen_port": 2000 + number}
-            add("networks", machine, name=name, iprange="10.1.0.0/16", network_resources=[resource])
-            container = {
-                "flist": "docker://docker.io/library/nginx",
-                "network_connection": [{"network_id": name, "ipaddress": "10.1.1.10"}],
-                "capacity": {"cpu": -(-cores // 1000), "memory": memory},
-            }
-            workload_id = add("containers", machine, **here, **container)
-            if cores % 1000:
-                data["options"].append({"workload_id": workload_id, "name": f"web{place}", "millicores": cores})
-        shares[machine.node_id] = machine.share(cores, memory, size * (kind == "HDD"), size * (kind == "SSD"))
-    return {family: found for family, found in data.items() if found}, shares, ids
+_OFFER = {"images": ["docker"], "features": ["options", "change"]}

@@ -5,6 +5,8 @@ It knows by itself the true time, for how long the manager was off, who signed, 
 - what a customer paid is what ran, what is owed to her or is back, and what she gave up herself, to the cent,
 - each payment has its own reference and the present account, and the earnings of the farms add up to the payments,
 - nothing starts without a signature or a rule, and nothing is deleted that is paid for, unless somebody ended it,
+- nodes get only the versions that everybody has signed, lose no disk that nobody named, and hold the confirmed room,
+- a revision is refused exactly if the manual says so, and no workload is pending after its node has reported on it,
 - what is over is deleted, only later by the time for which the manager was off, and by three days for a farmer who has
   not answered a request,
 - whoever is named by ``reservations_attention`` can do what it says, and a new server would name the same.
@@ -17,6 +19,7 @@ from fractions import Fraction
 from random import Random
 
 from histories.year.audit import Audit, month_of
+from histories.year.changing import Changing
 from histories.year.farms import LIMITS, PRICES, Farm, Machine
 from histories.year.people import People
 from histories.year.times import DAY, HOUR, YEAR, Times
@@ -48,53 +51,23 @@ WEIGHTS = {
 }
 """How often each thing happens."""
 
-KINDS = {
-    "a container with options",
-    "new prices",
-    "a new account",
-    "a payment in units of 1",
-    "a payment in units of 1/100",
-    "a payment without a price",
-    "a payment at two farms of a farmer",
-    "a free order that is signed",
-    "a late payment",
-    "a late payment for a request",
-    "a moved end",
-    "an end that stays",
-    "a released hold",
-    "accepted_as_free",
-    "accepted_as_free for an extension",
-    "accepted_as_trusted",
-    "accepted_as_trusted for an extension",
-    "a new rule takes what waits",
-    "beyond the limits",
-    "no rule",
-    "credit that is confirmed",
-    "credit that fell",
-    "the customer ends what runs",
-    "the customer ends what waits",
-    "the operator ends what runs",
-    "the operator ends what waits",
-    "the farmer ends what waits",
-    "a node is given up for what runs",
-    "a node is given up for what waits",
-    "a node never comes back",
-    "a node is back too late",
-    "a lost node polls",
-    "a lost node reports",
-    "a guest polls for a lost node",
-    "an extension without a lost node",
-    "no extension of what is lost",
-    "a refund",
-    "a second refund of a payment",
-    "a month is closed",
-    "an outage",
-    "a wrong clock",
+CHANGES = {
+    "change": 7,
+    "change_at_two_computers": 1,
+    "replay": 1.5,
+    "sign_out_of_turn": 1,
+    "take_back": 0.3,
+    "go_back": 1.5,
+    "finish_a_revision": 3,
+    "remove_a_disk": 2,
+    "ask_for_room": 3,
+    "extend_what_changes": 2,
+    "report_late": 2,
 }
-"""What has to happen to orders before their checks mean anything. `Year.met` counts it."""
+"""Likewise for revisions. One of them happens for four of the others."""
 
 
-class Year(People):
+class Year(People, Changing):
     """A manager on a store, with people who order and machines that run it."""
 
     def __init__(self, path, seed):
@@ -145,9 +118,12 @@ class Year(People):
             month = month_of(self.times.now)
             self.times.now += self.random.randrange(self.random.choice([2 * HOUR, 2 * DAY, 3 * DAY]))
             self.pass_time()
-            for name in self.random.choices(list(WEIGHTS), list(WEIGHTS.values()), k=4):
-                getattr(self, name)()
-            self.audit.order(self.random.choice(self.recent() or [*self.orders.values()]))
+            for weights in (WEIGHTS, WEIGHTS, CHANGES, WEIGHTS, WEIGHTS):
+                getattr(self, *self.random.choices(list(weights), list(weights.values())))()
+            order = self.random.choice(self.recent() or [*self.orders.values()])
+            self.audit.order(order)
+            if order.changes.revisions[1:]:
+                self.audit.history(order)
             if month != month_of(self.times.now):
                 self.audit.earnings()
         self.finish()
@@ -157,7 +133,8 @@ class Year(People):
         self.world.call("reservation_list", cursor=len(self.orders) + 1)
         now = self.now
         for order in self.orders.values():
-            order.pass_time(now)
+            if order.is_open:
+                order.pass_time(now)
 
     # What happens, beside what `People` do
 
@@ -224,8 +201,8 @@ class Year(People):
         machine.is_up = self.happens(0.7)
         if machine.runs:
             gwid, state = self.random.choice(sorted(machine.runs)), self.random.choice(["error", "deleted"])
-            machine.runs.discard(gwid)
-            self.attempt(lambda: self.world.report(gwid, machine.entry, state))
+            del machine.runs[gwid]
+            self.attempt(lambda: machine.report(gwid, state))
 
     def give_up_a_node(self):
         """Let a machine stop, and its farmer give it up. Some are replaced; the others can come back."""
@@ -257,7 +234,7 @@ class Year(People):
                 self.audit.order(order)
             return
         for gwid in sorted(machine.runs) if way == "report" else ():
-            if self.attempt(lambda gwid=gwid: self.world.report(gwid, machine.entry, message=str(self.times.now))):
+            if self.attempt(lambda gwid=gwid: machine.report(gwid, machine.word(gwid), str(self.times.now))):
                 self.find(machine, "a lost node reports")
                 break
         machine.is_up = True
@@ -310,6 +287,7 @@ class Year(People):
         for order in self.orders.values():
             while self.audit.order(order).refunds:
                 self.get_money_back(order)
+            self.audit.history(order)
         self.audit.earnings()
         assert not self.world.call("reservations_attention").actors, "somebody is still named"
         assert {self.world.state(each.signed) for each in self.orders.values()} <= {"invalid", "deleted"}
@@ -344,6 +322,10 @@ class Year(People):
         """Return an order whose customer is awake, and for which a condition is true; None if there is none."""
         found = [each for each in self.recent() if is_wanted(each) and self.is_awake(each.customer.tid)]
         return self.random.choice(found) if found else None
+
+    def order_of(self, gwid):
+        """Return the order of a workload."""
+        return self.orders[int(gwid.partition("-")[0])]
 
     def is_awake(self, tid):
         """Return whether somebody does not sleep."""

@@ -8,7 +8,7 @@ from functools import partial
 
 from histories.year.audit import month_of
 from histories.year.books import Order
-from histories.year.farms import workloads
+from histories.year.texts import BROKEN, Box, Network, data_of, first_workloads, of_kind, room_on
 from histories.year.times import DAY
 from world import OPERATOR
 
@@ -86,7 +86,8 @@ class People:
         """Let a farmer confirm money that nobody waits for: for an order that is over, or a replaced request."""
 
         def is_wanted(order, bill):
-            return bill.state == "due" and bill.reference and bill.farmer not in order.awaited
+            is_unwanted = bill.is_void if bill.revision else bill.farmer not in order.awaited
+            return bill.state == "due" and bill.reference and is_unwanted
 
         self._confirm_one(is_wanted)
 
@@ -112,22 +113,23 @@ class People:
         found = [(one, bill) for one in self.recent() for bill in one.bills if is_wanted(one, bill)]
         if found:
             order, bill = self.random.choice(found)
-            self.attempt(lambda: self.confirm(order, bill.farmer, bill.number))
+            self.attempt(lambda: self.confirm(order, bill.farmer, bill.number, bill.revision))
 
     # What people do
 
     def place(self, machines, asks, times):
         """Register an order, and open its books; return None if it is refused."""
         customer = self.people[self.random.choice(self.customers)]
-        data, shares, ids = workloads(self.random, machines, len(self.orders))
-        data |= {"signing_request_provision": asks[0], "signing_request_delete": asks[1], **times}
+        workloads = first_workloads(self.random, [each.node_id for each in machines], len(self.orders))
+        shares = {each.node_id: each.share(room_on(each.node_id, workloads)) for each in machines}
+        frame = {"signing_request_provision": asks[0], "signing_request_delete": asks[1], **times}
+        data = data_of(workloads) | frame
         reservation = {"customer_tid": customer.tid, "data_reservation": data}
         register = partial(self.world.call, "reservation_register", reservation=reservation)
         made = self.attempt(register) if self.times.ahead > 0 else machines and register()
         if not made:
             return None
-        gwids = {node: {f"{made.id}-{each}" for each in found} for node, found in ids.items()}
-        order = self.orders[made.id] = Order(made, customer, shares, gwids, replace(self.times))
+        order = self.orders[made.id] = Order(made, customer, shares, workloads, frame, replace(self.times))
         self.met.update(["a container with options"] * ("options" in data))
         self.audit.order(order)
         return order
@@ -143,6 +145,8 @@ class People:
         elif does == "sign_extend":
             self.world.answer("extend", order.signed, person, until=order.requests[-1].until)
             self._agree(order, lambda: order.requests[-1].agreed.add(person.tid))
+        elif does in ("sign_change", "sign_change_paid"):
+            self.sign_revision(order, does, person.tid)
         elif does == "payment_returned":
             self.get_money_back(order)
         elif does == "look":
@@ -176,18 +180,21 @@ class People:
         self.audit.order(order)
         self.audit.none_waits_in_vain(order, order.farmers)
 
-    def confirm(self, order, farmer, number):
+    def confirm(self, order, farmer, number, revision=0):
         """Pay what the manager asks for, and let the farmer confirm it."""
-        payments = self.audit.order(order).payments
-        shown = [each for each in payments if (each.farmer_tid, each.number) == (farmer, number)]
-        if number:
+        payments, which = self.audit.order(order).payments, (farmer, number, revision)
+        shown = [each for each in payments if (each.farmer_tid, each.number, each.revision) == which]
+        if revision:
+            self.answer(order, "change-paid", farmer, revision)
+        elif number:
             until = order.requests[number - 1].until
             self.world.answer("extend-paid", order.signed, self.people[farmer], until=until, number=number)
         else:
             self.world.sign(order.signed, "farmer", self.people[farmer])
-        bills = order.bills_of(farmer, number)
+        bills = order.bills_of(*which)
         before = [each.state for each in bills]
-        order.confirm(farmer, number, month_of(self.times.shown()))
+        had_spare = any(order.changes.size(node) != order.changes.room(node) for node in order.nodes(farmer))
+        order.confirm(*which, month_of(self.times.shown()))
         for bill, state in zip(bills, before, strict=True):
             if state == "credit" and not bill.is_late:  # she pays what she is shown, which the audit has checked
                 asked = (Fraction(each.amount) for each in shown if each.farm_id == bill.farm)
@@ -195,7 +202,11 @@ class People:
                 self.met["credit that fell" if bill.waived else "credit that is confirmed"] += 1
             if bill.state == "paid":
                 self.met[f"a payment in units of {bill.unit}" if bill.farm else "a payment without a price"] += 1
-                self.met["a late payment" + " for a request" * bool(number)] += bill.is_late
+                self.met["a late payment" + " for a request" * bool(number) + " for room" * bool(revision)] += (
+                    bill.is_late
+                )
+                self.met["room that is paid"] += bool(revision and bill.farm and not bill.is_late)
+                self.met["an extension without spare room"] += bool(number and had_spare and not bill.is_late)
         self.met["a free order that is signed"] += bills[0].state == "free"
         self.met["a payment at two farms of a farmer"] += len(bills) > 1
         self.audit.order(order)
@@ -207,23 +218,37 @@ class People:
         self.audit.order(order)
 
     def try_again(self, order):
-        """Try a failed workload again, and give up its data. What uses it starts again, too."""
-        found = self.world.status(order.signed).workloads
-        failed = self.random.choice([each for each in found if each.status == "error"])
-        users = [each for each in order.data.containers if each.node_id == failed.node_id]
-        is_network = any(failed.workload_id.endswith(f"-{each.workload_id}") for each in order.data.networks)
-        order.tried |= {failed.workload_id, *(f"{order.signed.id}-{each.workload_id}" for each in users if is_network)}
-        self.world.call("workload_retry", gwid=failed.workload_id, delete_data=True)
+        """Try a failed workload again, and give up its data; what uses it starts again. A bad image is replaced."""
+        found, workloads = self.world.status(order.signed).workloads, order.changes.current.workloads
+        wrong = [each for each in found if each.status == "error" or each.reverted]
+        assert wrong, f"its customer has to look, and nothing is wrong with {found}"
+        failed = self.random.choice(wrong)
+        number = int(failed.workload_id.partition("-")[2])
+        one, retry = workloads[number], partial(self.world.call, "workload_retry", gwid=failed.workload_id)
+        if failed.reverted:
+            assert not self.attempt(partial(retry, delete_data=True)), "the version that works is deleted"
+        if isinstance(one, Box) and (failed.reverted or BROKEN in one.image):
+            self.repair(order, number)
+        elif failed.reverted:
+            self.propose(order, self.write(order, workloads | {number: one._replace(size=one.size + 1)}))
+        else:
+            boxes, is_network = of_kind(Box, workloads).items(), isinstance(one, Network)
+            users = [each for each, box in boxes if number in box.mounts or (is_network and box.node == one.node)]
+            order.tried |= set(map(order.gwid, (number, *users)))
+            retry(delete_data=True)
 
     def get_money_back(self, order):
         """Get from one farmer what the manager says that she owes, and say so twice."""
         status = self.audit.order(order)
         farmer = status.refunds[0].farmer_tid
-        owed = {(each.number, each.farm_id): each.owed for each in status.payments if each.farmer_tid == farmer}
+        payments = [each for each in status.payments if each.farmer_tid == farmer]
+        owed = {(each.number, each.revision, each.farm_id): each.owed for each in payments}
         for bill in [each for each in order.bills if each.farmer == farmer and each.state == "paid"]:
-            amount = Fraction(owed[bill.number, bill.farm]) if bill.farm else order.parts(bill, self.now)["owed"]
+            key = bill.number, bill.revision, bill.farm
+            amount = Fraction(owed[key]) if bill.farm else order.parts(bill, self.now)["owed"]
             if amount:
                 self.met["a second refund of a payment" if bill.back else "a refund"] += 1
+                self.met["a refund for room"] += bool(bill.revision)
                 bill.back.append((month_of(self.times.shown()), amount))
         order.drop(farmer, self.now)
         for _ in range(2):
