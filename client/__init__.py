@@ -2,8 +2,9 @@
 
 from typing import TYPE_CHECKING
 
+from ._agent_parts import InProgress, Round, Workload
 from ._connect import connect
-from ._node_agent import InProgress, NodeAgent, Round, Workload
+from ._node_agent import NodeAgent
 from ._node_api import read_logs as read_logs  # for the command line alone
 
 if TYPE_CHECKING:

@@ -97,7 +97,8 @@ class Lives:
                 self._take(verdict)
         for polled, verdict in verdicts:
             self._answer(polled, verdict if isinstance(verdict, str) else "", is_queued=polled.workload_id in queued)
-        self._journal.save()
+        if verdicts:
+            self._journal.save()
 
     def _verify(self, workload: Workload) -> Workload | str:
         """Return a workload as its customer signed it, or why it is refused."""

@@ -12,12 +12,10 @@ from .. import signing
 from ..errors import InputError, WorkloadManagerError
 from ..schema import shown
 from ._agent_lives import Lives, reservation_of
-from ._agent_parts import Functions, InProgress, Round, Workload, revision_of
+from ._agent_parts import Functions, Round, Workload, revision_of
 from ._agent_pauses import Pauses
 from ._agent_reports import Reports, logger
 from ._journal import Journal
-
-__all__ = ["InProgress", "NodeAgent", "Round", "Workload"]
 
 _MAX_BACKOFF = 60.0  # seconds
 _BUSY_INTERVAL = 0.5  # seconds between two rounds while something is in progress

@@ -191,12 +191,12 @@ class Containers:
                 make_folder(root, options.working_dir, workload.uid_base)
 
 
-def remove_container(podman: Podman, name: str, state: ContainerState) -> None:
+def remove_container(podman: Podman, name: str, state: ContainerState, *, is_replaced: bool = False) -> None:
     """Stop a container with its stop signal, and remove it from podman. Its disk stays."""
     if not state.status:
         return
     try:
-        conmon = os.pidfd_open(state.conmon_pid) if state.is_running else None
+        conmon = os.pidfd_open(state.conmon_pid) if state.is_running and not is_replaced else None
     except OSError:  # it has ended
         conmon = None
     try:

@@ -259,8 +259,12 @@ def _ensure_egress(netns: Namespace) -> None:
 def _attach(netns: Namespace, pid: int, index: int, veth: str, address: str) -> None:
     """Connect a container to a bridge. Its first network, on ``eth0``, has its default route."""
     interface, is_ipv6 = f"eth{index}", ":" in address
-    _ensure_veth(netns, veth, pid, interface, _mac(netns.name, address))
-    outside = [f"link set {veth} master {_BRIDGE} up"]
+    _ensure_veth(netns, veth, pid, interface, mac := _mac(netns.name, address))
+    # If the bridge has asked for the address while no container had it, it would ask again only after a second.
+    outside = [
+        f"link set {veth} master {_BRIDGE} up",
+        f"neighbour replace {address} lladdr {mac} dev {_BRIDGE} nud stale",
+    ]
     inside = [*_link_up(interface, f"{address}/{ip_interface(netns.gateway_cidr).network.prefixlen}")]
     via = f"via {netns.gateway} dev {interface}"
     if index:  # answers leave by the network that they came from, whatever their destination

@@ -158,7 +158,7 @@ class Supervisor:
         task.set("pending")
         namespaces, volumes = self.dependencies.networks(task), self.dependencies.volumes(task)
         with self._starts.take(workload.customer, task):
-            self._remove(workload, record, old)
+            self._remove(workload, record, old, is_replaced=True)
             disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
             if record.is_inherited:
                 self.versions.convert(workload, record, disk, has_same_image=had_image)
@@ -177,8 +177,10 @@ class Supervisor:
                 self.containers.start(workload)
         return state, addresses
 
-    def _remove(self, workload: LocalWorkload, record: Record, state: ContainerState) -> None:
-        remove_container(self._podman_of(record), workload.name, state)
+    def _remove(
+        self, workload: LocalWorkload, record: Record, state: ContainerState, *, is_replaced: bool = False
+    ) -> None:
+        remove_container(self._podman_of(record), workload.name, state, is_replaced=is_replaced)
         if record.is_inherited:
             remove_secrets(self.farmers_podman, workload.name)
 

@@ -130,9 +130,12 @@ def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_cha
     def pages(*paths):
         return [here.laptop.fetch(f"http://10.10.1.2/{path}", "--fail") for path in paths]
 
+    def features():
+        return next(each.features for each in here.world.manager.nodes_find().nodes if each.node_id == node.node_id)
+
     node.program = COMMAND
     node.restart_agent("--image-space", "2GiB", "--trial-time", "1")
-    until(lambda: "change" in here.world.manager.nodes_get(node_id=node.node_id).features, "the new offer")
+    until(lambda: "change" in features(), "the new offer")
     app = Revisions(here, reservation)
     assert app.run({2: {"flist": second, "entrypoint": "false"}}) == "reverted"
     assert pages("", "root", "notes/second") == ["1", "mine", "mine"]
