@@ -1,7 +1,7 @@
 """Benchmarks of the workload manager and a plain service with the same functions (`peer/`), in turns in one run.
 
     python bench/run.py                    everything
-    python bench/run.py --only calls       one part: calls, growth, start, server, waiting, postgres, node or people
+    python bench/run.py --only calls       one part: calls, growth, start, server, waiting, postgres, node, up or people
     python bench/run.py --docs             write the tables of what it measures into docs/performance.md
 
 The exit status is 1 if a result misses its limit.
@@ -35,6 +35,7 @@ from people import people  # noqa: E402
 from real_nodes import node  # noqa: E402
 from servers import COMMAND, postgres, server  # noqa: E402
 from sqlalchemy import insert  # noqa: E402
+from up import up  # noqa: E402
 from waiting import waiting  # noqa: E402
 from world import World, fill  # noqa: E402
 
@@ -224,7 +225,7 @@ def _printed(*command: str) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
-PARTS = {part.__name__: part for part in (calls, growth, start, server, waiting, postgres, node, people)}
+PARTS = {part.__name__: part for part in (calls, growth, start, server, waiting, postgres, node, up, people)}
 HEAD = "| | workload manager | beside | ratio | spread | bar | |\n|---|---:|---:|---:|---:|---:|---|"
 
 
