@@ -35,6 +35,11 @@ NOUNS = {
     "bcdb": "The store: check, back up, restore, copy, upgrade.",
 }
 """The nouns with their help."""
+SUMMARIES = {
+    "up": "Run a Compose file or an order file, or change what runs to what the file says now.",
+    "down": "Delete the reservation of a file, with its volumes and their data.",
+}
+"""The first line of the help of commands that are slow to load. Their docstrings have the rest."""
 
 Function = TypeVar("Function", bound=Callable[..., None])
 
@@ -131,6 +136,7 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
     def declare(function: Function) -> Function:
         def make() -> Any:  # noqa: ANN401 - typer's type has no public name
             made = _typer_command(function, name=name, cls=Command, epilog=epilog)
+            made.help = f"{SUMMARIES[words]}\n\n{made.help}" if words in SUMMARIES else made.help
             made.params += [each for each in options if each.name != "as_csv" or name in LISTS]
             return made
 
@@ -202,7 +208,7 @@ class Group(_Common, TyperGroup):
 
     def summaries(self) -> list[tuple[str, str]]:
         """Return the names of the commands with their help. This loads no module of a noun."""
-        return [(name, NOUNS.get(name) or self.get_command(None, name).help) for name in self.commands]
+        return [(name, (NOUNS | SUMMARIES).get(name) or self.get_command(None, name).help) for name in self.commands]
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:  # noqa: ANN401 - as above
         """Find the command that follows. The session notes an unknown word, for the answer to typer's error."""

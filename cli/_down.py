@@ -31,10 +31,9 @@ def down(
     key: OwnKey = "",
     name: Name = "",
 ) -> None:
-    """Delete the reservation of a file, with its volumes and their data.
+    """It shows what goes and what becomes of the money, and asks. With --name, it needs no file.
 
-    It shows what goes and what becomes of the money, and asks. With --name, it needs no file. The exit status is 3 if
-    others have to sign the deletion, too.
+    The exit status is 3 if others have to sign the deletion, too.
     """
     if name and not file:
         app = drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")

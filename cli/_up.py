@@ -65,9 +65,8 @@ def up(
     no_access: NoAccess = False,
     registry_login: RegistryLogins = None,
 ) -> None:
-    """Run a Compose file or an order file, or change what runs to what the file says now.
+    """It shows the plan and the price, asks, signs, and waits. What neither the file nor an option says stays.
 
-    It shows the plan and the price, asks, signs, and waits. What neither the file nor an option says stays as it is.
     The exit status is 0 if it runs, 1 if it is refused, fails or goes back, and 3 if others have to sign first.
     """
     sizes = {"cpus": by_name("--cpu", cpu, "web=0.5"), "memory": by_name("--memory", memory, "web=512MiB")}
