@@ -60,8 +60,8 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
     ``extend`` and ``extend-paid`` count those who signed the latest request for a later end: as many co-signers as for
     provision, and every farmer whose workloads would run longer. ``decline`` needs one farmer.
 
-    ``change`` and ``change-paid`` count those who signed the revision that waits: the quorums of both signing requests,
-    and every farmer at whose nodes it adds room.
+    ``change`` and ``change-paid`` count those who signed the revision that waits, else the one that counts: the quorums
+    of both signing requests, and every farmer at whose nodes it adds room.
 
     A farmer whose rule has accepted what is asked for is not needed.
     """
@@ -114,7 +114,8 @@ def _payments(case: Case) -> Quorum:
 def _consent(case: Case) -> Quorum:
     """Count the signers of the revision that waits. It can erase a disk, so those who decide on deletion sign, too."""
     if case.proposal is None:
-        return Quorum(0, (), ())
+        signed = case.terms.changes.signers if case.terms.changes else ()
+        return Quorum(len(signed), signed, ())
     signed, missing, short = (
         (case.reservation.customer_tid, *[each.tid for each in case.proposal.agreed]),
         list[int](),
@@ -128,7 +129,9 @@ def _consent(case: Case) -> Quorum:
 
 def _room_payments(case: Case) -> Quorum:
     """Count the farmers who confirmed the payment of the room that a waiting revision adds."""
-    if (growth := case.growth) is None:
+    growths = case.terms.changes.growths if case.terms.changes else ()
+    number = case.proposal.number if case.proposal else case.revision
+    if (growth := next((each for each in growths if each.revision == number), None)) is None:
         return Quorum(0, (), ())
     signed = tuple([each.tid for each in growth.paid])
     missing = tuple([tid for tid in growth.ends if tid not in {*signed, *[each.tid for each in growth.accepted]}])

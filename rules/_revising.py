@@ -156,6 +156,7 @@ def roll_out(case: Case, event: events.Event, now: int) -> Step:
         current=proposal.number,
         digest=proposal.digest,
         since=since,
+        signers=quorum(case, Purpose.change).signed,
         stamps={**changes.stamps, **stamps},
         removed=removed,
         last_id=max([changes.last_id, *[each.workload_id for each in plan]]),

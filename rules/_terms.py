@@ -108,6 +108,7 @@ class Changes(msgspec.Struct, frozen=True, array_like=True):
     removed: tuple[int, ...] = ()  # workloads that the current one lacks, and their nodes have not deleted yet
     growths: tuple[Growth, ...] = ()
     declined: Answer | None = None  # why the latest one does not count, if a farmer declined it
+    signers: tuple[int, ...] = ()  # who signed the current one, but for farmers
 
 
 class Terms(msgspec.Struct, frozen=True, array_like=True):

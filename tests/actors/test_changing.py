@@ -122,8 +122,9 @@ def test_both_quorums_sign_and_a_new_revision_replaces_the_one_that_waits(own, g
     for person in (own.dave, own.bob):
         guarded.answer("change", person)
     assert guarded.queued() == {}
-    guarded.answer("change", own.carol)
-    guarded.answer("change", own.carol)
+    for _ in range(2):
+        reply = guarded.answer("change", own.carol)
+        assert (len(reply.signed), reply.needed, reply.missing) == (4, 4, [])
     assert ([*guarded.queued()], outcomes(guarded)) == ([3], ["ok", "replaced", "starting"])
 
 
