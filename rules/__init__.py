@@ -4,7 +4,7 @@ Pure functions of documents and the current time, without stores, threads, clock
 ``docs/states.md``, ``docs/signatures.md``, ``docs/registration.md`` and ``docs/lists.md`` describe the same.
 
 Begin with `_states`, which ends with the table of states; `_engine` applies events to a `Case` by it. The checks of new
-reservations begin in `_registration`.
+reservations begin in `_registration`. Names that are imported with ``as`` are for this package alone.
 """
 
 from ..models.documents import (
@@ -32,7 +32,8 @@ from ._accept_rules import acceptance_of as acceptance_of  # for the actors alon
 from ._accept_rules import with_acceptance as with_acceptance
 from ._case import Case, Found, Placement, Progress, Proposal, QueueRow, Step, placements_of, workloads_of
 from ._case import with_fields as with_fields  # for the directory alone
-from ._due import added_prices, awaited_farmers, is_free, monthly_prices
+from ._due import added_prices, awaited_farmers, is_free
+from ._due import monthly_prices as monthly_prices
 from ._due import unpaid as unpaid
 from ._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
 from ._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
@@ -60,8 +61,10 @@ from ._formats import IMAGE_NAME as IMAGE_NAME
 from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from ._formats import is_open_secret as is_open_secret  # for drafts alone
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
-from ._heading import Heading, check_name, digest_of, heading_of, is_name
-from ._networks import guests_of, members_of, node_address, node_address_beside
+from ._heading import Heading, digest_of, heading_of, is_name
+from ._heading import check_name as check_name
+from ._networks import guests_of, node_address, node_address_beside
+from ._networks import members_of as members_of
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
 from ._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
 from ._option_reading import are_options, options_of, read_options, unseal_options
@@ -69,21 +72,22 @@ from ._option_words import describe_options
 from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
 from ._options import Options as Options
 from ._payments import MAX_WAIT, Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
-from ._plan import Difference, last_id_of, plan_of
+from ._plan import Difference, plan_of
 from ._prices import Tariff, check_prices, prices_of
 from ._prices import recovered_rates as recovered_rates  # for the actors alone
 from ._quorum import Quorum, can_extend, quorum, signers_of
 from ._registration import (
     check_document_size,
     check_json,
-    check_nodes_take,
     check_registration,
-    check_revision,
     same_data,
 )
+from ._registration import check_nodes_take as check_nodes_take
+from ._registration import check_revision as check_revision
 from ._registries import is_registry, may_pull_from, registry_of
 from ._reports import report_of, reverted, without_logs
-from ._revising import changes_of, without_workloads
+from ._revising import changes_of as changes_of
+from ._revising import without_workloads as without_workloads
 from ._room import (
     NOTHING,
     Hardware,
@@ -95,11 +99,10 @@ from ._room import (
     reserving,
     rooms_of,
     root_room,
-    spare_rooms,
     total_of,
 )
+from ._room import spare_rooms as spare_rooms
 from ._settings import Settings
-from ._shares import added_rooms
 from ._signatures import (
     FORMS,
     Form,
@@ -169,10 +172,8 @@ __all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Pay
 __all__ += ["awaited_farmers", "is_free", "next_due", "payments_of"]
 __all__ += ["as_deleted", "can_extend", "reference_of"]
 # Revisions:
-__all__ += ["Difference", "Growth", "Heading", "Proposal", "Proposed", "RevisionAnswered", "Stamp", "added_rooms"]
-__all__ += ["changes_of", "check_name", "check_revision", "digest_of", "heading_of", "is_name", "last_id_of"]
-__all__ += ["monthly_prices", "outcome_of", "plan_of", "reverted", "spare_rooms", "without_workloads"]
-__all__ += ["check_nodes_take", "members_of"]
+__all__ += ["Difference", "Growth", "Heading", "Proposal", "Proposed", "RevisionAnswered", "Stamp", "digest_of"]
+__all__ += ["heading_of", "is_name", "outcome_of", "plan_of", "reverted"]
 # The options of containers:
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
