@@ -9,10 +9,10 @@ from concurrent.futures import Future
 from ..errors import Unavailable
 from ._agent_parts import Workload
 
-_LONGEST_WAIT = 60.0  # seconds that a server lets a poll wait
+_PAUSES_PER_POLL, _LONGEST_WAIT = 10, 50.0  # for how many pauses a poll waits, and for how many seconds at most
 _ASK_AGAIN = 60.0  # seconds until a server that does not wait is asked to do so again
 _STOP_INTERVAL = 0.2  # seconds after which a stop is noticed: no thread can wait for two events
-_ANSWER_TIME = 1.0  # seconds that the answer to a poll may take after its wait
+_ANSWER_TIME = 1.0  # seconds after which a poll without an answer means that the server has nothing
 _SHORTEST = 0.05  # seconds between two rounds, in which further news can arrive
 
 
@@ -22,6 +22,8 @@ class Pauses:
     def __init__(self, news: threading.Event | None) -> None:
         self._has_news, self._wakeup = news is not None, news or threading.Event()
         self._poll: Future[list[Workload]] | None = None  # can outlast its pause
+        self._begun = 0.0  # when it was sent
+        self._is_overtaken = False
         self._refused = -math.inf  # when the server last answered without waiting
 
     def sleep(self, stop: threading.Event, seconds: float) -> None:
@@ -34,24 +36,30 @@ class Pauses:
     def wait(
         self, stop: threading.Event, seconds: float, poll: Callable[[float], list[Workload]]
     ) -> list[Workload] | None:
-        """Pause like `sleep`, but also end when the server has work. Return its answer, if that can serve as a poll."""
-        begun, wait = time.monotonic(), min(seconds, _LONGEST_WAIT)
-        if begun - self._refused < _ASK_AGAIN:
+        """Pause like `sleep`, but also end when the server has work. Return what it has, or None if that is unknown."""
+        now, wait = time.monotonic(), min(_PAUSES_PER_POLL * seconds, _LONGEST_WAIT)
+        if now - self._refused < _ASK_AGAIN:
             self.sleep(stop, seconds)
             return None
-        is_earlier = self._poll is not None and not self._poll.done()  # its answer can be older than the last round
-        if self._poll is None or not is_earlier:
-            self._poll = self._start(poll, wait)
-        self._until_woken(stop, seconds if is_earlier else wait + _ANSWER_TIME)
-        if is_earlier or not self._poll.done():
-            return None
-        error, waited = self._poll.exception(), time.monotonic() - begun
-        if error is None and (self._poll.result() or waited > wait / 2):  # else the server stops, or cannot wait
-            return self._poll.result()
+        if self._poll is None or (self._is_overtaken and self._poll.done()):
+            self._poll, self._begun, self._is_overtaken = self._start(poll, wait), now, False
+        if not self._poll.done():
+            self._until_woken(stop, seconds)
+        waited = time.monotonic() - self._begun
+        if not self._poll.done():
+            return [] if waited > _ANSWER_TIME else None
+        answer, self._poll = self._poll, None
+        error = answer.exception()
+        if error is None and (answer.result() or waited > wait / 2):  # else the server stops, or cannot wait
+            return None if self._is_overtaken else answer.result()
         if not isinstance(error, Unavailable):  # it refuses the argument, or ignores it
-            self._refused = begun
-        self.sleep(stop, seconds if waited < wait / 2 else max(seconds - waited, 0))
+            self._refused = now
+        self.sleep(stop, seconds)
         return None
+
+    def note_poll(self) -> None:
+        """Note that the agent has polled by itself. The answer to a poll that waits can be older than that."""
+        self._is_overtaken = True
 
     def _start(self, poll: Callable[[float], list[Workload]], wait: float) -> Future[list[Workload]]:
         future = Future[list[Workload]]()

@@ -161,6 +161,8 @@ class NodeAgent:
         return workloads, True
 
     def _list(self, cursor: int, **more: float) -> list[Workload]:
+        if not more:
+            self._pauses.note_poll()
         workloads: list[Workload] = self._client.workloads_list(node_id=self._node_id, cursor=cursor, **more).workloads
         return workloads
 

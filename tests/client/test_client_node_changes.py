@@ -294,12 +294,25 @@ def test_a_waiting_poll_ends_at_work_at_news_and_at_a_stop(app, host):
     with host.agent(interval=60, news=news) as agent:
         thread = threading.Thread(target=agent.run, args=(stop,), daemon=True)
         thread.start()
-        until(lambda: host.polls[-1].get("wait") == 60)
+        until(lambda: host.polls[-1].get("wait") == 50)
         app.change(app.edited(4, **image("web:2")))
-        until(lambda: outcome(app) == "ok" and "wait" in host.polls[-1])
+        until(lambda: outcome(app) == "ok" )
         host.runs.clear()
         news.set()
         until(lambda: len(host.runs) == 4)
         stop.set()
         thread.join(10)
         assert not thread.is_alive()
+
+
+@pytest.mark.slow
+def test_rounds_make_no_poll_while_one_waits(host):
+    stop, rounds = threading.Event(), []
+    with host.agent(interval=1.1, describe=rounds.append) as agent:
+        host.polls.clear()
+        thread = threading.Thread(target=agent.run, args=(stop,), daemon=True)
+        thread.start()
+        until(lambda: len(rounds) >= 3 * len(host.runs))
+        stop.set()
+        thread.join(10)
+    assert [each.get("wait") for each in host.polls] == [None, 11]
