@@ -78,10 +78,10 @@ class Grid:
         self._node_id, begun = self.node.node_id, time.monotonic()
         until(lambda: self.last_poll() > begun, "the first poll")
 
-    def last_poll(self) -> float:
-        """Return when the node polled last, by `time.monotonic`."""
+    def last_poll(self, *, or_waits: bool = False) -> float:
+        """Return when the node polled last, by `time.monotonic`. With ``or_waits``, that is now while a poll waits."""
         polls = self.wm._runtime.context.meters.polls  # noqa: SLF001 - metrics have only the oldest poll of all nodes
-        return polls.seen.get(self._node_id, 0.0)
+        return time.monotonic() if or_waits and polls.waiting else polls.seen.get(self._node_id, 0.0)
 
     def network(self) -> dict[str, Any]:
         """Return a new network on the node alone."""
@@ -267,11 +267,11 @@ def _many_containers(grid: Grid, image: str) -> Iterator[Row]:
 def _polls(grid: Grid) -> Iterator[list[float]]:
     """Yield a list that gets the seconds between the polls of a block, and from the last one to its end."""
     gaps: list[float] = []
-    polls, done = {grid.last_poll()}, threading.Event()
+    polls, done = {grid.last_poll(or_waits=True)}, threading.Event()
 
     def watch() -> None:
         while not done.wait(0.1):
-            polls.add(grid.last_poll())
+            polls.add(grid.last_poll(or_waits=True))
 
     watcher = threading.Thread(target=watch)
     watcher.start()

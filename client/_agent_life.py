@@ -61,6 +61,8 @@ class Attempts:
 class Life:
     """One workload. `take`, `refuse` and `answer` hear what the server wants; `advance` does the work."""
 
+    phase: Phase
+
     def __init__(self, entry: Entry, functions: Functions, reports: Reports, gate: Gate) -> None:
         self.entry, self.gwid = entry, entry.workload["workload_id"]
         self._functions, self._reports, self._gate = functions, reports, gate

@@ -296,7 +296,7 @@ def test_a_waiting_poll_ends_at_work_at_news_and_at_a_stop(app, host):
         thread.start()
         until(lambda: host.polls[-1].get("wait") == 50)
         app.change(app.edited(4, **image("web:2")))
-        until(lambda: outcome(app) == "ok" )
+        until(lambda: outcome(app) == "ok")
         host.runs.clear()
         news.set()
         until(lambda: len(host.runs) == 4)
