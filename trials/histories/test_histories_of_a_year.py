@@ -21,6 +21,7 @@ def test_orders_are_looked_after_until_their_end(amount, first_seed, tmp_path):
         with Year(str(tmp_path / f"year-{seed}"), seed) as year:
             year.run()
         met += year.met
+        print("not met yet:", sorted(KINDS - met.keys()))
         if passed >= years + SPARE * bool(KINDS - met.keys()):
             break
     print(*(f"{times:6} {kind}" for kind, times in sorted(met.items())), sep="\n")

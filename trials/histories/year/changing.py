@@ -78,6 +78,18 @@ class Changing:
                 self.propose(order, self.write(order, now | old))
                 self.hurry(order)
 
+    def shrink(self):
+        """Let a customer make her containers as small as can be, and then go back, or extend the order."""
+        if order := self._changeable():
+            large = order.changes.current.workloads
+            small = {number: box._replace(cores=250, memory=300) for number, box in of_kind(Box, large).items()}
+            self.propose(order, self.write(order, large | small))
+            self.hurry(order)
+            if order.running and self.happens(0.4):
+                self.ask(order, 10 * DAY)
+            self.propose(order, self.write(order, large))
+            self.hurry(order)
+
     def finish_a_revision(self):
         """Let those who are awake sign a revision that has waited."""
         if order := self.any_order(lambda each: each.changes.waiting):
@@ -91,7 +103,9 @@ class Changing:
         for each, box in of_kind(Box, workloads).items():
             if number in box.mounts:
                 without = box._replace(mounts=(), image=self.random.choice([BROKEN, "nginx"]))
+                at_once = {other: one for other, one in (workloads | {each: without}).items() if other != number}
                 self.poll_for(order)
+                self.propose(order, self.write(order, at_once))
                 self.propose(order, self.write(order, workloads | {each: without}))
                 self.hurry(order)
                 self.poll_for(order)
@@ -103,7 +117,12 @@ class Changing:
 
     def ask_for_room(self):
         """Let a customer pay for larger disks. That can wait, or be declined, replaced or deleted before it counts."""
-        if not (order := self.any_order(lambda each: each.running and each.has_price and not each.unanswered)):
+
+        def is_wanted(order):
+            is_trusted = all(order.customer.tid in self.farms[each.farm].trusted for each in order.shares.values())
+            return all(map(order.is_live, order.shares)) and order.has_price and not (order.unanswered or is_trusted)
+
+        if not (order := self.any_order(is_wanted)):
             return
         changes, workloads = order.changes, order.changes.current.workloads
         disks = {number: disk._replace(size=disk.size + 20) for number, disk in of_kind(Disk, workloads).items()}
@@ -119,7 +138,7 @@ class Changing:
 
     def _thwart(self, order, farmer, number):
         """Let a revision wait, or come to nothing. Then its farmer finds the money for it."""
-        ways = {"decline": 2, "replace": 1, "delete": 1, "delete and poll": 1, "wait": 3}
+        ways = {"decline": 2, "replace": 1, "delete": 1, "delete and poll": 1.5, "wait": 3}
         way = min(ways, key=lambda each: self.met[f"asked room: {each}"] / ways[each])
         self.met[f"asked room: {way}"] += 1
         if way == "wait":

@@ -52,12 +52,13 @@ WEIGHTS = {
 """How often each thing happens."""
 
 CHANGES = {
-    "change": 7,
+    "change": 6,
     "change_at_two_computers": 1,
     "replay": 1.5,
     "sign_out_of_turn": 1,
     "take_back": 0.3,
-    "go_back": 1.5,
+    "go_back": 1,
+    "shrink": 1,
     "finish_a_revision": 3,
     "remove_a_disk": 2,
     "ask_for_room": 3,
