@@ -5,6 +5,7 @@ The first lines of the docstrings are printed on the page ``docs/states.md``.
 
 from . import _events as events
 from ._case import Case, Step, with_fields
+from ._plan import plan_of
 
 
 def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) -> bool:
@@ -15,6 +16,9 @@ def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) 
 def give_up(case: Case, event: events.NodeLost, now: int) -> Step:
     """Wait no longer for the node; name what is owed."""
     since = max(now, case.terms.stopped.get(case.owner_of(event.node_id), 0))  # also if the clock was set back
+    plan = plan_of(case, case.proposal) if case.proposal else ()
+    if any(node_id == event.node_id for each in plan for node_id, _ in each.rows):  # it can never count
+        case = with_fields(case, proposal=None)
     return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
 
 

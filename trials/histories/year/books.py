@@ -366,6 +366,9 @@ class Order:
             self.state = "invalid"
         elif self.shares[node].farmer in self.running:
             self.lost.setdefault(node, now)
+            waiting = self.changes.waiting
+            if waiting and any(each.node == node for each in self.changes.touched(waiting).values()):
+                self.changes.close("withdrawn")
 
     def find(self, node):
         """Note that a node is back, and return whether that counts: it does if it still has something to run."""
