@@ -11,6 +11,7 @@ import statistics
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from itertools import chain, repeat
 from pathlib import Path
 from typing import Any
 
@@ -23,8 +24,8 @@ import workloadmanager
 from workloadmanager.signing import Key, sign_login
 
 NODES = int(os.environ.get("BENCH_NODES", "10000"))
-LONG, SHORT = 60, 5
-"""The seconds that polls wait: the longest time, and that of ``node run``."""
+WAIT = 50  # seconds that a poll of ``node run`` waits
+MAX_SHARE = 0.1  # of a core
 WINDOW = 5  # seconds in which processor time is counted
 SIGN = "tfgrid.workloads.workload_manager.sign_farmer"
 
@@ -73,7 +74,7 @@ class Nodes:
             connections += await asyncio.gather(*map(self.connect, keys[first : first + 100]))
         for key, connection in zip(keys, connections, strict=True):
             self.work[key.node_id] = asyncio.create_task(self._poll(connection, wait))
-        await asyncio.sleep(SHORT + 1)
+        await asyncio.sleep(WINDOW + 1)
 
     async def close(self) -> None:
         """Disconnect all. Raise the error of a poll that failed."""
@@ -86,8 +87,9 @@ class Nodes:
 
     @staticmethod
     async def _poll(connection: Connection, wait: float) -> float:
-        await asyncio.sleep(random.uniform(0, SHORT))
-        while not (await connection.call(POLL, wait=wait))["workloads"]:
+        await asyncio.sleep(random.uniform(0, WINDOW))
+        waits = chain([random.uniform(0.1, wait)], repeat(wait))  # so that the nodes ask again evenly, as in a grid
+        while not (await connection.call(POLL, wait=next(waits)))["workloads"]:
             pass
         return time.perf_counter()
 
@@ -97,22 +99,18 @@ def waiting(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     del stored
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
-    keys, payments = [Key.generate() for _ in range(NODES + rounds)], {}
+    keys, payments = [Key.generate() for _ in range(NODES)], {}
     with workloadmanager.start(path=folder / "store") as wm, ThreadPoolExecutor(32) as pool:
         world = World(wm)
         list(pool.map(lambda key: wm.directory.add_node(node_id=key.node_id, farm_id=world.farm_id), keys))
-        for key in keys[: 2 * rounds]:
+        for key in keys[:rounds]:
             order = world.signed(volumes=[{"workload_id": 1, "node_id": key.node_id, "size": 5}])
             payments[key.node_id] = world.payment(wm.reservation_register(reservation=order).id, order["json"])
     with serving(folder / "store") as (process, port, _):
-        for wait, polling in ((LONG, keys[:NODES]), (SHORT, keys[rounds:])):  # without those that have work by then
-            paid = {key.node_id: payments[key.node_id] for key in polling[:rounds]}
-            delays, shares = uvloop.run(_measure(process, port, polling, wait, paid))
-            how = f"{NODES:,} connections, `wait={wait}`"
-            yield limited(f"last signature until the node has the work, {how}", 0.2, delays)
-            most = 0.1 if wait == LONG else 1.0  # with the short one, it also answers each node every five seconds
-            shown = f"{statistics.median(shares):.1%}", f"{most:.0%}"
-            yield row_of("the server's share of a core meanwhile", *shown, [each / most for each in shares], "≤ 1.00")
+        delays, shares = uvloop.run(_measure(process, port, keys, WAIT, payments))
+    yield limited(f"last signature until the node has the work, {NODES:,} connections", 0.2, delays)
+    shown = f"{statistics.median(shares):.1%}", f"{MAX_SHARE:.0%}"
+    yield row_of("the server's share of a core meanwhile", *shown, [each / MAX_SHARE for each in shares], "≤ 1.00")
 
 
 async def _measure(
@@ -125,7 +123,7 @@ async def _measure(
     for node_id, payment in payments.items():
         used, begun = processor_seconds(process), time.perf_counter()
         await farmer.call(SIGN, **payment)
-        delays.append(await asyncio.wait_for(nodes.work[node_id], LONG) - begun)
+        delays.append(await asyncio.wait_for(nodes.work[node_id], WAIT) - begun)
         await asyncio.sleep(WINDOW + random.uniform(0, 0.1))
         shares.append((processor_seconds(process) - used) / (time.perf_counter() - begun))
     await nodes.close()

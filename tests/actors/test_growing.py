@@ -5,6 +5,7 @@ from support.money import DAY, books, owed
 from support.revisions import App
 from world import OPERATOR, World
 
+from workloadmanager.bcdb import Timekeeper
 from workloadmanager.errors import Conflict, InputError
 
 
@@ -191,3 +192,12 @@ def test_a_trusted_customer_adds_room_on_credit_where_the_price_is_agreed_elsewh
     own.call("farms_accept", farm_id=1, add=[own.alice.tid])
     app.change(app.edited(2, size=11))
     assert [each.state for each in app.status().payments] == ["paid", "credit"]
+
+
+def test_nothing_grows_once_the_clock_shows_the_end_as_it_would_cost_nothing(own, app):
+    """After an outage, deadlines are behind the clock, and the order runs on."""
+    context, now = own.manager._runtime.context, own.clock.now  # a clock that a program gives is always right
+    context.timekeeper = Timekeeper(own.manager.store, own.clock, steady=lambda: 0.0)
+    assert context.deadline_time() == now
+    own.clock.now += 31 * DAY
+    assert (own.state(app.reservation), app.refused(with_cores(app, 3)).kind) == ("deploy", Conflict.kind)
