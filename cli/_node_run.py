@@ -178,7 +178,7 @@ def podman(
     raise Exit(run_podman(folder, arguments))
 
 
-@command("node trust", "7", "alice --public-key 3b6a27bc…", shared=NO_SETTINGS)
+@command("node trust", "7", "alice --public-key 3b6a27bc…", shared=("as_json",))
 def trust(
     session: Session,
     customer: Annotated[str, Argument(metavar="CUSTOMER", help="The customer's threebot id or name.")],

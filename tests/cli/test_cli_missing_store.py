@@ -29,7 +29,8 @@ def commands():
 
 
 @pytest.mark.slow
-def test_no_other_command_creates_a_store_at_a_mistyped_place(cli, keys):
+def test_no_other_command_creates_a_store_at_a_mistyped_place(cli, keys, folder):
+    (folder / "compose.yaml").write_text("services: {web: {image: nginx}}")
     tried = dict(each for each in commands() if each[0] not in FIRST | OF_THE_MACHINE)
     assert {"metrics", "clock confirm", "user notify", "reservation sign", "node pause", "reservation new"} <= {*tried}
     for words, values in tried.items():

@@ -190,6 +190,20 @@ FAULTS = {
             "test_a_poll_of_somebody_else_does_not_bring_a_lost_node_back",
         ),
     },
+    "Nodes": {
+        "a node runs what the poll says": Fault(
+            "node/_trust.py",
+            "signed.workload_id, origin)\n        return signed",
+            "signed.workload_id, origin)\n        return workload",
+            "test_what_the_poll_says_of_image_command_mounts_and_hosts_does_not_count",
+        ),
+        "a node takes any text as signed": Fault(
+            "node/_trust.py",
+            "        if _is_signed(customer.key, origin, text):",
+            "        if customer.key:",
+            "test_a_text_with_another_image_is_refused",
+        ),
+    },
     "Availability": {
         "a full inbox accepts more messages": Fault(
             "actors/_runtime.py",
