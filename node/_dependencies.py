@@ -55,10 +55,11 @@ class Dependencies:
             found[normal_path(mount["mountpoint"])] = self._wait_for(task, find, missing_volume(mount["volume_id"]))
         return found
 
-    def wait_for_containers(self, task: Task, *, has_run: bool) -> None:
+    def wait_for_containers(self, task: Task, *, has_run: bool, to_exist: bool = False) -> None:
         """Wait for the containers of ``depends_on``, however long that takes: those that failed are tried again.
 
-        A version that has run does not wait for a container that a later revision has removed or renamed.
+        A version that has run does not wait for a container that a later revision has removed or renamed. With
+        ``to_exist``, they only have to be created: of two images, that of the dependency fills an empty volume.
         """
         names = {name for listed in task.workload.spec.get("hosts", {}).values() for name in listed}
         for name, condition in task.workload.options.depends_on.items():
@@ -67,7 +68,7 @@ class Dependencies:
                 continue
             task.waits_for = partial(self._sibling, task, name)
             task.set("pending", _WAITING[condition].format(name))
-            task.wait_until(partial(self._is_met, task, name, condition))
+            task.wait_until(partial(self._is_met, task, name, "" if to_exist else condition))
         task.waits_for = lambda: None
 
     def _wait_for(self, task: Task, find: Callable[[], T | None], otherwise: str) -> T:
@@ -99,6 +100,8 @@ class Dependencies:
         other = self._sibling(task, name)
         if other is None:
             return False
+        if not condition:
+            return other.is_created or other.has_started
         if condition == "service_started":
             return other.has_started and not (other.is_finished and other.state == "failed")
         return other.state == "ok" and (condition == "service_healthy" or other.is_finished)

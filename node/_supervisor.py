@@ -148,13 +148,16 @@ class Supervisor:
     def _start(
         self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions
     ) -> tuple[ContainerState, dict[str, str]]:
-        """Create a container anew and start it. Return its state, and its addresses."""
-        workload, had_image = task.workload, record.image is not None
+        """Create a container anew and start it. Return its state, and its addresses.
+
+        A new one is created while those that it depends on start, as under Compose.
+        """
+        workload, had_image, is_new = task.workload, record.image is not None, not (old.status or record.is_prepared)
         self.images.hold_storage(workload)
         image = self.images.provide(task, workload, record, image_name(workload), options.registry_login)
         task.facts = report_of(workload, record)
         if old.since <= workload.since:  # the way back waits for nobody
-            self.dependencies.wait_for_containers(task, has_run=record.is_prepared)
+            self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
         task.set("pending")
         namespaces, volumes = self.dependencies.networks(task), self.dependencies.volumes(task)
         with self._starts.take(workload.customer, task):
@@ -170,11 +173,15 @@ class Supervisor:
                 state = self.containers.prepare(
                     workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file
                 )
-                addresses = self.networks.attach(workload, namespaces, state.pid)
-                record.is_prepared, record.log_offset = True, log_file.stat().st_size
-                record.boot_id = _BOOT_ID.read_text(encoding="ascii")
-                workload.save_record(record)
-                self.containers.start(workload)
+            addresses, task.is_created = self.networks.attach(workload, namespaces, state.pid), True
+        if is_new:
+            self.dependencies.wait_for_containers(task, has_run=False)
+            task.set("pending")
+        record.is_prepared, record.log_offset = True, log_file.stat().st_size
+        record.boot_id = _BOOT_ID.read_text(encoding="ascii")
+        workload.save_record(record)
+        with _program_errors():
+            self.containers.start(workload)
         return state, addresses
 
     def _remove(

@@ -18,7 +18,8 @@ from ._process import spawn
 from ._tasks import Task, Trial, Turns, seconds_until
 from ._workload import Image, LocalWorkload, Record
 
-_SETTLE_TIME = 3.0  # seconds that a program without a health check has to run to count as running
+_SETTLE_TIME = 3.0  # seconds that a program without a health check has to run, unless it answers HTTP
+_EARLY_SEARCH = 0.1  # seconds between two looks for HTTP in that time
 _HEALTHY_WITHIN = 6  # a new version has this many times the seconds of its trial to pass its health check
 _FIRST_CHECK = 0.25  # seconds after the start
 _MIN_INTERVAL, _MIN_HEALTHY_INTERVAL = 0.5, 30.0  # seconds between health checks: each costs the node a podman command
@@ -89,6 +90,8 @@ class Watcher:
         if trial and trial.has_to_end:
             self._task.set("pending", "waiting for it to complete")
             next_check = math.inf
+        elif not check and not trial and self._task.workload.options.restart == "always":
+            next_check = self._wait_for_http(pidfd, netns, until=next_check)
         while pidfd is not None:
             due = min(next_check, next_search)
             if self._task.sleep(None if due == math.inf else seconds_until(due), pidfd=pidfd):
@@ -106,6 +109,16 @@ class Watcher:
     @property
     def _age(self) -> float:
         return time.monotonic() - self._started
+
+    def _wait_for_http(self, pidfd: int | None, netns: Namespace | None, *, until: float) -> float:
+        """Return the time at which the program has answered HTTP, or else ``until``."""
+        while pidfd is not None and netns and time.monotonic() < until:
+            if self._task.sleep(_EARLY_SEARCH, pidfd=pidfd):
+                break
+            self._search_http(netns)
+            if any(self._speaks_http.values()):
+                return time.monotonic()
+        return until
 
     def _run(self, check: Healthcheck) -> str:
         with self._turns.take(self._task.workload.customer, self._task):

@@ -96,6 +96,19 @@ def test_containers_wait_until_another_one_has_started_is_healthy_or_has_complet
     assert started() == [1, 2, 3]
 
 
+def test_of_two_images_that_of_the_dependency_fills_the_volume_that_they_share(here, order, container):
+    """Both containers are created while the first one starts."""
+
+    def sharing(name, **options):
+        image = here.registry.push(f"example/{name}:1", busybox({"/data/from": name}))
+        mounts = [{"volume_id": "-1", "mountpoint": "/data"}]
+        return container(flist=image, volumes=mounts, options={"name": name, **options})
+
+    containers = [sharing("proxy", depends_on={"app": "service_started"}), sharing("app")]
+    reservation = here.wait(order(volumes=[{"node_id": here.nodes[0].node_id, "size": 1}], containers=containers))
+    assert here.inside(reservation, 2, "cat /data/from") == "app"
+
+
 def test_a_container_does_not_start_after_a_job_that_failed(here, order, container):
     job = container("echo no such table; exit 2", options={"name": "migrate", "restart": "no"})
     app = container("echo started; sleep 600", options={"depends_on": {"migrate": "service_completed_successfully"}})
