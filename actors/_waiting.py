@@ -2,6 +2,7 @@
 
 import heapq
 import logging
+import math
 import threading
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import Future
@@ -20,6 +21,7 @@ logger = logging.getLogger(__name__)
 
 MAX_WAIT = 60
 """The seconds that a poll can wait. Proxies give up on a request after that time."""
+_LONG_WAIT = 10  # seconds
 _INTERVAL = 0.1  # seconds between two checks for changes by other processes, and for polls whose time is over
 
 
@@ -44,6 +46,12 @@ def seconds_to_wait(call: str, message: object) -> float:
     except (TypeError, ValueError, OverflowError):
         return 0.0  # the call refuses it
     return seconds if 0 < seconds <= MAX_WAIT else 0.0
+
+
+def _end_of(seconds: float) -> float:
+    """Return when a wait is over. Long ones end on a full second: to answer many polls at once costs half as much."""
+    end = monotonic() + seconds
+    return math.ceil(end) if _LONG_WAIT <= seconds < MAX_WAIT - 1 else end
 
 
 class _Poll(msgspec.Struct, frozen=True):
@@ -91,7 +99,7 @@ class WaitingPolls:
             self._polls[number] = poll
             self._context.meters.polls.waiting = len(self._polls)
             self._by_node.setdefault(node_id, set()).add(number)
-            heapq.heappush(self._ends, (monotonic() + seconds, number))
+            heapq.heappush(self._ends, (_end_of(seconds), number))
         return poll.answer, lambda: self._end(number)
 
     def stop(self) -> None:

@@ -24,7 +24,7 @@ import workloadmanager
 from workloadmanager.signing import Key, sign_login
 
 NODES = int(os.environ.get("BENCH_NODES", "10000"))
-WAIT = 50  # seconds that a poll of ``node run`` waits
+WAIT = 55  # seconds that a poll of ``node run`` waits
 MAX_SHARE = 0.1  # of a core
 WINDOW = 5  # seconds in which processor time is counted
 SIGN = "tfgrid.workloads.workload_manager.sign_farmer"

@@ -6,6 +6,7 @@ import asyncio
 import logging
 from collections import deque
 from contextlib import suppress
+from itertools import count
 from time import perf_counter
 from typing import cast
 
@@ -22,6 +23,7 @@ logger = logging.getLogger(__name__)
 _SMALL = 64 * 1024  # bytes that a connection can always hold; only larger amounts are counted
 _FIRST_BATCH = 8
 """How many commands of one call are pending at once before the size of the replies is known."""
+_FULL_SWEEP = 30  # every so many sweeps look at all connections
 _LINGER = 1.0  # seconds for the client to close first after the last reply, which it could lose otherwise
 _STRANGER_IDLE_SECONDS = 60  # after this, a stranger loses its connection to others
 
@@ -32,6 +34,8 @@ class Connections:
     def __init__(self, front: Front) -> None:
         self.front = front
         self.open: set[Connection] = set()
+        self.polling: set[Connection] = set()  # those whose poll waits for work: most sweeps skip them
+        self._sweeps = count()
         self.large: dict[Connection, int] = {}  # the bytes that connections with large buffers hold
         self.held = 0  # the sum of these
         self._waiting: dict[Connection, None] = {}  # large ones that take turns above the total limit, in order
@@ -62,7 +66,7 @@ class Connections:
     def sweep(self, now: float) -> None:
         """Apply the timeouts, and count the bytes of replies that clients have not read."""
         unsent = 0
-        for connection in list(self.open):
+        for connection in self.open - self.polling if next(self._sweeps) % _FULL_SWEEP else list(self.open):
             try:
                 unsent += connection.sweep(now)
             except Exception:
@@ -139,6 +143,7 @@ class Connection(asyncio.Protocol):
         self._pending.clear()
         self._end_wait()
         self._all.open.discard(self)
+        self._all.polling.discard(self)
         self._all.hold(self, 0)
         logger.debug("%s disconnected%s", self._peer, f": {error}" if error else "")
 
@@ -227,6 +232,7 @@ class Connection(asyncio.Protocol):
     def _send(self) -> None:
         """Send the replies that are next in order."""
         while self._pending and (reply := self._pending[0].reply):
+            self._all.polling.discard(self)
             self._pending_bytes -= self._pending.popleft().size
             self._written += len(reply)
             self._front.figures.sent += len(reply)
@@ -266,7 +272,8 @@ class Connection(asyncio.Protocol):
     def sweep(self, now: float) -> int:
         """Apply the timeouts, and return how many bytes of replies the client has not read."""
         if self._pending and self._pending[0].since > perf_counter() and not self.transport.get_write_buffer_size():
-            return 0  # a poll waits for work, as thousands do
+            self._all.polling.add(self)
+            return 0
         oldest = perf_counter() - self._front.calls.timeout
         for pending in [each for each in self._pending if not each.reply and each.since <= oldest]:
             logger.warning("%s did not answer in time; its later answer is dropped", pending.actor)

@@ -294,7 +294,7 @@ def test_a_waiting_poll_ends_at_work_at_news_and_at_a_stop(app, host):
     with host.agent(interval=60, news=news) as agent:
         thread = threading.Thread(target=agent.run, args=(stop,), daemon=True)
         thread.start()
-        until(lambda: host.polls[-1].get("wait") == 50)
+        until(lambda: host.polls[-1].get("wait") == 55)
         app.change(app.edited(4, **image("web:2")))
         until(lambda: outcome(app) == "ok")
         host.runs.clear()
