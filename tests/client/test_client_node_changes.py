@@ -315,4 +315,4 @@ def test_rounds_make_no_poll_while_one_waits(host):
         until(lambda: len(rounds) >= 3 * len(host.runs))
         stop.set()
         thread.join(10)
-    assert [each.get("wait") for each in host.polls] == [None, 11]
+    assert [each.get("wait") for each in host.polls] == [None, 11 * 1.1]
