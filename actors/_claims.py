@@ -8,6 +8,7 @@ from ..errors import Conflict, Problem
 from ..rules import Case, Event, NextAction
 from ._context import Context
 from ._held import check_held, find_holders, take_held
+from ._names import check_names
 from ._others import check_used, check_users
 from ._room import check_free
 
@@ -34,6 +35,9 @@ def claim(context: Context, transaction: Transaction, event: Event, before: Case
     reservation = after.reservation
     holders = find_holders(context, transaction, reservation, now)
     reasons = [each.message for each in check_held(reservation, holders, {})]
+    if sites := after.terms.sites:
+        nodes = context.parties((), {each.node_id for each in sites}).availability
+        reasons += [each.message for each in check_names(transaction, reservation.customer_tid, sites, nodes, now)]
     if not before.holds:
         wanted = rules.needs(reservation, after.options)
         known = msgspec.structs.replace(context.parties((), wanted.node_ids), needs=wanted)
@@ -67,4 +71,6 @@ def revision_problems(
     problems = [*check_users(context, reader, case, proposal), *check_free(context, reader, known, case)]
     if any(each.kind == "container" and (each.action == "add" or "volumes" in each.fields) for each in plan):
         problems += check_used(context, reader, revised, wanted, now)
+    if proposal.sites != case.terms.sites:
+        problems += check_names(reader, revised.customer_tid, proposal.sites, known.availability, now)
     return [*problems, *rules.check_nodes_take(case, proposal, known)]

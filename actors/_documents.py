@@ -19,6 +19,7 @@ from ..rules import (
     Proposal,
     Reservation,
     ResultState,
+    Sites,
     Terms,
     next_due,
     with_fields,
@@ -62,6 +63,7 @@ class _Proposal(msgspec.Struct, frozen=True, array_like=True):
     options: Options
     delete_data: tuple[int, ...]
     agreed: tuple[Answer, ...]
+    sites: Sites = ()
 
 
 class _Body(msgspec.Struct, frozen=True, array_like=True):

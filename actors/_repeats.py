@@ -8,9 +8,10 @@ import msgspec
 
 from ..bcdb import Reader, Transaction
 from ..errors import Conflict, InputError
-from ..rules import Options, Reservation
+from ..rules import Reservation
 from ._access import Caller
 from ._context import Context
+from ._signed_text import Ordered
 
 _KEYS = "registration_keys"
 """The name of the collection with the keys, and of the counter with the last day whose keys were deleted."""
@@ -39,7 +40,7 @@ class Repeat:
     another caller.
     """
 
-    def __init__(self, context: Context, key: str, reservation: Reservation, options: Options, who: Caller) -> None:
+    def __init__(self, context: Context, key: str, reservation: Reservation, ordered: Ordered, who: Caller) -> None:
         if len(key) > LONGEST_KEY or not (key.isascii() and key.isprintable()):
             raise InputError(f"must be 1 to {LONGEST_KEY} printable ASCII characters", path="idempotency_key")
         self._key = key
@@ -47,7 +48,7 @@ class Repeat:
             self._place = f"{who}\n{reservation.customer_tid}\n{key}"
             self._customer_tid = reservation.customer_tid
             self._today = context.clock() // _DAY
-            self._digest = _digest(context, reservation, options)
+            self._digest = _digest(context, reservation, ordered)
 
     def find(self, reader: Reader) -> int | None:
         """Return the id of the reservation; None if there is none. `Conflict` if the key was used for another one."""
@@ -75,13 +76,14 @@ class Repeat:
             transaction.put_document(_KEYS, self._place, use, indexed={"day": self._today})
 
 
-def _digest(context: Context, reservation: Reservation, options: Options) -> bytes:
+def _digest(context: Context, reservation: Reservation, ordered: Ordered) -> bytes:
     model = context.documents.data
     asked = model.to_dict(reservation.data_reservation)
     for name in ("expiration_provisioning", "expiration_reservation"):
         asked.pop(name)
-    if options:
-        asked["options"] = json.dumps(msgspec.to_builtins(options))
+    for name, listed in (("options", ordered.options), ("publish", ordered.sites)):
+        if listed:
+            asked[name] = json.dumps(msgspec.to_builtins(listed))
     return hashlib.sha256(msgspec.msgpack.encode((reservation.customer_tid, asked))).digest()
 
 

@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import zip_longest
 from typing import Any, NamedTuple, cast
 
@@ -10,10 +10,15 @@ import msgspec
 
 from .. import rules
 from ..errors import InputError, Problem
-from ..rules import Data, Options, Price, Settings
+from ..rules import Data, Options, Price, Settings, Sites
 from ..schema import Registry, Schema, brief
 from ._context import Context
 
+_LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {
+    "options": rules.read_options,
+    "publish": rules.read_sites,
+}
+"""The lists beside the model, each with the function that reads it."""
 _DIFFERS = "differs from the json text, which is signed; leave out json to order something else"
 
 
@@ -25,6 +30,7 @@ class Ordered(NamedTuple):
     problems: Sequence[Problem] = ()  # mistakes that do not stop the other checks
     signed: Mapping[str, Any] | None = None  # what the ``json`` says, if it was sent
     name: str = ""
+    sites: Sites = ()
 
 
 class Problems(list[Problem]):
@@ -79,6 +85,7 @@ def text_of(context: Context, ordered: Ordered) -> str:
     """Return the text that the customer signs, for a registration without one."""
     text = context.documents.data.to_json(cast("msgspec.Struct", ordered.data))
     text = _with_field(text, "options", msgspec.to_builtins(ordered.options)) if ordered.options else text
+    text = _with_field(text, "publish", msgspec.to_builtins(ordered.sites)) if ordered.sites else text
     return _with_field(text, "name", ordered.name)
 
 
@@ -103,23 +110,30 @@ def read_order(context: Context, sent: object, text: str) -> Ordered:
 
 
 def _read_workloads(context: Context, sent: object, text: str) -> Ordered:
-    """Read the data and the options."""
-    beside = None
-    if isinstance(sent, Mapping) and "options" in sent:
-        beside, sent = sent["options"], {name: value for name, value in sent.items() if name != "options"}
+    """Read the data, and the lists beside it."""
+    beside = {name: sent[name] for name in _LISTS if name in sent} if isinstance(sent, Mapping) else {}
+    if beside and isinstance(sent, Mapping):
+        sent = {name: value for name, value in sent.items() if name not in beside}
     try:
         data, problems, signed = _read_data(context, sent, text)
     except InputError as error:
-        if text or not (more := rules.read_options(beside)[1]):
+        if text or not (more := [each for name, listed in beside.items() for each in _LISTS[name](listed)[1]]):
             raise
         raise InputError.of([*error.problems, *more]) from error
-    listed = beside if signed is None else signed.get("options")
+    options, sites = (_read_list(name, beside.get(name), signed, problems) for name in _LISTS)
+    return Ordered(data, options, problems, signed, sites=sites)
+
+
+def _read_list(name: str, beside: object, signed: Mapping[str, Any] | None, problems: list[Problem]) -> Any:  # noqa: ANN401 - of `_LISTS`
+    """Return a list of the signed text, or without one, that of ``data_reservation``. Add its mistakes."""
+    read, listed = _LISTS[name], beside if signed is None else signed.get(name)
     if listed is None and beside is None:
-        return Ordered(data, (), problems, signed)
-    options, mistakes = rules.read_options(listed if signed is None or rules.are_options(listed) else None)
-    if beside and beside != listed and rules.read_options(beside) != (options, mistakes):
-        problems.append(Problem(_DIFFERS, "data_reservation.options"))
-    return Ordered(data, options, [*problems, *mistakes], signed)
+        return ()
+    entries, mistakes = read(listed if signed is None or rules.is_about_workloads(listed) else None)
+    if beside and beside != listed and read(beside) != (entries, mistakes):
+        problems.append(Problem(_DIFFERS, f"data_reservation.{name}"))
+    problems += mistakes
+    return entries
 
 
 def _read_data(context: Context, sent: object, text: str) -> tuple[Data, list[Problem], Mapping[str, Any] | None]:
@@ -150,7 +164,7 @@ def _read_data(context: Context, sent: object, text: str) -> tuple[Data, list[Pr
 
 def _unknown_workloads(model: Schema, signed: Mapping[str, Any]) -> Iterator[Problem]:
     """Find lists of workloads that the model does not have, such as gateways: nobody would run what is paid for."""
-    for name in sorted(signed.keys() - model.type.__struct_fields__ - {"options"}):
+    for name in sorted(signed.keys() - model.type.__struct_fields__ - _LISTS.keys()):
         entries = signed[name] if isinstance(signed[name], list) else ()
         if any(isinstance(each, Mapping) and "workload_id" in each for each in entries):
             yield Problem("this grid has no workloads of this kind; order without them", f"json.{brief(name, 40)}")

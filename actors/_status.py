@@ -104,6 +104,7 @@ class Statuses:
         return self._new(
             summary=rules.summary_of(case, statuses, self._now, self._name, offline=offline),
             workloads=workloads,
+            sites=self._sites(case, statuses) if case.terms.sites else [],
             tasks=tasks,
             ends=case.ends,
             asked=requests[-1].until if requests else 0,
@@ -118,6 +119,11 @@ class Statuses:
             refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
             payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
         )
+
+    def _sites(self, case: rules.Case, statuses: Sequence[rules.WorkloadStatus]) -> list[object]:
+        nodes = self._context.parties((), {each.node_id for each in case.terms.sites}).availability
+        new = self._context.registry.get("tfgrid.workloads.status.site.1").type
+        return [new(**msgspec.structs.asdict(each)) for each in rules.site_statuses(case, statuses, nodes)]
 
     def prices(
         self, case: rules.Case, prices: Iterable[rules.Price], number: int = 0, revision: int = 0

@@ -68,10 +68,9 @@ class ReservationChange(ChangingCall):
         heading = rules.heading_of(ordered.signed or {})
         if signature:
             _verify(context, case, heading.revision, json, signature)
-        proposal = rules.Proposal(
-            heading.revision, rules.digest_of(json), cause.now, ordered.data, ordered.options, heading.delete_data
-        )
-        known = look_up(context, rules.with_fields(case.reservation, data_reservation=ordered.data), ordered.options)
+        about = heading.revision, rules.digest_of(json), cause.now
+        proposal = rules.Proposal(*about, ordered.data, ordered.options, heading.delete_data, sites=ordered.sites)
+        known = look_up(context, rules.with_fields(case.reservation, data_reservation=ordered.data), ordered)
         event = rules.Proposed(proposal, heading.base, known.tariffs, known.free_nodes)
         change = _Change(
             context, reservation_id, ordered, event, known, cause, Revision(proposal.number, cause.now, json, signature)

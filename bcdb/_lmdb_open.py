@@ -24,9 +24,9 @@ from ._tables import COUNTERS, PENDING
 from ._transaction import TablesTransaction
 from ._writer import wait_for_closing
 
-LAYOUT = 8
+LAYOUT = 9
 """The version of the tables, their keys and their values. Stores with a newer one are refused."""
-_UPGRADABLE = ("3", "4", "5", "6", "7")  # from 4 on, they have the same tables, but their reservations lack some facts
+_UPGRADABLE = ("3", "4", "5", "6", "7", "8")  # from 4 on, the tables are the same, but reservations lack some facts
 _DROPPED_TABLES = ("states", "node_lanes", "customer_lanes", "epochs", "deadlines", "values", "nodes", "node_names")
 """The tables of layout 3 that are dropped: indexes, and short numbers for node ids."""
 

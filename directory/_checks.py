@@ -15,7 +15,7 @@ import msgspec
 
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..models.documents import FarmEntry, Interface, NodeEntry, Price, PublicInterface
-from ..rules import IMAGES, WorkloadKind, is_registry, node_key
+from ..rules import IMAGES, WorkloadKind, is_host_name, is_registry, node_key, proof_of
 from ..schema import NOT_SET, shown
 
 T = TypeVar("T")
@@ -27,6 +27,7 @@ _LARGEST_DICT = 65_536
 MOST_IN_A_LIST = 1024
 _MOST_PROBLEMS = 50
 _KEY = re.compile(r"[0-9a-fA-F]{64}")
+_AMOUNT = re.compile(r"[0-9]{1,12}(\.[0-9]{1,12})?")
 _MASK = re.compile(r"[^/]+/[0-9]{1,3}")
 _SPACES = re.compile(r"[\xa0\u1680\u2000-\u200a\u202f\u205f\u3000]")
 _NO_JOINERS = str.maketrans("", "", "\u200c\u200d")
@@ -156,6 +157,15 @@ def feature_problems(
     for position, each in enumerate(registries[:MOST_IN_A_LIST]):
         if not is_registry(each):
             yield Problem(f"must be HOST or HOST:PORT, not {shown(each)}", f"registries[{position}]")
+
+
+def service_problems(gateway: str, name_price: str, ssh_port: int) -> Iterator[Problem]:
+    """Yield the problems of what a node offers to visitors, and to the owners of containers."""
+    if gateway and not (is_host_name(gateway) and is_host_name(proof_of(NOT_SET, gateway))):
+        yield Problem(f"must be a domain in lowercase ASCII, such as gw.example.org, not {shown(gateway)}", "gateway")
+    if name_price and not (gateway and _AMOUNT.fullmatch(name_price)):
+        yield Problem(f"must be an amount such as 0.50, for a gateway; not {shown(name_price)}", "name_price")
+    yield from _limit_problems(0, 65535, "0 to 65535", ssh_port, "ssh_port")
 
 
 def farm_problems(farm: FarmEntry) -> Iterator[Problem]:

@@ -32,7 +32,17 @@ from ._entries import (
     without_unset_values,
 )
 from ._names import SHORTEST_BEGINNING, holder_of, meant_by, name_node, nodes_beginning_with
-from ._terms import NO_TERMS, TERMS, FarmTerms, change_terms, former_nodes, last_farm, note_former_node, tariff_of
+from ._terms import (
+    NO_TERMS,
+    TERMS,
+    FarmTerms,
+    change_terms,
+    former_nodes,
+    last_farm,
+    note_former_node,
+    tariff_of,
+    with_name_price,
+)
 
 _AMOUNTS = ("total_resources", "used_resources", "reserved_resources")
 _OWN = ("node_id_v1", "os_version", "address", "location", "uptime", *_AMOUNTS, "ifaces", "wg_ports")
@@ -327,6 +337,7 @@ class Directory:
             if farm.resource_prices or terms.get(key, NO_TERMS).price
         }
         farmers, hardware, tariffs, ports, free = {}, {}, {}, {}, []
+        availability = AVAILABILITY.among(found[offers].items())
         for node_id, node in nodes.items():
             ports[node_id] = node.wg_ports
             if any(0 < amount < NOT_SET for amount in astuple(node.total_resources)):
@@ -336,11 +347,11 @@ class Directory:
             if node.free_to_use:
                 free.append(node_id)
             elif tariff := asked.get(node.farm_id):
-                tariffs[node_id] = tariff
+                tariffs[node_id] = with_name_price(tariff, availability.get(node_id))
         known = KnownEntries(
             farmers=farmers,
             hardware=hardware,
-            availability=AVAILABILITY.among(found[offers].items()),
+            availability=availability,
             tariffs=tariffs,
             ports=ports,
             free_nodes=tuple(free),

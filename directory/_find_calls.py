@@ -196,6 +196,8 @@ class NodesFind(EntryCall):
     limit = (I)        # the maximum number; 0 for all
     millicores = (I)   # the cores in thousandths, instead of cpu
     containers = (I)   # how many containers it has; each takes the root_size of the node, too
+    node_id = (S)      # only this node
+    gateways = (B)     # true: only gateways
     ```
 
     ```out
@@ -216,12 +218,17 @@ class NodesFind(EntryCall):
         limit: int = 0,
         millicores: int = 0,
         containers: int = 0,
+        node_id: str = "",
+        gateways: bool = False,
     ) -> object:
         amounts = {"memory": memory, "hdd": hdd, "ssd": ssd}
         check_numbers(cpu=cpu, **amounts, farm_id=farm_id, limit=limit, millicores=millicores, containers=containers)
         wanted = Room(cores_of(millicores) or cpu, **amounts)
         page, chosen = Page(limit, self._request.page_bytes), []
-        for node in page.filled_from(nodes_with_room(self._context, wanted, farm_id, city, country, containers)):
+        found = nodes_with_room(self._context, wanted, farm_id, city, country, containers)
+        found = (each for each in found if node_id in ("", each.node_id))
+        found = (each for each in found if each.availability.gateway or not gateways)
+        for node in page.filled_from(found):
             chosen.append(node)
             page.take(1, _SIZE)
         names = self._directory.names_of([node.node_id for node in chosen])
@@ -249,6 +256,9 @@ class NodesFind(EntryCall):
                 "root_size": node.availability.root_size,
                 "architecture": node.availability.architecture,
                 "registries": list(node.availability.registries),
+                "gateway": node.availability.gateway,
+                "name_price": node.availability.name_price,
+                "ssh_port": node.availability.ssh_port,
             }
             for node in chosen
         ]

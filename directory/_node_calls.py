@@ -12,7 +12,7 @@ from ..errors import InputError, NotFound, PermissionDenied
 from ..models.documents import Amount, Interface, NodeEntry, Proof
 from ..rules import with_fields
 from ._calls import UPDATED, EntryCall
-from ._checks import errors_by_argument, feature_problems, offer_problems, refuse, value_problems
+from ._checks import errors_by_argument, feature_problems, offer_problems, refuse, service_problems, value_problems
 from ._entries import change_availability
 
 _MOST_PROOFS = 16
@@ -222,10 +222,13 @@ class NodesOffer(_NodeCall):
     kinds = (LS)         # the kinds of workloads that it runs: container, volume, network, zdb, kubernetes
     images = (LS)        # the forms of image addresses: docker for docker://…, flist for all others
     public_ip6 = (B)     # whether containers can have public IPv6 addresses
-    features = (LS)      # what else it can do: options, networks
+    features = (LS)      # what else it can do: options, networks, change, ssh
     root_size = (I)      # the GiB that the root of each container takes, on SSD if it has any; counted, not priced
     architecture = (S)   # of its processor, as images name it: amd64, arm64
     registries = (LS)    # the private hosts that it pulls images from, each HOST or HOST:PORT
+    gateway = (S)        # the domain below which it publishes containers, in lowercase
+    name_price = (S)     # of a name for 30 days, as 0.50; it counts if its farm has prices, in their currency
+    ssh_port = (I)       # the TCP port at which customers reach the inside of their containers
     ```
     """
 
@@ -240,13 +243,18 @@ class NodesOffer(_NodeCall):
         root_size: int = 0,
         architecture: str = "",
         registries: list[str] | None = None,
+        gateway: str = "",
+        name_price: str = "",
+        ssh_port: int = 0,
     ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         images, features, registries = images or [], features or [], registries or []
-        refuse([*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)])
+        problems = [*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)]
+        refuse([*problems, *service_problems(gateway, name_price, ssh_port)])
         lists = {"kinds": kinds, "images": images, "features": features, "registries": registries}
         offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
         offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
+        offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port}
 
         def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())

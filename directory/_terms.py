@@ -7,7 +7,7 @@ import msgspec
 
 from ..bcdb import Filter, Reader, Transaction
 from ..models.documents import FarmEntry
-from ..rules import OPEN, AcceptRule, Tariff, with_fields
+from ..rules import OPEN, AcceptRule, Availability, Tariff, with_fields
 from ._entries import Notes
 
 NO_RULE = AcceptRule()
@@ -57,6 +57,11 @@ def tariff_of(farm: FarmEntry, terms: FarmTerms) -> Tariff | None:
     account = next(iter(farm.wallet_addresses), "")
     tariff = Tariff(farm.id, farm.threebot_id, str(price.currency), account, cru, mru, hru, sru)
     return tariff._replace(digits=price.digits) if isinstance(price, OtherPrice) else tariff
+
+
+def with_name_price(tariff: Tariff, offer: Availability | None) -> Tariff:
+    """Return the tariff of one node of a farm."""
+    return tariff._replace(name=Decimal(offer.name_price)) if offer and offer.name_price else tariff
 
 
 def note_former_node(transaction: Transaction, farm_id: int, node_id: str) -> None:

@@ -32,7 +32,7 @@ _HOST_COLLECTIONS = (
     *("node_lost", "node_moved", "node_name", "node_proof", "node_held", "deadline_clock", "registration_keys"),
     *("reservation_metadata", "reservation_refund", "reserved_room", "node_reserved"),
     *("farm_terms", "farm_former_nodes", "node_unclaimed", "name_skeleton"),
-    *("notification_address", "notification_noted", "reservation_revision"),
+    *("notification_address", "notification_noted", "reservation_revision", "gateway_names"),
 )
 
 

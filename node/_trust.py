@@ -258,7 +258,8 @@ def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
     reservation: Any = registry.get("tfgrid.workloads.reservation.1").convert({"next_action": "deploy"})
     about = {"id": origin.reservation_id, "customer_tid": origin.tid, "epoch": origin.created}
     reservation = with_fields(reservation, data_reservation=data, **about)
-    return Case(reservation, placements=rules.placements_of(data), options=rules.options_of(text.json))
+    placements, terms = rules.placements_of(data), rules.Terms(sites=rules.sites_of(text.json))
+    return Case(reservation, placements=placements, terms=terms, options=rules.options_of(text.json))
 
 
 def _sealed_in(content: Mapping[str, Any], node_id: str) -> set[str]:

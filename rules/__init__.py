@@ -67,13 +67,13 @@ from ._networks import guests_of, node_address, node_address_beside
 from ._networks import members_of as members_of
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
 from ._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
-from ._option_reading import are_options, options_of, read_options, unseal_options
+from ._option_reading import is_about_workloads, options_of, read_options, unseal_options
 from ._option_words import describe_options
 from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
 from ._options import Options as Options
 from ._payments import MAX_WAIT, Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
 from ._plan import Difference, plan_of
-from ._prices import Tariff, check_prices, prices_of
+from ._prices import Tariff, check_prices, names_by_node, prices_of
 from ._prices import recovered_rates as recovered_rates  # for the actors alone
 from ._quorum import Quorum, can_extend, quorum, signers_of
 from ._registration import (
@@ -121,6 +121,9 @@ from ._signatures import (
     verify,
     verify_result,
 )
+from ._site_status import SiteStatus, site_statuses
+from ._sites import MAX_SITES, Route, is_below, is_host_name, proof_of, read_sites, routes_in, sites_of
+from ._sites import SITES_PATH as SITES_PATH
 from ._states import TABLE, Row, Trigger, next_deadline, next_due
 from ._status import (
     SIGNING,
@@ -147,7 +150,8 @@ from ._surroundings import (
     owners_of,
 )
 from ._surroundings import first_terms as first_terms  # for the actors alone
-from ._terms import Acceptance, Answer, Growth, Price, Stamp, Terms
+from ._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
+from ._terms import Sites as Sites
 from ._warnings import label_of, warnings_of
 
 # States and events:
@@ -178,6 +182,9 @@ __all__ += ["heading_of", "is_name", "outcome_of", "plan_of", "reverted"]
 __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin", "WorkloadOptions", "options_in"]
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
 __all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]
+# Published names:
+__all__ += ["MAX_SITES", "Route", "Site", "SiteStatus", "is_about_workloads", "is_below", "is_host_name"]
+__all__ += ["names_by_node", "proof_of", "read_sites", "routes_in", "site_statuses", "sites_of"]
 # Nodes:
 __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Room", "check_room"]
 __all__ += ["container_room", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]
@@ -195,4 +202,5 @@ __all__ += ["WorkloadKind", "Zdb"]
 __all__ += ["Needs", "Plain", "Surroundings", "VolumeFact", "check_others", "plainly_right"]
 
 # Released names, which go on working.
+are_options = is_about_workloads
 Needs, Surroundings, check_others = Lookups, KnownEntries, check_other_reservations

@@ -11,7 +11,7 @@ from ..released import with_released
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
 from ._options import Options, WorkloadOptions
-from ._terms import Answer, Growth, Stamp, Terms
+from ._terms import Answer, Growth, Sites, Stamp, Terms
 
 GRACE = 3 * 86400
 """The seconds for which workloads run on after their end while their farmer has not answered a request."""
@@ -85,6 +85,7 @@ class Proposal(msgspec.Struct, frozen=True):
     options: Options = ()
     delete_data: tuple[int, ...] = ()  # the workloads whose data can go
     agreed: tuple[Answer, ...] = ()  # of co-signers
+    sites: Sites = ()
 
 
 @with_released

@@ -9,8 +9,7 @@ from ._case import Case, Step, with_fields
 from ._enums import Purpose
 from ._quorum import can_extend, quorum
 from ._refusals import check_signer, refusal
-from ._room import NOTHING, Room
-from ._shares import is_larger, present_shares
+from ._shares import exceeds, is_larger, present_shares
 from ._terms import Answer, Request
 
 # Conditions
@@ -76,9 +75,7 @@ def _has_grown(case: Case) -> bool:
     request, used = case.terms.requests[-1], present_shares(case)
     if not request.shares:  # it is for the room that was ordered first
         return case.growth is not None or any(each.since for each in changes.growths)
-    priced = {node_id: Room.of(share.room) for node_id, share in request.shares.items()}
-    is_above = any(any(Room.of(share.room).above(priced.get(node_id, NOTHING))) for node_id, share in used.items())
-    return is_above or (case.proposal is not None and is_larger(case, case.proposal))
+    return exceeds(used, request.shares) or (case.proposal is not None and is_larger(case, case.proposal))
 
 
 # Effects

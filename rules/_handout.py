@@ -13,6 +13,7 @@ from ._enums import NextAction, WorkloadKind
 from ._formats import format_gwid, local_workload_id
 from ._reports import without_log
 from ._room import container_room
+from ._sites import routes_of
 
 _ORDER = ("network", "zdb", "volume", "container", "kubernetes")
 """The order in which a node starts the workloads of a reservation: those that others need come first."""
@@ -83,6 +84,9 @@ def _content(case: Case, found: Found, node_id: str) -> dict[str, Any]:
     content["reservation_id"] = reservation_id
     if found.kind is WorkloadKind.network:
         content["node_id"] = node_id or (found.node_ids[0] if len(found.node_ids) == 1 else "")
+        routes = routes_of(case.reservation.data_reservation, case.terms.sites)
+        if own := routes.get((content["node_id"], found.workload.workload_id)):
+            content["publish"] = msgspec.to_builtins(own)
     if found.kind is WorkloadKind.container:
         capacity, defaults = content["capacity"], container_room(content["capacity"])._asdict()
         capacity |= {name: defaults[name] for name, amount in capacity.items() if amount == NOT_SET}

@@ -31,6 +31,9 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     root_size: int = 0  # the GiB of its disk that the root of each container takes
     architecture: str = ""  # of its processor, as images name it: amd64, arm64
     registries: tuple[str, ...] = ()  # private hosts that it pulls from, each with or without a port
+    gateway: str = ""  # the domain below which it publishes containers; empty if it is no gateway
+    name_price: str = ""  # of a name for 30 days, in the currency of its farm; empty for nothing
+    ssh_port: int = 0  # the TCP port at which customers reach the inside of their containers; 0 for none
 
     @property
     def offer(self) -> str:

@@ -10,6 +10,7 @@ from ..errors import InputError, Problem
 from ..schema import brief, closest
 from ._option_checks import check_fields
 from ._options import OPTIONS_PATH, SEALABLE, Options, WorkloadOptions
+from ._terms import Site
 
 Part = TypeVar("Part", bound=msgspec.Struct)
 
@@ -29,14 +30,14 @@ def options_of(json: str) -> Options:
     Raises:
         InputError: the text is not a JSON object, or its options cannot be read.
     """
-    listed = _object_of(json or "{}", "json").get("options")
-    options, problems = read_options(listed if are_options(listed) else None)
+    listed = object_of(json or "{}", "json").get("options")
+    options, problems = read_options(listed if is_about_workloads(listed) else None)
     InputError.raise_if_any(problems)
     return options
 
 
-def are_options(value: object) -> bool:
-    """Return whether the field ``options`` of a signed text is about workloads. Some clients sign their own."""
+def is_about_workloads(value: object) -> bool:
+    """Return whether ``options`` or ``publish`` of a signed text is about workloads. Some clients sign their own."""
     return isinstance(value, list) and any(isinstance(each, Mapping) and "workload_id" in each for each in value)
 
 
@@ -52,7 +53,7 @@ def read_options(listed: object) -> tuple[Options, list[Problem]]:
     options, problems = [], list[Problem]()
     for position, entry in enumerate(listed):
         path = f"{OPTIONS_PATH}[{position}]"
-        options.append(_read_part(WorkloadOptions, entry, path, problems) or WorkloadOptions())
+        options.append(read_part(WorkloadOptions, entry, path, problems) or WorkloadOptions())
         if isinstance(entry, Mapping | WorkloadOptions) and _plain(entry).get("workload_id") in (None, 0):
             problems.append(Problem("is not set; it is the id of a container or volume", f"{path}.workload_id"))
     return tuple(options), problems
@@ -70,8 +71,8 @@ def unseal_options(
     """
     if not options.sealed:
         return options
-    fields, problems = _object_of(unseal(options.sealed), "sealed"), list[Problem]()
-    hidden = _read_part(WorkloadOptions, fields, "sealed", problems) or WorkloadOptions()
+    fields, problems = object_of(unseal(options.sealed), "sealed"), list[Problem]()
+    hidden = read_part(WorkloadOptions, fields, "sealed", problems) or WorkloadOptions()
     given = {name: getattr(hidden, name) for name in msgspec.to_builtins(hidden)}
     for name in given:
         if name not in SEALABLE:
@@ -85,7 +86,8 @@ def unseal_options(
     return whole
 
 
-def _object_of(text: str, path: str) -> dict[str, Any]:
+def object_of(text: str, path: str) -> dict[str, Any]:
+    """Return the object in a JSON text, or raise an `InputError` with a path."""
     try:
         return msgspec.json.decode(text, type=dict[str, Any])
     except (ValueError, RecursionError) as error:
@@ -101,7 +103,7 @@ def _fields_of(kind: type[msgspec.Struct]) -> dict[str, msgspec.structs.FieldInf
     return {field.name: field for field in msgspec.structs.fields(kind)}
 
 
-def _read_part(kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
+def read_part(kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
     """Read an object field by field, as msgspec stops at the first mistake. Return None if too much is missing."""
     given, known, read = _plain(value), _fields_of(kind), dict[str, object]()
     if not isinstance(given, Mapping):
@@ -110,8 +112,8 @@ def _read_part(kind: type[Part], value: object, path: str, problems: list[Proble
     for name, part in given.items():
         where = f"{path}.{brief(str(name), 40)}"
         if name not in known:
-            close = closest(str(name), known)
-            problems.append(Problem("is not an option" + (f"; did you mean {close}?" if close else ""), where))
+            close, what = closest(str(name), known), "a field of a name" if kind is Site else "an option"
+            problems.append(Problem(f"is not {what}" + (f"; did you mean {close}?" if close else ""), where))
         elif part is not None and (found := _read(known[name].type, part, where, problems)) is not None:
             read[name] = found
     missing = [name for name, field in known.items() if field.required and name not in read]
@@ -131,7 +133,7 @@ def _read(kind: Any, value: object, path: str, problems: list[Problem]) -> objec
         read = {key: _read(get_args(kind)[1], part, f"{path}.{brief(key)}", problems) for key, part in value.items()}
         return {key: part for key, part in read.items() if part is not None}
     if origin is not Literal and issubclass(origin, msgspec.Struct):
-        return _read_part(origin, value, path, problems)
+        return read_part(origin, value, path, problems)
     try:
         return msgspec.convert(value, kind)
     except ValueError:

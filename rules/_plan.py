@@ -14,6 +14,7 @@ from ._networks import members_of
 from ._options import WorkloadOptions
 from ._reports import report_of, reverted
 from ._room import room_of
+from ._sites import Route, Routes, routes_of
 
 _FIXED = ("signing_request_provision", "signing_request_delete", "expiration_provisioning", "expiration_reservation")
 _CAN_CHANGE: Mapping[WorkloadKind, frozenset[str]] = {
@@ -36,7 +37,7 @@ class Difference(msgspec.Struct, frozen=True):
     kind: str
     name: str  # empty if it has none
     action: Literal["add", "change", "remove"]
-    fields: tuple[str, ...] = ()  # that change, as ``flist``, ``cpu`` or ``environment.TOKEN``
+    fields: tuple[str, ...] = ()  # that change, as ``flist``, ``environment.TOKEN`` or ``publish.NAME``
     details: str = ""  # the same in words
     node_ids: tuple[str, ...] = ()  # the nodes that have to do it
 
@@ -53,7 +54,8 @@ class Difference(msgspec.Struct, frozen=True):
 def plan_of(case: Case, proposal: Proposal) -> tuple[Difference, ...]:
     """Return what a revision does to each workload that it touches, by workload id."""
     before, after = _present(case), _by_id(workloads_of(proposal.data, proposal.options))
-    plan = [_difference(before.get(number), after.get(number)) for number in sorted({*before, *after})]
+    routes = routes_of(case.reservation.data_reservation, case.terms.sites), routes_of(proposal.data, proposal.sites)
+    plan = [_difference(before.get(number), after.get(number), routes) for number in sorted({*before, *after})]
     return tuple(filter(None, plan))
 
 
@@ -66,7 +68,7 @@ def _by_id(workloads: list[Found]) -> dict[int, Found]:
     return {each.workload.workload_id: each for each in workloads}
 
 
-def _difference(old: Found | None, new: Found | None) -> Difference | None:
+def _difference(old: Found | None, new: Found | None, routes: tuple[Routes, Routes]) -> Difference | None:
     found: Any = new or old
     name = found.workload.name if found.kind is WorkloadKind.network else found.options.name if found.options else ""
     what = found.workload.workload_id, found.kind.name, name
@@ -76,12 +78,19 @@ def _difference(old: Found | None, new: Found | None) -> Difference | None:
         return Difference(*what, "add" if new else "remove", (), details, found.node_ids)
     before, after = _fields_of(old), _fields_of(new)
     fields = [field for field in {**before, **after} if before.get(field) != after.get(field)]
-    if not fields:
-        return None
-    nodes = new.node_ids
+    nodes, details = new.node_ids, [_details(fields, old, new)] * bool(fields)
     if new.kind is WorkloadKind.network:
-        nodes = tuple([each for each in nodes if before.get(f"peers.{each}") != after.get(f"peers.{each}")])
-    return Difference(*what, "change", tuple(fields), _details(fields, old, new), nodes)
+        names = {each: _changed_names(*[part.get((each, what[0]), []) for part in routes]) for each in nodes}
+        fields += [f"publish.{name}" for changed in names.values() for name in changed]
+        details += [words for changed in names.values() for words in changed.values()]
+        nodes = tuple([each for each in nodes if names[each] or f"peers.{each}" in fields])
+    return Difference(*what, "change", tuple(fields), "; ".join(details), nodes) if fields else None
+
+
+def _changed_names(before: list[Route], after: list[Route]) -> dict[str, str]:
+    """Return in words what happens to each name that changes at a gateway."""
+    added = {each.name: f"publish {each.name} → {each.address}:{each.port}" for each in after if each not in before}
+    return {each.name: f"unpublish {each.name}" for each in before if each not in after} | added
 
 
 def _fields_of(found: Found) -> dict[str, object]:

@@ -4,18 +4,20 @@ Farms have prices for 30 days and one core, or one GiB of memory or disk. Amount
 their currency.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import ROUND_CEILING, Context, Decimal, InvalidOperation
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from ..errors import Problem
 from ..schema import brief
 from ._case import Case, with_fields, workloads_of
 from ._room import Room, rooms_of
-from ._terms import Price
+from ._terms import Price, Sites
 
 MONTH = 30 * 86400  # the seconds that the prices of a farm are for
+_NO_NAMES: Mapping[str, int] = MappingProxyType({})
 _LONG = Context(prec=400)  # enough digits for the largest price that a farm can have
 
 
@@ -31,6 +33,7 @@ class Tariff(NamedTuple):
     hru: Decimal  # a GiB of hard disk
     sru: Decimal  # a GiB of solid-state disk
     digits: int = 2  # after the decimal point, in amounts of its currency
+    name: Decimal = Decimal(0)  # a name at a gateway; the only price that differs between the nodes of a farm
 
     @property
     def units(self) -> tuple[Decimal, ...]:
@@ -38,25 +41,39 @@ class Tariff(NamedTuple):
         return self.cru, self.mru, self.hru, self.sru
 
 
-def prices_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], seconds: int) -> tuple[Price, ...]:
-    """Return what room on nodes costs at each farm, for some seconds. ``tariffs`` has the nodes that are not free."""
+def names_by_node(sites: Sites) -> Counter[str]:
+    """Return how many names each gateway publishes."""
+    return Counter(each.node_id for each in sites)
+
+
+def prices_of(
+    rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], seconds: int, names: Mapping[str, int] = _NO_NAMES
+) -> tuple[Price, ...]:
+    """Return what room and names on nodes cost at each farm, for some seconds. ``tariffs`` lacks the free nodes."""
     monthly = defaultdict[Tariff, Decimal](Decimal)
-    for node_id, month in _monthly(rooms, tariffs).items():
-        monthly[tariffs[node_id]] += month
+    for node_id, month in _monthly(rooms, tariffs, names).items():
+        monthly[tariffs[node_id]._replace(name=Decimal(0))] += month
     return tuple(
         Price(one.farm_id, one.farmer_tid, _for(month, seconds, one.digits), one.currency, one.account, f"{month:f}")
         for one, month in sorted(monthly.items())
     )
 
 
-def rates_of(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
-    """Return the farm and the price for 30 days of each node on which room costs something, for `Terms.rates`."""
-    return {node_id: (tariffs[node_id].farm_id, f"{month:f}") for node_id, month in _monthly(rooms, tariffs).items()}
+def rates_of(
+    rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], names: Mapping[str, int] = _NO_NAMES
+) -> dict[str, tuple[int, str]]:
+    """Return the farm and the price for 30 days of each node on which something has a price, for `Terms.rates`."""
+    monthly = _monthly(rooms, tariffs, names)
+    return {node_id: (tariffs[node_id].farm_id, f"{month:f}") for node_id, month in monthly.items()}
 
 
-def _monthly(rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff]) -> dict[str, Decimal]:
-    """Return the price for 30 days of each node on which room costs something."""
+def _monthly(
+    rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], names: Mapping[str, int]
+) -> dict[str, Decimal]:
+    """Return the price for 30 days of each node on which room or names cost something."""
     monthly = defaultdict[str, Decimal](Decimal)
+    for node_id in names.keys() & tariffs.keys():
+        monthly[node_id] += tariffs[node_id].name * names[node_id]
     for node_id, room in rooms if tariffs else ():
         if tariff := tariffs.get(node_id):
             monthly[node_id] += sum(monthly_parts(room, tariff.units))

@@ -23,7 +23,8 @@ from ._option_checks import check_options
 from ._plan import plan_of
 from ._room import check_room, total_of
 from ._settings import Settings
-from ._shares import added_rooms
+from ._shares import added_amounts
+from ._sites import check_sites
 from ._surroundings import KnownEntries
 
 _LONGEST_NODE_ID = 255  # the maximum length of a node id in bytes of UTF-8, as it is a key in the store
@@ -62,6 +63,7 @@ def check_registration(
         *(_options(surroundings, found, by_id) if surroundings.needs.options else ()),
         *(_room(surroundings, found) if surroundings.hardware else ()),
         *check_networks(data),
+        *(check_sites(sites, data, surroundings.availability) if (sites := surroundings.needs.sites) else ()),
         *_expirations(data, now, settings),
         *_private_keys(reservation),
     ]
@@ -87,6 +89,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
         *check_options(known.needs.options, by_id),
         *check_option_support(changed, known.availability),
         *check_networks(proposal.data),
+        *check_sites(proposal.sites, proposal.data, known.availability, kept=case.terms.sites),
         *_private_keys(with_fields(case.reservation, json=text, data_reservation=proposal.data)),
     ]
 
@@ -94,7 +97,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
 def check_nodes_take(case: Case, proposal: Proposal, known: KnownEntries) -> Iterator[Problem]:
     """Check that the nodes of a revision can change what runs, and give the room that it adds."""
     touched = {node_id for each in plan_of(case, proposal) for node_id in each.node_ids} - case.lost_nodes()
-    added = added_rooms(case, proposal)
+    added = added_amounts(case, proposal)
     for node_id in sorted(touched):
         node = known.availability.get(node_id, AVAILABLE)
         if "change" not in node.features:

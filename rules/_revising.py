@@ -226,7 +226,8 @@ def _with_data(case: Case, proposal: Proposal, removed: tuple[int, ...]) -> Case
     data = with_fields(proposal.data, **{name: [*getattr(proposal.data, name), *more] for name, more in lists.items()})
     options = (*proposal.options, *[each for each in case.options if each.workload_id in removed])
     reservation = with_fields(case.reservation, data_reservation=data)
-    return with_fields(case, reservation=reservation, options=options, placements=placements_of(data))
+    revised = with_fields(case, reservation=reservation, options=options, placements=placements_of(data))
+    return revised.agreed_on(sites=proposal.sites)
 
 
 def _growth(case: Case, revision: int) -> Growth | None:

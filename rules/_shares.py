@@ -1,15 +1,17 @@
-"""The room that farmers have confirmed on each node, its price, and what a revision adds (``docs/changing.md``)."""
+"""The room and the names that farmers have confirmed, their price, and what a revision adds (``docs/changing.md``)."""
 
 from collections.abc import Collection, Iterable, Mapping
 from decimal import Decimal
+from operator import add, sub
 
 from ..errors import Conflict
 from ._case import Case, Proposal, workloads_of
-from ._prices import Tariff, monthly_parts, node_rates, prices_of, rooms_in
+from ._prices import Tariff, monthly_parts, names_by_node, node_rates, prices_of, rooms_in
 from ._room import NOTHING, Room, by_node, rooms_of
-from ._terms import Growth, Price, Share
+from ._terms import Growth, Price, Share, Sites
 
-_NONE = (Decimal(0),) * 4
+_Amounts = tuple[int, ...]  # as `Share.amounts`
+_NAMES, _NOTHING = 4, (0,) * 5  # where they have the names; none of anything
 
 
 def first_rates(case: Case) -> dict[str, tuple[int, str]]:
@@ -19,25 +21,26 @@ def first_rates(case: Case) -> dict[str, tuple[int, str]]:
 
 
 def first_shares(case: Case) -> dict[str, Share]:
-    """Return the room that a reservation was ordered with. Without its tariff, all resources cost the same."""
+    """Return what a reservation was ordered with. Without its tariff, all resources cost the same."""
     rates, shares = first_rates(case), dict[str, Share]()
-    for node_id, room in by_node(rooms_in(case)).items():
+    for node_id, amounts in _used(case).items():
         farm_id, rate = rates.get(node_id, (0, "0"))
-        parts = [Decimal(rate) / sum(map(bool, room)) * bool(each) for each in room]
+        parts = [Decimal(rate) / sum(map(bool, amounts)) * bool(each) for each in amounts]
         if units := case.terms.tariffs.get(farm_id):
-            parts = monthly_parts(room, [*map(Decimal, units)])
-        shares[node_id] = _share(room, farm_id, parts)
+            parts = monthly_parts(_room_in(amounts), [*map(Decimal, units)])
+            parts.append(Decimal(rate) - sum(parts) if amounts[_NAMES] else Decimal(0))
+        shares[node_id] = _share(amounts, farm_id, parts)
     return shares
 
 
 def present_shares(case: Case) -> dict[str, Share]:
-    """Return the confirmed room without what the present revision does not use, at the same price for each unit."""
-    used, shares = by_node(rooms_in(case)), dict[str, Share]()
+    """Return what is confirmed without what the present revision does not use, at the same price for each unit."""
+    used, shares = _used(case), dict[str, Share]()
     for node_id, share in case.terms.changes.confirmed.items() if case.terms.changes else ():
-        room = used.get(node_id, NOTHING)
-        sizes = zip(_parts_of(share), room.amounts, share.room, strict=True)
+        amounts = used.get(node_id, _NOTHING)
+        sizes = zip(_parts_of(share), amounts, share.amounts, strict=True)
         parts = [part if own >= whole else part * own / whole for part, own, whole in sizes]
-        shares[node_id] = _share(room, share.farm_id, parts)
+        shares[node_id] = _share(amounts, share.farm_id, parts)
     return shares
 
 
@@ -46,8 +49,8 @@ def joined(shares: Mapping[str, Share], added: Mapping[str, Share]) -> dict[str,
     sums = dict(shares)
     for node_id, more in added.items():
         share = shares.get(node_id, Share(NOTHING.amounts))
-        parts = [one + other for one, other in zip(_parts_of(share), _parts_of(more), strict=True)]
-        sums[node_id] = _share(Room.of(share.room).plus(Room.of(more.room)), more.farm_id or share.farm_id, parts)
+        amounts, parts = map(add, share.amounts, more.amounts), map(add, _parts_of(share), _parts_of(more))
+        sums[node_id] = _share(tuple(amounts), more.farm_id or share.farm_id, parts)
     return sums
 
 
@@ -64,23 +67,20 @@ def farm_prices(case: Case) -> list[Price]:
     return list({each.farm_id: each for each in reversed(prices)}.values())[::-1]
 
 
-def rooms_wanted(proposal: Proposal) -> dict[str, Room]:
-    """Return the room that a revision needs on each node."""
-    return by_node(rooms_of(workloads_of(proposal.data, proposal.options)))
-
-
 def is_larger(case: Case, proposal: Proposal) -> bool:
     """Return whether a revision needs more of anything on a node than the one that counts."""
-    used = by_node(rooms_in(case))
-    return any(any(room.above(used.get(node_id, NOTHING))) for node_id, room in rooms_wanted(proposal).items())
+    return bool(_above(_wanted(proposal), _used(case)))
 
 
-def added_rooms(case: Case, proposal: Proposal) -> dict[str, Room]:
-    """Return the room that a revision needs beyond what farmers have confirmed, by node."""
-    shares = case.terms.changes.confirmed if case.terms.changes else first_shares(case)
-    confirmed = {node_id: Room.of(share.room) for node_id, share in shares.items()}
-    added = {node_id: room.above(confirmed.get(node_id, NOTHING)) for node_id, room in rooms_wanted(proposal).items()}
-    return {node_id: room for node_id, room in added.items() if any(room)}
+def exceeds(shares: Mapping[str, Share], others: Mapping[str, Share]) -> bool:
+    """Return whether shares have more of anything on a node than others."""
+    return bool(_above(_amounts_in(shares), _amounts_in(others)))
+
+
+def added_amounts(case: Case, proposal: Proposal) -> dict[str, _Amounts]:
+    """Return what a revision needs beyond what farmers have confirmed, by node, as `Share.amounts`."""
+    confirmed = case.terms.changes.confirmed if case.terms.changes else first_shares(case)
+    return _above(_wanted(proposal), _amounts_in(confirmed))
 
 
 def growth_of(
@@ -91,7 +91,7 @@ def growth_of(
     Raises:
         Conflict: a farm has another currency now, or the end has come.
     """
-    if not (added := added_rooms(case, proposal)):
+    if not (added := added_amounts(case, proposal)):
         return None
     ends = {farmer: case.end_of(farmer) for farmer in sorted(set(map(case.owner_of, added)))}
     begins = max(now, proposal.epoch)
@@ -101,8 +101,9 @@ def growth_of(
         )
     prices, free = list[Price](), list[int]()
     for farmer, end in ends.items():
-        own = {node_id: room for node_id, room in added.items() if case.owner_of(node_id) == farmer}
-        asked = prices_of(own.items(), tariffs, end - begins)
+        own = {node_id: amounts for node_id, amounts in added.items() if case.owner_of(node_id) == farmer}
+        rooms = [(node_id, _room_in(amounts)) for node_id, amounts in own.items()]
+        asked = prices_of(rooms, tariffs, end - begins, {node_id: each[_NAMES] for node_id, each in own.items()})
         is_known = farmer in case.terms.free or all(each in tariffs or each in free_nodes for each in own)
         prices, free = prices + list(asked), free + [farmer] * (is_known and not asked)
     currencies = {each.farm_id: each.currency for each in farm_prices(case)}
@@ -110,17 +111,50 @@ def growth_of(
         if currencies.get(each.farm_id, each.currency) != each.currency:
             message = f"farm {each.farm_id} asks for {each.currency} now, not for {currencies[each.farm_id]}"
             raise Conflict(f"reservation {case.reservation.id} cannot grow: {message}; order it again")
-    shares = {node_id: Share(room.amounts) for node_id, room in added.items()}
+    shares = {node_id: _share(amounts, 0, ()) for node_id, amounts in added.items()}
     for node_id in added.keys() & tariffs.keys():
-        tariff = tariffs[node_id]
-        shares[node_id] = _share(added[node_id], tariff.farm_id, monthly_parts(added[node_id], tariff.units))
+        tariff, amounts = tariffs[node_id], added[node_id]
+        parts = (*monthly_parts(_room_in(amounts), tariff.units), tariff.name * amounts[_NAMES])
+        shares[node_id] = _share(amounts, tariff.farm_id, parts)
     return Growth(proposal.number, begins, ends, shares, tuple(prices), tuple(free), begins - now)
 
 
-def _share(room: Room, farm_id: int, parts: Iterable[Decimal]) -> Share:
-    parts = list(parts)
-    return Share(room.amounts, farm_id, tuple([f"{each:f}" for each in parts])) if any(parts) else Share(room.amounts)
+def _used(case: Case) -> dict[str, _Amounts]:
+    return _by_node(rooms_in(case), case.terms.sites)
+
+
+def _wanted(proposal: Proposal) -> dict[str, _Amounts]:
+    return _by_node(rooms_of(workloads_of(proposal.data, proposal.options)), proposal.sites)
+
+
+def _by_node(rooms: Iterable[tuple[str, Room]], sites: Sites) -> dict[str, _Amounts]:
+    sums, names = by_node(rooms), names_by_node(sites)
+    return {node_id: (*sums.get(node_id, NOTHING).amounts, names[node_id]) for node_id in {**sums, **names}}
+
+
+def _amounts_in(shares: Mapping[str, Share]) -> dict[str, _Amounts]:
+    return {node_id: share.amounts for node_id, share in shares.items()}
+
+
+def _above(amounts: Mapping[str, _Amounts], others: Mapping[str, _Amounts]) -> dict[str, _Amounts]:
+    """Return by how much amounts exceed others, for the nodes on which one does."""
+    excess = {
+        node_id: tuple([max(each, 0) for each in map(sub, own, others.get(node_id, _NOTHING))])
+        for node_id, own in amounts.items()
+    }
+    return {node_id: each for node_id, each in excess.items() if any(each)}
+
+
+def _room_in(amounts: _Amounts) -> Room:
+    return Room.of(amounts[:_NAMES])
+
+
+def _share(amounts: _Amounts, farm_id: int, parts: Iterable[Decimal]) -> Share:
+    room, names, prices = _room_in(amounts).amounts, amounts[_NAMES], list(parts)
+    if not any(prices):
+        return Share(room, names=names)
+    return Share(room, farm_id, tuple([f"{each:f}" for each in prices[: _NAMES + bool(names)]]), names)
 
 
 def _parts_of(share: Share) -> tuple[Decimal, ...]:
-    return tuple(map(Decimal, share.monthly)) or _NONE
+    return *map(Decimal, share.monthly), *[Decimal(0)] * (len(_NOTHING) - len(share.monthly))

@@ -14,10 +14,10 @@ from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid
 from ._networks import Member, in_subnet, members_of
 from ._offers import Availability
 from ._options import Options
-from ._prices import Tariff, rates_of
+from ._prices import Tariff, names_by_node, rates_of
 from ._room import Hardware, Room, rooms_of, root_room
 from ._settings import Settings
-from ._terms import Price, Terms
+from ._terms import Price, Sites, Terms
 
 
 class Lookups(msgspec.Struct, frozen=True):
@@ -29,6 +29,7 @@ class Lookups(msgspec.Struct, frozen=True):
     reservation_ids: frozenset[int] = frozenset()  # other reservations whose volumes it mounts
     network_nodes: frozenset[str] = frozenset()  # nodes on which it uses networks of other reservations
     options: Options = ()  # as they were sent, with their mistakes
+    sites: Sites = ()  # likewise
 
 
 class KnownEntries(msgspec.Struct, frozen=True):
@@ -61,8 +62,8 @@ class KnownEntries(msgspec.Struct, frozen=True):
         }
 
 
-def needs(reservation: Reservation, options: Options = ()) -> Lookups:
-    """Return what has to be looked up to check a reservation with the options of its signed text."""
+def needs(reservation: Reservation, options: Options = (), sites: Sites = ()) -> Lookups:
+    """Return what has to be looked up to check a reservation with the options and names of its signed text."""
     data = reservation.data_reservation
     found = workloads_of(data, options)
     tids = {reservation.customer_tid, *data.signing_request_provision.signers, *data.signing_request_delete.signers}
@@ -75,6 +76,7 @@ def needs(reservation: Reservation, options: Options = ()) -> Lookups:
         reservation_ids=frozenset(gwid.reservation_id for _, _, gwid in mounted_gwids(data)),
         network_nodes=frozenset(member.node_id for member in foreign_members(data)),
         options=options,
+        sites=sites,
     )
 
 
@@ -109,17 +111,18 @@ def first_terms(
         holds_until = 0
     is_of_one_farmer = len(farmers) == 1
     if is_of_one_farmer and not (known.tariffs or known.free_nodes):
-        return Terms(holds_until=holds_until)
+        return Terms(holds_until=holds_until, sites=known.needs.sites)
     owners = owners_of(data, known)
     by_agreement = {owners[node_id] for node_id in owners.keys() - {*known.tariffs, *known.free_nodes}}
     return Terms(
         owners={} if is_of_one_farmer else owners,
         prices=prices,
-        rates=rates_of(rooms_of(known.needs.workloads), known.tariffs),
+        rates=rates_of(rooms_of(known.needs.workloads), known.tariffs, names_by_node(known.needs.sites)),
         priced=now if prices else 0,
         free=tuple(sorted({*owners.values()} - by_agreement - {each.farmer_tid for each in prices})),
         holds_until=holds_until,
         tariffs={each.farm_id: tuple([f"{unit:f}" for unit in each.units]) for each in known.tariffs.values()},
+        sites=known.needs.sites,
     )
 
 

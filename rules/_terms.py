@@ -24,11 +24,30 @@ class Price(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Share(msgspec.Struct, frozen=True, array_like=True):
-    """Room on one node, and its price."""
+    """Room and names on one node, and their price."""
 
     room: Amounts
     farm_id: int = 0  # 0 if it has no price
-    monthly: tuple[str, ...] = ()  # the price for 30 days of each of the four amounts
+    monthly: tuple[str, ...] = ()  # the price for 30 days of each of the four amounts, and of the names if any
+    names: int = 0  # how many the node publishes as a gateway
+
+    @property
+    def amounts(self) -> tuple[int, ...]:
+        """The amounts of its room, and its names."""
+        return *self.room, self.names
+
+
+class Site(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A port of a container that a gateway publishes under a name (``docs/publish.md``)."""
+
+    name: str  # a whole host name
+    port: int
+    workload_id: int  # of the container; because of this field, earlier servers refuse the text
+    node_id: str  # of the gateway
+
+
+Sites = tuple[Site, ...]
+"""The list ``publish`` of a signed text."""
 
 
 class Request(msgspec.Struct, frozen=True, array_like=True):
@@ -139,3 +158,4 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     name: str = ""  # of its signed text
     tariffs: Mapping[int, tuple[str, ...]] = {}  # what its farms asked for a unit of each resource
     changes: Changes | None = None  # None until its customer signs a revision
+    sites: Sites = ()  # what the revision that counts publishes

@@ -89,6 +89,7 @@ def _terminals(case: Case, nodes: Mapping[str, Availability]) -> Iterator[str]:
         label_of(case, each.workload_id)
         for each in case.reservation.data_reservation.containers
         if each.interactive and nodes.get(each.node_id, AVAILABLE).images == ("docker",)
+        if "ssh" not in nodes[each.node_id].features
     ]
     if labels:
         who = f"container{'s' * (len(labels) > 1)} {brief(', '.join(labels), 200)}"

@@ -56,8 +56,12 @@ class App:
         if world.state(one) == "sign":
             world.sign(one, "provision", world.bob, world.carol)
         if world.state(one) == "pay":
-            world.sign(one, "farmer", world.frank)
+            self.pay()
         self.work()
+
+    def pay(self):
+        """Let its farmers confirm the payment."""
+        self.world.sign(self.reservation, "farmer", self.world.frank)
 
     def history(self, **arguments):
         """The reply of `reservation_revisions`."""

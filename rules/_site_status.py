@@ -1,0 +1,61 @@
+"""How the published names of a reservation are doing (``docs/publish.md``)."""
+
+from collections.abc import Mapping, Sequence
+
+import msgspec
+
+from ..models.documents import Result
+from ._case import Case
+from ._formats import format_gwid
+from ._offers import AVAILABLE, Availability
+from ._sites import is_below, proof_of, target_of
+from ._status import WorkloadStatus
+
+
+class SiteStatus(msgspec.Struct, frozen=True):
+    """The status of a published name."""
+
+    name: str
+    url: str
+    port: int
+    workload_id: str  # the global id of its container; only the id within the reservation before the registration
+    node_id: str  # its gateway
+    status: str  # ok once the gateway serves it with a certificate; else the status of the network there
+    message: str  # of the gateway, while it is not ok
+    cname: str  # what the DNS of an own domain has to name; empty for a name below the gateway's domain
+
+
+class _Served(msgspec.Struct):
+    urls: frozenset[str] = frozenset()
+
+
+_decode = msgspec.json.Decoder(_Served).decode
+
+
+def site_statuses(
+    case: Case, workloads: Sequence[WorkloadStatus], nodes: Mapping[str, Availability]
+) -> list[SiteStatus]:
+    """Return the status of each name, given that of the workloads and the offers of the gateways."""
+    reservation, results, found = case.reservation, case.results(), []
+    networks = {(each.workload_id, each.node_id): each for each in workloads}
+    for site in case.terms.sites:
+        number, _ = target_of(site, reservation.data_reservation) or (0, "")
+        place = format_gwid(reservation.id, number), site.node_id
+        network, url, domain = networks[place], f"https://{site.name}", nodes.get(site.node_id, AVAILABLE).gateway
+        status, message = network.status, network.message
+        if status in ("ok", "error", "pending") and not case.is_ending(site.node_id, number):
+            if url in _urls_in(results.get(place)):
+                status, message = "ok", ""
+            elif status == "ok":
+                status, message = "error", message or "its gateway does not serve it"
+        cname = proof_of(reservation.customer_tid, domain) if domain and not is_below(site.name, domain) else ""
+        gwid = format_gwid(reservation.id, site.workload_id) if reservation.id else str(site.workload_id)
+        found.append(SiteStatus(site.name, url, site.port, gwid, site.node_id, status, message, cname))
+    return found
+
+
+def _urls_in(result: Result | None) -> frozenset[str]:
+    try:
+        return _decode(result.data_json or "{}").urls if result else frozenset()
+    except (ValueError, RecursionError):
+        return frozenset()
