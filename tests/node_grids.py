@@ -8,7 +8,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 from real_node import Grid, shell
-from support import applications
+from support import applications, public
 from support.hosts import Missing
 from support.nodes import missing
 
@@ -31,6 +31,13 @@ def application(name, *arguments):
         return getattr(applications, name)(*arguments)
     except Missing as error:
         return lacks(str(error))
+
+
+def public_around(grid, **options):
+    """Give a grid DNS, a certificate authority and a visitor, as a `support.public.Public`."""
+    if reason := public.missing():
+        lacks(reason)
+    return public.Public(grid, **options)
 
 
 @contextmanager

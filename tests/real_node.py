@@ -91,10 +91,10 @@ class Grid:
         """Add a computer."""
         return Host(self.internet, number, network)
 
-    def add_node(self, *options, network=NEAR, sizes=SMALL):
-        """Add a node whose agent does not run yet."""
+    def add_node(self, *options, network=NEAR, sizes=SMALL, kind=RealNode, behind=None):
+        """Add a node whose agent does not run yet. It can be ``behind`` another router than the internet's."""
         usual = ("--farm", self.farm, "--connect", self.address, "--every", "0.3", *sizes)
-        self.nodes.append(RealNode(self.internet, next(self._numbers), *usual, *options, network=network))
+        self.nodes.append(kind(behind or self.internet, next(self._numbers), *usual, *options, network=network))
         return self.nodes[-1]
 
     def network(self, *nodes, name="shop", first=10, ports=0, is_six=False):

@@ -22,8 +22,10 @@ NEAR, FAR = "198.51.100", "203.0.113"
 """Two networks that a router connects: nodes and customers are in the first one, servers in the second."""
 RANGES = {NEAR: "2001:db8:a::", FAR: "2001:db8:b::"}
 """The beginnings of the IPv4 and IPv6 addresses in each network."""
+HOME = "192.168.1"
+"""The network behind each `public.HomeRouter`. It has no IPv6."""
 NAMESERVER = f"{FAR}.53"
-"""What all computers ask for names. It answers only after `Host.answer_names`."""
+"""What all computers ask for names. It answers only after `Host.answer_names`, or as a `public.NameServer`."""
 _NOT_INHERITED = re.compile("(?i).*_proxy$|CONTAINERS_|DOCKER_|REGISTRY_|WORKLOADMANAGER_|XDG_")
 
 # The first process of a computer. It reaps orphans, and ends when its input does: also if pytest is killed.
@@ -215,11 +217,12 @@ class Internet(Computer):
 
 
 class Host(Computer):
-    """A computer in an `Internet`, with the address of its number in one of the two networks."""
+    """A computer in an `Internet`, with the address of its number in one of the networks."""
 
     def __init__(self, internet, number, network=NEAR):
         self.internet, self.lan, self._mac = internet, network, f"02:00:00:00:00:{number:02x}"
-        self.address, self.address6 = f"{network}.{number}", f"{RANGES[network]}{number}"
+        self.address = f"{network}.{number}"
+        self.address6 = f"{RANGES[network]}{number}" if network in RANGES else ""
         super().__init__(internet.folder / self.address)
         internet.add(self)
 
@@ -230,10 +233,10 @@ class Host(Computer):
         self.ip(
             f"link set eth0 address {self._mac} up",
             f"address add {self.address}/24 dev eth0",
-            f"address add {self.address6}/64 dev eth0 nodad",
             f"route add default via {self.lan}.254",
-            f"route add default via {RANGES[self.lan]}254",
         )
+        if self.address6:
+            self.ip(f"address add {self.address6}/64 dev eth0 nodad", f"route add default via {RANGES[self.lan]}254")
 
     def fetch(self, url, *options):
         """What a web server answers; empty if it does not answer."""

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from workloadmanager.signing import Key
 
-from .hosts import NEAR, TIMEOUT, Host, run, until
+from .hosts import HOME, NEAR, TIMEOUT, Host, run, until
 from .registries import REGISTRIES_CONF
 
 PROGRAMS = ("podman", "wg", "nft", "ip", "nsenter", "unshare", "busybox", "curl", "docker-registry")
@@ -119,7 +119,8 @@ class RealNode(PodmanHost):
         self.folder, self.started_in, self.log = self.home / "node", self.home / "shell", self.home / "node.log"
         self.started_in.mkdir()
         self.log.touch()
-        self.program, self.options = COMMAND, ["--folder", "../node", "--address", self.address, *options]
+        address = () if network == HOME else ("--address", self.address)
+        self.program, self.options = COMMAND, ["--folder", "../node", *address, *options]
         self.process, self.agent_environment = None, {}
         self.wireguard, self.port = new_keys(), 2000 + number
 
