@@ -11,6 +11,7 @@ from ..released import Letter, Stored, Together, answer_here, old_class, once_to
 from . import (
     changing_calls,
     clock_confirm,
+    polling_calls,
     reading_calls,
     reporting_calls,
     reservation_keys,
@@ -60,7 +61,7 @@ from ._room import forget_rooms
 from ._runtime import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
 from ._status import payments_for
 from ._tasks import Tasks as Tasks  # for the server alone
-from ._tasks import payments_of as payments_of
+from ._tasks import paying_tasks as paying_tasks
 from ._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone
 from ._waiting import WaitingRequest as WaitingRequest  # for the server alone
 from ._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
@@ -93,6 +94,7 @@ Seldom = old_class("Seldom", "a logging filter", RateLimit)
 CALLS = calls_in(
     reservation_register,
     reading_calls,
+    polling_calls,
     signing_calls,
     changing_calls,
     reservation_keys,

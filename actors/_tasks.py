@@ -131,7 +131,7 @@ class Tasks:
         self, record: Record, tasks: Sequence[Task], since: Callable[[], int]
     ) -> Iterator[tuple[list[Any], Any]]:
         begun = [task for task in tasks if task.begins <= self.now]
-        for task in (*begun, *payments_of(begun, record.customer_tid)):
+        for task in (*begun, *paying_tasks(begun, record.customer_tid)):
             yield self.by_actor[task.who, task.does], TaskRow(task.until or task.urgent_from, record.id, task)
         for waiting, some in zip(self.by_urgency, ([each for each in begun if each.is_of_person], begun), strict=True):
             if some:
@@ -140,7 +140,7 @@ class Tasks:
                 yield waiting, Waiting(order, record.id, *facts)
 
 
-def payments_of(tasks: Iterable[Task], customer_tid: int) -> list[Task]:
+def paying_tasks(tasks: Iterable[Task], customer_tid: int) -> list[Task]:
     """Return what the customer of a reservation has to pay, given its tasks."""
     paid = next((task for task in tasks if task.does in _CONFIRM and not task.is_free), None)
     return [replace(paid, who=str(customer_tid), does=PAY)] if paid else []

@@ -74,8 +74,8 @@ def _difference(old: Found | None, new: Found | None, routes: tuple[Routes, Rout
     what = found.workload.workload_id, found.kind.name, name
     if old is None or new is None:
         values = _fields_of(found)
-        details = ", ".join(_words(field, values[field]) for field in _UNITS if field in values)
-        return Difference(*what, "add" if new else "remove", (), details, found.node_ids)
+        sizes = ", ".join(_words(field, values[field]) for field in _UNITS if field in values)
+        return Difference(*what, "add" if new else "remove", (), sizes, found.node_ids)
     before, after = _fields_of(old), _fields_of(new)
     fields = [field for field in {**before, **after} if before.get(field) != after.get(field)]
     nodes, details = new.node_ids, [_details(fields, old, new)] * bool(fields)

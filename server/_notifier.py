@@ -11,7 +11,7 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ..actors import OFFLINE, POLL_SILENCE, Context, NodeTask, NodeTasks, RateLimit, current_tasks, payments_of
+from ..actors import OFFLINE, POLL_SILENCE, Context, NodeTask, NodeTasks, RateLimit, current_tasks, paying_tasks
 from ..bcdb import Reader, Transaction
 from ..directory import WISHES, Wishes, wishes_in
 from ..errors import WorkloadManagerError
@@ -228,7 +228,7 @@ class Notifier(pykka.ThreadingActor):
             records = list(reader.get_each(sorted(due.reservation_ids)))
         for case in filter(None, map(context.documents.readable, records)):
             tasks = tasks_of(case, now=now)
-            for task in (*tasks, *payments_of(tasks, case.reservation.customer_tid)):
+            for task in (*tasks, *paying_tasks(tasks, case.reservation.customer_tid)):
                 if task.who == str(tid) and task.does in TASK_WORDS and _wants(wish, task.does):
                     current[_topic(case.reservation.id, task.does, case)] = task_part(context, case, task)
         return current

@@ -181,10 +181,10 @@ FAULTS = {
             "test_a_volume_stays_while_a_version_that_mounts_it_may_run",
         ),
         "added room costs a month, whenever the order ends": Fault(
-            "rules/_shares.py", "tariffs, end - begins)", "tariffs, 30 * 86_400)", A_YEAR
+            "rules/_shares.py", "tariffs, end - begins,", "tariffs, 30 * 86_400,", A_YEAR
         ),
         "a guest brings a lost node back": Fault(
-            "actors/reading_calls.py",
+            "actors/polling_calls.py",
             "in (Role.node, Role.host))",
             "in (Role.node, Role.host, Role.guest))",
             "test_a_poll_of_somebody_else_does_not_bring_a_lost_node_back",

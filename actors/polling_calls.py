@@ -1,0 +1,188 @@
+"""The calls with which nodes get their workloads (``docs/lists.md``)."""
+
+import heapq
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import groupby
+
+from ..bcdb import Filter, Reader
+from ..errors import InputError
+from ..rules import Case, NextAction, Workload, envelope, hand_out, parse_gwid
+from ._access import (
+    Access,
+    Caller,
+    Role,
+    handed_out,
+    larger_reply,
+    own_node,
+)
+from ._call import CallActor
+from ._changes import case_of
+from ._context import Context
+from ._lost_nodes import hear_of_node
+from ._reading import Page, check_numbers, reading
+from ._waiting import MAX_WAIT, WaitingPolls, WaitingRequest
+
+_HANDED_OUT = (int(NextAction.deploy), int(NextAction.delete))
+"""The states in which nodes get the workloads of a reservation."""
+
+
+class WorkloadsList(CallActor):
+    """Return the workloads that a node has to run or delete: those of reservations in deploy or delete.
+
+    The reply always includes the node's pending queue, whatever ``epoch`` and ``cursor`` are: workloads that the node
+    has not reported on yet. Workloads that the node reported as deleted are left out.
+
+    Workloads are sorted by reservation id. Within a reservation, networks come first, then zdbs, volumes, containers
+    and kubernetes machines, or the reverse if they have to be deleted. A page never splits a reservation. The next
+    cursor is the highest reservation id + 1. For a node, the duration of what runs is ten years, as only the manager
+    ends it; ``ends`` and `workload_get` have the real end.
+
+    With ``wait``, a reply that would be empty comes as soon as the node has work, or empty when the time is over or the
+    server stops.
+
+    For logged-in users, workloads of other people's reservations have no secrets, environment, options and signature.
+
+    Errors: ``input`` for a negative number, or ``wait`` without a node; ``permission`` for a node that names another.
+
+    ```in
+    node_id = (S)   # the node; left out: the logged-in node, or else all nodes
+    epoch = (I)     # only of reservations registered after this second
+    cursor = (I)    # only of reservations with this id or a higher one
+    limit = (I)     # the maximum number from the cursor on, but at least one whole reservation; 0 for all
+    ends = (B)      # true: include ends, which says until when each workload is paid
+    wait = (F)      # the seconds to wait for work if there is none, at most 60
+    ```
+
+    ```out
+    workloads = (LO) !tfgrid.workloads.reservation.workload.1
+    ```
+    """
+
+    _access = Access.session
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._waiting = WaitingPolls(context)
+
+    def on_stop(self) -> None:
+        """Answer the polls that wait."""
+        self._waiting.stop()
+
+    def on_failure(self, *_: object, **__: object) -> None:
+        """Answer the polls that wait, as the next actor does not know them."""
+        self._waiting.stop()
+
+    def workloads_list(
+        self, *, node_id: str = "", epoch: int = 0, cursor: int = 0, limit: int = 0, ends: bool = False, wait: float = 0
+    ) -> object:
+        check_numbers(epoch=epoch, cursor=cursor, limit=limit)
+        context, caller, request = self._context, self._caller, self._request
+        node_id = own_node(caller, node_id)
+        if wait:
+            _check_wait(wait, node_id)
+        if node_id and caller.role not in (Role.operator, Role.user):
+            if context.meters.polls.note(node_id, context.clock()):  # health checks name silent nodes
+                hear_of_node(context, node_id, self._call.name, is_proved=caller.role in (Role.node, Role.host))
+            if context.timekeeper:
+                context.timekeeper.note_poll()
+
+        def look() -> object | None:
+            if node_id and not context.store.has_work(node_id, _HANDED_OUT, cursor, now=context.deadline_time()):
+                return None
+            page = Page(limit, request.page_bytes)
+            with reading(context) as reader:
+                found = _poll(context, reader, caller, page, node_id=node_id, epoch=epoch, cursor=cursor)
+            return self._reply(found, node_id, ends=ends) if found else None
+
+        since = self._waiting.round
+        if (reply := look()) is not None:
+            return reply
+        empty = self._reply([], node_id, ends=ends)
+        if not wait:
+            return empty
+        answer, end = self._waiting.add(node_id, wait, look, empty, since=since)
+        if isinstance(request, WaitingRequest):
+            request.ended.add_done_callback(lambda _: end())
+        return answer
+
+    def _reply(self, found: list[tuple[Case, Workload]], node_id: str, *, ends: bool) -> object:
+        workloads = [workload for _, workload in found]
+        if not ends:
+            return self._output.type(workloads=workloads)
+        paid = [case.end_of_workload(parse_gwid(each.workload_id).workload_id, node_id) for case, each in found]
+        schema = self._context.registry.get(larger_reply(self._call.name, {"ends": ends}))
+        return schema.type(workloads=workloads, ends=paid)
+
+
+def _check_wait(seconds: float, node_id: str) -> None:
+    if not 0 <= seconds <= MAX_WAIT:
+        raise InputError(f"must be from 0 to {MAX_WAIT} seconds, not {seconds:g}", path="wait")
+    if not node_id:
+        raise InputError("only the poll of one node can wait: give its node_id", path="wait")
+
+
+def _poll(
+    context: Context, reader: Reader, caller: Caller, page: Page, *, node_id: str, epoch: int = 0, cursor: int = 0
+) -> list[tuple[Case, Workload]]:
+    """Return the workloads that a node has to run or delete, each with its reservation, by reservation id.
+
+    A page never splits a reservation: it always has the first one, and further ones if they fit. Queued workloads below
+    the cursor take no room, as a node never asks for them again.
+    """
+    workloads: list[tuple[Case, Workload]] = []
+    queued: dict[int, set[int]] = defaultdict(set)
+    for reservation_id, workload_id in reader.pending(node_id) if node_id else ():
+        queued[reservation_id].add(workload_id)
+    listed: set[int] = set()
+
+    def from_cursor() -> Iterator[int]:
+        wanted = Filter(node_id=node_id, states=_HANDED_OUT, after_epoch=epoch, from_id=cursor)
+        for reservation_id in reader.find_ids(wanted):
+            listed.add(reservation_id)
+            yield reservation_id
+
+    in_order = (reservation_id for reservation_id, _ in groupby(heapq.merge(sorted(queued), from_cursor())))
+    for record in reader.get_each(in_order):
+        case = context.documents.readable(record)
+        found = [] if case is None else hand_out(handed_out(caller, case), node_id, context.documents.workload)
+        if record.id not in listed:
+            waiting = queued[record.id]
+            found = [workload for workload in found if parse_gwid(workload.workload_id).workload_id in waiting]
+        if record.id >= cursor:
+            # Stop at the first one that does not fit, as nodes set their cursor after the highest id of the page.
+            if not page.has_room(len(found)):
+                break
+            page.take(len(found), len(record.body))
+        workloads += [(case, each) for each in found if case]
+    return workloads
+
+
+class WorkloadGet(CallActor):
+    """Return one workload, in any state of its reservation.
+
+    For logged-in users, workloads of other people's reservations have no secrets, environment, options and signature.
+
+    Errors: ``input`` if the id does not look like ``12-3``; ``not_found`` if there is no such workload;
+    ``permission`` for a node if the workload is not on it.
+
+    ```in
+    gwid = (S)   # the global workload id, <reservation id>-<workload id>
+    ```
+
+    ```out
+    !tfgrid.workloads.reservation.workload.1
+    ```
+    """
+
+    _access = Access.session
+
+    def workload_get(self, *, gwid: str) -> Workload:
+        parsed = parse_gwid(gwid)
+        context, caller = self._context, self._caller
+        with reading(context) as reader:
+            case = case_of(context, reader, parsed, path="gwid")
+        if caller.role is Role.node:
+            case.check_placed(parsed.workload_id, caller.node_id, path="gwid")
+        visible = handed_out(caller, case)
+        return envelope(visible, parsed.workload_id, context.documents.workload, node_id=caller.node_id)
