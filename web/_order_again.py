@@ -12,7 +12,16 @@ import msgspec
 from starlette.datastructures import QueryParams
 
 from ..errors import InputError, NotFound, Problem
-from ..rules import Found, WorkloadKind, container_room, describe_options, format_gwid, options_of, workloads_of
+from ..rules import (
+    Found,
+    WorkloadKind,
+    container_room,
+    describe_options,
+    format_gwid,
+    options_of,
+    sites_of,
+    workloads_of,
+)
 from ..schema import to_dict
 from ..words import DAY, HOUR
 from ._site import Visit
@@ -46,7 +55,7 @@ class Earlier:
         self._data, text = self._reservation.data_reservation, self._reservation.json
         if text:  # only parties get one, and it is the first
             text = visit.call("reservation_revisions", reservation_id=reservation_id, current=True).revisions[0].json
-        workloads = workloads_of(self._data, options_of(text))
+        workloads, self._sites = workloads_of(self._data, options_of(text)), sites_of(text)
         self._found = {str(each.workload.workload_id): each for each in workloads}
         self._volumes = {
             name: str(each.workload_id)
@@ -142,6 +151,7 @@ class Earlier:
         """Yield what the new order cannot have, a line for each."""
         if not self._reservation.json:
             yield "its settings and options, which only those who take part in it can read"
+        yield from (f"the web address {each.name}" for each in self._sites)
         own, is_pinned = {each.name for each in self._data.networks}, bool(self._pinned())
         for found in self._found.values():
             workload, lacks = found.workload, list[str]()

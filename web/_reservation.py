@@ -122,6 +122,7 @@ def reservation_page(visit: Visit) -> Facts:
         **revision_facts(visit, case, ahead),
         "networks": [each.iprange for each in data.networks],
         "answers_at": rules.answers_at(data, reply.status.workloads),
+        "sites": reply.status.sites if case.state <= NextAction.deploy else [],
         "warnings": [as_sentence(each) for each in reply.status.warnings],
         **_contents(visit, case, reply.status.workloads),
         "outputs": outputs,

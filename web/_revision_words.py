@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from .. import rules
 from ..errors import printable
-from ..rules import Case, Difference, Found, Proposal, Room, WorkloadKind, WorkloadOptions
+from ..rules import Case, Difference, Found, Proposal, Room, Site, WorkloadKind, WorkloadOptions
 from ..schema import to_dict
 from ..words import count
-from ._words import noun_of
+from ._words import noun_of, site_in_words
 
 _VERBS = {"add": "Adds", "change": "Changes", "remove": "Removes"}
 _OPTIONS = (
@@ -61,6 +61,8 @@ def changes_in(case: Case, proposal: Proposal) -> list[Change]:
     for step in rules.plan_of(case, proposal):
         old, new = before.get(step.workload_id), after.get(step.workload_id)
         was, becomes = (_rows_of(each, disks) if each else {} for each in (old, new))
+        if step.kind == "network":
+            was, becomes = was | _site_rows(case, case.terms.sites), becomes | _site_rows(case, proposal.sites)
         title = f"{_VERBS[step.action]} {noun_of(step.kind)} {_label(case, step)}"
         if old and new:
             fields = [field for field in dict.fromkeys((*becomes, *step.fields)) if field in step.fields]
@@ -74,6 +76,10 @@ def changes_in(case: Case, proposal: Proposal) -> list[Change]:
         row = Row("description", *([text] * bool(text) for text in described))
         changes.append(Change("Changes the description", [row]))
     return changes
+
+
+def _site_rows(case: Case, sites: Sequence[Site]) -> dict[str, Row]:
+    return {f"publish.{each.name}": Row("public at", [site_in_words(case, each)]) for each in sites}
 
 
 def in_short(kind: str, text: str) -> str:
@@ -95,11 +101,12 @@ def losses_of(case: Case, proposal: Proposal) -> list[str]:
     return lines
 
 
-def room_in_words(room: Room) -> str:
-    """Return an amount of room, as ``1 core, 20 GiB of hard disk``."""
+def room_in_words(room: Room, names: int = 0) -> str:
+    """Return an amount of room, as ``1 core, 20 GiB of hard disk, 2 web addresses``."""
     parts = (count(room.cpu, "core"), f"{room.memory:,} MiB of memory")
     disks = (f"{room.hdd:,} GiB of hard disk", f"{room.ssd:,} GiB of SSD")
-    return ", ".join(words for amount, words in zip(room, (*parts, *disks), strict=True) if amount)
+    listed = zip((*room, names), (*parts, *disks, f"{names} web address{'es' * (names > 1)}"), strict=True)
+    return ", ".join(words for amount, words in listed if amount)
 
 
 def _by_id(workloads: Sequence[Found]) -> dict[int, Found]:

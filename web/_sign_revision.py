@@ -105,8 +105,11 @@ def _terms(visit: Visit, purpose: Purpose, tid: int, growth: Growth | None) -> _
         yield "Price", ["nothing more, as it needs no more room"]
         return
     shares = {node_id: each for node_id, each in growth.shares.items() if farmer in (0, case.owner_of(node_id))}
-    rooms = [f"{room_in_words(Room.of(each.room))}, at node {visit.node(node_id)}" for node_id, each in shares.items()]
-    yield "Added room", rooms
+    rooms = {node_id: room_in_words(Room.of(each.room), each.names) for node_id, each in shares.items()}
+    yield "Added room", [f"{room}, at node {visit.node(node_id)}" for node_id, room in rooms.items()]
+    if case.proposal and case.proposal.number == growth.revision and farmer:
+        sites = [each for each in case.proposal.sites if each.node_id in shares and each not in case.terms.sites]
+        yield from [("Public at", [f"https://{each.name}" for each in sites])] * bool(sites)
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
     yield "How long", [f"{span(end - growth.begins)}, until {date(end)}" for end in ends]
     payments = payments_in(visit, case if farmer else foreseen(visit, case), 0, farmer, growth.revision)

@@ -9,7 +9,7 @@ from ..words import as_sentence, date, span
 from ._money import PAID_DAYS, foreseen, payments_in, price_words, without_proposal
 from ._reservation import items_of
 from ._site import LATER, PAYMENTS, Facts, Visit
-from ._words import contents_of, image_of, present, title_of, variables_of
+from ._words import contents_of, image_of, present, site_in_words, title_of, variables_of
 
 _Words = Iterator[tuple[str, Iterable[str]]]
 
@@ -40,6 +40,8 @@ def words_of(visit: Visit, case: Case, farmer: int = 0, *, is_whole: bool = Fals
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]
     places = {each.node_id: visit.place(each.node_id) for each in items}
     yield from _contents(case, places) if is_whole else ()
+    if sites := [each for each in case.terms.sites if each.node_id in places]:
+        yield "Public at", [site_in_words(case, each) for each in sites]
     yield "Where", [f"{' in '.join(filter(None, place[:2]))}, node {visit.node(id_)}" for id_, place in places.items()]
 
 

@@ -3,7 +3,7 @@
 from collections import Counter
 from unicodedata import bidirectional
 
-from ..rules import Case, Found, describe_options, without_workloads, workloads_of
+from ..rules import Case, Found, Site, describe_options, label_of, without_workloads, workloads_of
 from ..words import count
 
 _LONG_ID = 14
@@ -84,3 +84,8 @@ def title_of(case: Case) -> str:
 def line_of(case: Case) -> str:
     """Return the title of a reservation in one short line, for a sentence."""
     return isolated(in_a_line(title_of(case), _MOST_TITLE))
+
+
+def site_in_words(case: Case, site: Site) -> str:
+    """Return what a name publishes, as ``https://choir.gw.example: port 80 of container 7-4 (web)``."""
+    return f"https://{site.name}: port {site.port} of container {label_of(case, site.workload_id)}"

@@ -47,12 +47,13 @@ def website(world, *sites, number=0, **changes):
 class Website(App):
     """An `App` whose network is also on south, which is a gateway. Both nodes have reported."""
 
-    def __init__(self, world, *sites):
-        super().__init__(world, networks=[network(world)], publish=list(sites))
+    def __init__(self, world, *sites, **changes):
+        super().__init__(world, networks=[network(world)], publish=list(sites), **changes)
         self.serve()
 
     def pay(self):
-        self.world.sign(self.reservation, "farmer", self.world.frank, self.world.grace)
+        farmers = {each.tid: each for each in (self.world.frank, self.world.grace)}
+        self.world.sign(self.reservation, "farmer", *[farmers[int(each.who)] for each in self.status().tasks])
 
     def at_gateway(self):
         """What south has to do."""

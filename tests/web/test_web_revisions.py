@@ -4,6 +4,7 @@ import pytest
 from http_app import Server
 from support.money import DAY, set_prices
 from support.revisions import App, container
+from support.sites import Website, offer_gateway, site, website
 
 from .conftest import looking
 
@@ -240,3 +241,27 @@ def test_nothing_waits_in_an_order_that_is_deleted(own, app, read):
         assert ("Revision 2 waits" in page, "Pay 2.00 EUR" in page) == (False, False)
         assert "too late" in read(f"{PAGE}/sign?purpose=change-paid&as={own.frank.tid}&revision=2", "frank")
         app.work()
+
+
+def test_the_page_links_to_a_name_and_its_gateways_farmer_reads_the_name_that_she_signs_for(own, read):
+    offer_gateway(own, own.south)
+    own.call("farms_edit", farm_id=2, farmer_tid=own.frank.tid)
+    app = Website(own, site(own))
+    assert link(read(PAGE), "https://choir") == "https://choir.gw.example"
+    app.change(app.publishing(site(own), site(own, "www.choir.example")))
+    asked = shown(read(f"{PAGE}/sign?purpose=change-paid", "frank"))
+    assert ("1 web address" in asked, "https://www.choir.example" in asked) == (True, True)
+    app.answer("change-paid", own.frank)
+    assert f"www.choir.example CNAME customer-{own.alice.tid}.gw.example" in str(read(PAGE))
+
+
+def test_co_signers_read_the_names_of_an_order_and_those_that_a_revision_changes(own, read):
+    offer_gateway(own, own.south)
+    signers = {"signers": [own.bob.tid, own.carol.tid], "quorum_min": 2}
+    app = Website(own, site(own), signing_request_provision=signers)
+    app.change(app.publishing(site(own, "band")))
+    asked = shown(read(f"{PAGE}/sign?purpose=change", "bob"))
+    assert "https://band.gw.example: port 80 of container 1-4 (web)" in asked
+    assert "no longer: https://choir.gw.example" in asked
+    own.register_signed(website(own, site(own, "jazz"), signing_request_provision=signers))
+    assert "https://jazz.gw.example: port 80" in shown(read("/reservations/2/sign?purpose=provision", "bob"))
