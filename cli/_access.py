@@ -18,6 +18,7 @@ from ..errors import InputError, WorkloadManagerError, printable
 from ._files import open_output, read_private, refuse_existing
 from ._lazy import rules
 from ._session import Session
+from ._sites import say_urls
 from ._text import Record
 
 ENDING = ".conf"
@@ -116,7 +117,7 @@ def way_into(session: Session, data: Record) -> str:
 
 
 def say_how_to_reach(session: Session, reply: Record) -> None:
-    """Tell people what connects this computer to the workloads that run, and their addresses."""
+    """Tell people what connects this computer to the workloads that run, their addresses, and last their names."""
     if session.as_json:
         return
     data, where = reply.reservation.data_reservation, "at"
@@ -132,3 +133,4 @@ def say_how_to_reach(session: Session, reply: Record) -> None:
             session.show(f"To reach it, connect this computer to its network: {way}")
     if inside:
         session.show(printable(f"It answers {where} {', '.join(inside)}"))
+    say_urls(session, reply)

@@ -19,6 +19,7 @@ from ._money import cost_of, say_how_to_pay
 from ._reservation_running import await_running, say_that_it_runs, say_warnings
 from ._revision_signing import answer_revision, say_plan
 from ._session import Session
+from ._sites import say_records
 from ._text import NOT_SET, Look, Record
 
 Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
@@ -77,6 +78,10 @@ class Run:
         elif not change.postponed:
             waiting = f"revision {present.waiting.number} of " if present.waiting else ""
             session.note(f"Nothing differs from {waiting}reservation {present.id}{name}.", "")
+        self.document["sites"] = [
+            {name: getattr(each, name) for name in each.__struct_fields__} for each in change.sites
+        ]
+        say_records(session, [each for each in change.sites if each.status != "ok"])
         self.remark(change.remarks)
         later = "is deleted with its data, by a further revision, once nothing mounts it"
         self.remark(f"Volume {each} {later}." for each in change.postponed)
@@ -146,4 +151,6 @@ class Run:
             say_that_it_runs(self.session, reply)
 
     def _ending(self, outcome: str, reply: Record) -> dict[str, Any]:
-        return {"outcome": outcome, "reservation_id": reply.reservation.id, **self.document, "status": reply.status}
+        sites = {"sites": reply.status.sites} if outcome == "running" else {}
+        about = {"outcome": outcome, "reservation_id": reply.reservation.id}
+        return {**about, **self.document, **sites, "status": reply.status}

@@ -65,6 +65,7 @@ OPTIONS = {
 }
 """The values and the meaning of each option (``docs/options.md``)."""
 NAME = "the name by which up finds the reservation; by default that of its network, or of the file"
+PUBLISH = "names at which a gateway serves it over HTTPS, as choir:80, or with name, port and gateway"
 IN_FILES = {
     "containers.node_id": {"help": "the node it runs on; by default, one with room for everything"},
     "containers.entrypoint": {"type": "text or list", "help": "replaces the entry point and the command of the image"},
@@ -112,6 +113,7 @@ def explain(session: Session, name: Name = "") -> None:
     rows += [{"name": "name", "type": "text", "needed": False, "help": NAME}] * (name == "reservation")
     options = [option for option in drafts.OPTIONS.get(name, ()) if option not in {field.name for field in fields}]
     rows += [{"name": each, "type": OPTIONS[each][0], "needed": False, "help": OPTIONS[each][1]} for each in options]
+    rows += [{"name": "publish", "type": "list", "needed": False, "help": PUBLISH}] * (name == "containers")
     for row in rows:
         row |= IN_FILES.get(f"{name}.{row['name']}", {})
     document = {"name": name, "url": model.url, "help": model.help, "fields": rows}
@@ -140,6 +142,7 @@ def _find(parts: Mapping[str, schema.Schema], text: str) -> str:
         *((name.split(".")[-1], place) for place, model in parts.items() for name in (place, model.url[:-2])),
         *((field.name, place) for place, model in parts.items() for field in model.properties),
         *((option, place) for place, options in drafts.OPTIONS.items() for option in options),
+        ("publish", "containers"),
     ]
     for wanted in (_bare(text), _bare(text).split(".")[-1]):
         for name, place in names:

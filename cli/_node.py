@@ -67,7 +67,7 @@ def list_nodes(session: Session, *, farm: OfFarm = "") -> None:
     nodes = session.manager.directory.list_nodes(farm_id=farm_id or None)
     found = nodes if session.as_json else sorted(session.manager.nodes_find(farm_id=farm_id).nodes, key=_name)
     empty = "There are no nodes in this farm yet." if farm else "There are no nodes yet."
-    wanted, columns = "node add NODE_ID --farm NAME", () if session.as_json else _columns_of(found)
+    wanted, columns = "node add NODE_ID --farm NAME", () if session.as_json else _columns_of(session, found)
     session.rows({"nodes": nodes}, found, empty=empty, next_step=wanted, columns=columns)
     if len(found) < len(nodes):  # a server limits the length of a reply
         session.note(f"There are {len(nodes) - len(found)} more: name a farm with --farm, or list all with --json")
@@ -97,7 +97,13 @@ def find_nodes(
     found = session.manager.nodes_find(cpu=cpu, **sizes, **place, limit=limit).nodes
     where = "No node there" if country or city or farm else "No node"
     empty = f"{where} has that much free; ask for less."
-    session.rows({"nodes": found}, found, empty=empty, next_step="node list", columns=_columns_of(found))
+    session.rows(
+        {"nodes": found},
+        found,
+        empty=empty,
+        next_step="node list",
+        columns=() if session.as_json else _columns_of(session, found),
+    )
 
 
 @command("node show", "8jJ4…3Tk")
@@ -201,6 +207,7 @@ def simulate(
     memory: Annotated[str, Option(metavar="SIZE", help="The memory that it reports.")] = "32GiB",
     hdd: Annotated[str, Option(metavar="SIZE", help="The hard disk space that it reports.")] = "4TiB",
     ssd: Annotated[str, Option(metavar="SIZE", help="The solid-state disk space that it reports.")] = "1TiB",
+    gateway_domain: Annotated[str, Option(metavar="DOMAIN", help="Be a gateway with this domain.")] = "",
     fail: Annotated[list[Kind] | None, Option(metavar="KIND", help=FAIL)] = None,
     every: Every = 1,
     once: Annotated[bool, Option("--once", help="Poll once, and exit.")] = False,
@@ -230,7 +237,7 @@ def simulate(
     manager = manager_for_node(session, pair, str(farm_id))
     manager.directory.add_node(node_id=pair.node_id, farm_id=farm_id)
     manager.nodes_update_total_capacity(node_id=pair.node_id, resource=amount)
-    offer_everything(manager, pair.node_id, images=["docker", "flist"], public_ip6=True)
+    offer_everything(manager, pair.node_id, gateway_domain, images=["docker", "flist"], public_ip6=True)
     following = session.command_line("up")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
     change = simulated_change(deploy)
@@ -263,14 +270,20 @@ def _show(session: Session, node: Record) -> None:
     text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading
     offer = {"kinds": found.kinds, "images": found.images, "public_ip6": found.public_ip6, "waits": not found.approved}
     root_size = 0 if found.root_size == NOT_SET else found.root_size
-    offer |= {name: getattr(found, name) for name in ("features", "architecture", "registries")} | {
-        "root_size": root_size
+    offer |= {
+        name: getattr(found, name) for name in ("features", "architecture", "registries", "gateway", "name_price")
     }
+    offer["root_size"] = root_size
     session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
     if found.kinds:
         session.note(f"It runs {_offer(found)}{found.architecture and f', on {found.architecture}'}.")
     if found.features:
         session.note(f"Its features are {', '.join(found.features)}.")
+    if found.gateway:
+        price = _name_price(session, found)
+        session.note(
+            f"It is a gateway: names below {found.gateway} and own domains {f'cost {price}' if price else 'are free'}."
+        )
     if root_size:
         session.note(f"The root of each container takes {root_size} GiB of its disk.")
     if found.registries:
@@ -285,6 +298,14 @@ def _show(session: Session, node: Record) -> None:
 
 def _name(node: Record) -> str:
     return str(node.name or node.node_id)
+
+
+def _name_price(session: Session, node: Record) -> str:
+    """Return what a gateway asks for a name; empty for nothing, as in a farm without prices."""
+    if not node.name_price or session.manager.directory.get_node(node.node_id).free_to_use:
+        return ""
+    currency = session.manager.farms_terms(farm_id=node.farm_id).currency
+    return f"{node.name_price} {currency} each for 30 days" if currency else ""
 
 
 def _offer(node: Record) -> str:
@@ -318,8 +339,8 @@ COLUMNS = (
 """The columns of a list of nodes with their capacity."""
 
 
-def _columns_of(nodes: Sequence[Record]) -> Sequence[Column]:
-    """Return the columns of a list of nodes. Two more can say which orders they take, and their features."""
+def _columns_of(session: Session, nodes: Sequence[Record]) -> Sequence[Column]:
+    """Return the columns of a list of nodes. More can say which orders they take, their features, and their names."""
 
     def taken(node: Record) -> str:
         if not node.approved:
@@ -330,4 +351,9 @@ def _columns_of(nodes: Sequence[Record]) -> Sequence[Column]:
     takes = Column("takes", lambda node: orders[node.node_id], folds=True)
     *room, seen = COLUMNS
     features = [Column("features", lambda node: ", ".join(node.features))] * any(node.features for node in nodes)
-    return (*room, *features, seen, *[takes] * bool(set(orders.values()) - {"everything"}))
+    prices = {node.node_id: _name_price(session, node) or "free" for node in nodes if node.gateway}
+    names = [
+        Column("gateway", lambda node: node.gateway),
+        Column("names", lambda node: prices.get(node.node_id, ""), folds=True),
+    ]
+    return (*room, *features, *names * bool(prices), seen, *[takes] * bool(set(orders.values()) - {"everything"}))

@@ -18,7 +18,14 @@ from ._session import Session
 
 
 def read_order(
-    session: Session, file: str, key: signing.Key | None, node: str, logins: Sequence[str], *, access: str | None
+    session: Session,
+    file: str,
+    key: signing.Key | None,
+    node: str,
+    logins: Sequence[str],
+    *,
+    access: str | None,
+    gateway: str = "",
 ) -> drafts.Order:
     """Read an order, which ``key`` will sign. ``access`` is the file of that option; None keeps this computer out."""
     text, is_stdin = read_text(file), file == STANDARD
@@ -26,6 +33,7 @@ def read_order(
         raise InputError(f"{Path(access).parent} is no folder that you can write to", path="--access")
     wish = drafts.Wish(
         nodes=[node] if node else [],
+        gateway=gateway,
         network="network" if is_stdin else Path(file).stem,
         with_access=access is not None,
     )
@@ -37,8 +45,9 @@ def read_order(
         raise InputError("is for workloads without a node_id, and the file has none", path="--node")
     if access and not order.gets_network:
         raise InputError("is for a network that is made now, and the file needs none or has its own", path="--access")
-    if logins and order.is_signed:
-        raise InputError("cannot be added to a file with json, the text that is signed", path="--registry-login")
+    if (logins or gateway) and order.is_signed:
+        option = "--gateway" if gateway else "--registry-login"
+        raise InputError("cannot be added to a file with json, the text that is signed", path=option)
     if order.gets_network and access == "" and (problem := place_problem(session)):
         message = f"the key of your computer in the network cannot be kept: {problem}"
         raise InputError(f"{message}; name a file with --access, or give --no-access")

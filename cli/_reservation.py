@@ -14,7 +14,7 @@ from typer import Argument, Option
 from ..errors import InputError, WorkloadManagerError, printable
 from . import _reservation_history, _reservation_new  # noqa: F401 - they declare commands
 from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
-from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command, naming_option
+from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
 from ._confirming import Amount, Expected, Extension, check_order, next_signature
 from ._ended_access import marked, remove_ended_access
 from ._entries import as_it_is, counted_signatures, sign_reservation, signer_of, silences, when
@@ -38,6 +38,7 @@ from ._registries import RegistryLogins
 from ._reservation_running import State, answer_request, say_warnings, wait_until_running, what_happened, who_did
 from ._revision_signing import Revision, sign_revision
 from ._session import Session
+from ._sites import Gateway, naming_places, say_site_status, say_sites
 from ._text import COLUMNS, NOT_SET, Column, Look, Record, is_in, minute, table
 
 Purpose = StrEnum(
@@ -47,7 +48,7 @@ Purpose = StrEnum(
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
 PURPOSES = "customer, provision, farmer, delete, extend, extend-paid, change, change-paid or decline."
 OF_STATE = "Only those in create, sign, pay, deploy, delete, invalid or deleted; can be repeated."
-NODE = "The node for the workloads that name none; by default, the one with the most room."
+NODE = "The node for the workloads that name none; by default a gateway, or the one with the most room."
 WORKLOADS = (
     Column("workload", lambda each: each.workload_id),
     Column("name", lambda each: each.name),
@@ -78,6 +79,7 @@ def register(
     wait: Annotated[bool, Option("--wait", help="Come back when everything runs, or something failed.")] = False,
     timeout: Timeout = 0,
     node: Annotated[str, Option(metavar="NODE", help=NODE)] = "",
+    gateway: Gateway = "",
     access: Access = "",
     no_access: NoAccess = False,
     registry_login: RegistryLogins = None,
@@ -94,19 +96,14 @@ def register(
         raise InputError("is for --wait; give both", path="--timeout")
     check_access_file(access, no_access=no_access)
     key, manager = session.key(sign_with) if sign_with else None, session.manager
-    order = read_order(session, file, key, node, registry_login or (), access=None if no_access else access)
-    with naming_option("nodes", "--node"):
+    logins = registry_login or ()
+    order = read_order(session, file, key, node, logins, access=None if no_access else access, gateway=gateway)
+    with naming_places():
         registered, earlier = order.register(once=once, dry_run=dry_run)
     is_new, reply = earlier != registered.id, None
     remarks = [*order.remarks] if is_new else []
     if dry_run and is_new:
-        session.result(_with_remarks(registered, remarks), lambda: preview(session, registered, order.prices))
-        say_options(session, registered, remarks)
-        with suppress(InputError):  # earlier servers do not tell them yet
-            foreseen = manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
-            say_costs(session, [] if order.prices else payments_in(foreseen))
-            say_warnings(session, foreseen)
-        session.note("Nothing is stored.")
+        _show_dry_run(session, order, registered, remarks)
     else:
         if is_new and order.access:
             remove_ended_access(session)
@@ -127,12 +124,24 @@ def register(
         wait_until_running(session, registered.id, timeout)
 
 
+def _show_dry_run(session: Session, order: drafts.Order, tried: Record, remarks: list[str]) -> None:
+    session.result(_with_remarks(tried, remarks), lambda: preview(session, tried, order.prices))
+    say_options(session, tried, remarks)
+    with suppress(InputError):  # earlier servers do not tell them yet
+        foreseen = session.manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
+        say_sites(session, foreseen)
+        say_costs(session, [] if order.prices else payments_in(foreseen))
+        say_warnings(session, foreseen)
+    session.note("Nothing is stored.")
+
+
 def _show_and_sign(
     session: Session, registered: Record, remarks: list[str], key: signing.Key | None
 ) -> tuple[Record, Record]:
     """Show a new reservation, and then sign it if there is a key. Return it, and the reply with its status."""
     reply = _read_again(session, registered.id)
     say_options(session, registered, remarks)
+    say_sites(session, reply)
     say_warnings(session, reply)
     say_costs(session, [each for each in payments_in(reply) if is_for_order(each)])
     if key is not None and not registered.customer_signature:
@@ -165,6 +174,7 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
     say_containers(session, reply.reservation.data_reservation.containers, present_text(session, reply))
     has = {"name": any(each.name for each in reply.status.workloads), "revision": 1 < reply.status.revision < NOT_SET}
     session.show(table([each for each in WORKLOADS if has.get(each.title, True)], reply.status.workloads))
+    say_site_status(session, reply)
     session.note(_state_of(reply.reservation, reply))
     say_end(session, reply)
     say_warnings(session, reply)
@@ -289,6 +299,7 @@ def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, sig
     is_of_order = purpose in (Purpose.customer, Purpose.provision, Purpose.farmer)
     if is_of_order:
         say_options(session, wanted)
+        say_sites(session, before, with_records=purpose is Purpose.customer)
     say_warnings(session, before)
     if before and is_of_order:
         check_order(session, before, signer, expected, as_farmer=purpose is Purpose.farmer)

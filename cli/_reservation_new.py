@@ -17,24 +17,27 @@ from typer import Argument, Option
 from ..amounts import duration_in, millicores_in, size_in
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ._access import Access, NoAccess, check_access_file, place_problem, write_access_file
-from ._command import command, naming_option
+from ._command import command
 from ._entries import silences
 from ._files import STANDARD, open_output, read_text, refuse_existing
 from ._lazy import drafts, rules
 from ._registries import asks_registries
 from ._session import Session
+from ._sites import Gateway, naming_places
 from ._text import Record
 
 DURATION = "30 days"
 LARGEST_DISK = 1024 * 1024  # in GiB; more is refused by the registration
 MIN_MILLICORES = 10  # less is refused by the registration
 SSH_KEYS = ("id_ed25519.pub", "id_ecdsa.pub", "id_rsa.pub")
+IN_A_NETWORK = "is for containers, databases and kubernetes machines, which are in a network"
 
 Several: TypeAlias = list[str] | None
 CONTAINER = "Run a container of this image, as nginx:1.27, or of a flist; can be repeated."
 VARIABLE = "An environment variable of the containers; can be repeated."
 VOLUME = "A disk, mounted in the containers at PATH; can be repeated."
 HIDDEN = "A variable that only the node can read. Its value is read from your own variable NAME, or the terminal."
+PUBLISH = "Serve the first container over HTTPS. A name with a dot is a whole host name; can be repeated."
 NODE = "A node to use; with several, they take turns. By default, nodes that have room."
 
 
@@ -42,6 +45,7 @@ NODE = "A node to use; with several, they take turns. By default, nodes that hav
     "reservation new",
     "shop.yaml",
     "shop.yaml --container redis:7 --volume 10GiB:/data",
+    "choir.yaml --container nginx:stable --publish choir",
     "cluster.yaml --kubernetes 3 --ssh-key ~/.ssh/id_ed25519.pub --yes",
 )
 def new(
@@ -55,6 +59,8 @@ def new(
     env: Annotated[Several, Option(metavar="NAME=VALUE", help=VARIABLE)] = None,
     secret: Annotated[Several, Option(metavar="NAME", help=HIDDEN)] = None,
     volume: Annotated[Several, Option(metavar="SIZE[:PATH]", help=VOLUME)] = None,
+    publish: Annotated[Several, Option(metavar="NAME[:PORT]", help=PUBLISH)] = None,
+    gateway: Gateway = "",
     zdb: Annotated[Several, Option(metavar="SIZE", help="A 0-db namespace; can be repeated.")] = None,
     kubernetes: Annotated[int, Option(metavar="N", min=0, help="A Kubernetes cluster of N machines.")] = 0,
     ssh_key: Annotated[str, Option(metavar="FILE", help="The public key that can log in to these machines.")] = "",
@@ -75,13 +81,15 @@ def new(
     disks = [_volume(text) for text in volume or ()]
     images = [drafts.image_address(text, path="--container") for text in container or ()]
     one = _container(cpu, memory, env or [], secret or [], [(size, place) for size, place in disks if place])
+    one.publish = [drafts.publication_of(text, path="--publish") for text in publish or ()]
     wish = drafts.Wish(
-        containers=[replace(one, image=image) for image in images],
+        containers=[replace(one, image=image, publish=() if at else one.publish) for at, image in enumerate(images)],
         disks=[size for size, place in disks if not place],
         zdbs=[_disk(text, "--zdb") for text in zdb or ()],
         machines=kubernetes,
         nodes=node or [],
         country=country,
+        gateway=gateway,
         network="network" if file == STANDARD else Path(file).stem,
         with_access=not no_access,
     )
@@ -116,8 +124,10 @@ def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) 
     """
     problem = place_problem(session) if wish.has_network and wish.with_access and not access else ""
     wish.with_access = wish.with_access and not problem
-    with naming_option("nodes", "--node"):
-        draft = drafts.draft_of(session.manager, customer_tid, wish)
+    if wish.gateway and not wish.has_network:
+        raise InputError(IN_A_NETWORK, path="--gateway")
+    with naming_places():
+        draft = drafts.draft_of(session.manager, customer_tid, wish, asks_registries=asks_registries())
     if problem:
         draft.remarks.append(f"Your own computer is not in the network, as its key cannot be kept: {problem}")
     containers = draft.data.get("containers", [])
@@ -132,6 +142,13 @@ def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) 
         part["node_id"] = names.get(part["node_id"], part["node_id"])
         if "type" in part or "disk_type" in part:
             part["size"] = f"{part['size']} GiB"
+        if "publish" in part:
+            draft.remarks.extend(
+                f"Once it runs, it answers everybody at https://{each.name}" for each in part["publish"]
+            )
+            part["publish"] = [
+                each.as_dict() | {"gateway": names.get(each.gateway, each.gateway)} for each in part["publish"]
+            ]
         if "capacity" in part:
             memory = part["capacity"]["memory"]
             part["capacity"]["memory"] = f"{memory} MiB" if memory % 1024 else f"{memory // 1024} GiB"
@@ -164,8 +181,7 @@ def _write(session: Session, files: Files, user: Record, duration: str, draft: d
     """Write the file, and the one for wg-quick if there is one; both or none."""
     file, form, access = files
     if access and "networks" not in draft.data:
-        message = "is for containers, databases and kubernetes machines, which are in a network"
-        raise InputError(message, path="--access")
+        raise InputError(IN_A_NETWORK, path="--access")
     if access and not draft.access:
         message = "your computer cannot connect to the network: none of its nodes has a public address"
         raise Unavailable(message, path="--access")
@@ -193,7 +209,7 @@ def _write(session: Session, files: Files, user: Record, duration: str, draft: d
 
 def _complete(session: Session, wish: drafts.Wish, one: drafts.Container, ssh_key: str, questions: Questions) -> None:
     """Ask for what the options leave out of the workloads. ``one`` is a container without its image."""
-    for_containers = one.environment or one.secret_environment or one.mounts
+    for_containers = one.environment or one.secret_environment or one.mounts or one.publish
     if not wish.containers and (for_containers or not wish.parts()):
         wish.containers = [one]
         default = drafts.default_image(session.manager, wish)

@@ -23,6 +23,7 @@ from ._lazy import drafts, rules, signing
 from ._money import cost_of, say_end, say_how_to_pay, summary_of, told
 from ._revision_signing import Revision, decline_revision, waiting_revision
 from ._session import Session
+from ._sites import record_lines
 from ._text import NOT_SET, Look, Record, is_in, paint, time_text
 
 State = StrEnum("State", ["create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
@@ -31,6 +32,7 @@ Goal = StrEnum("Goal", ["running", "create", "sign", "pay", "deploy", "delete", 
 """What a watch can wait for: that everything runs, or a state."""
 RUNNING = Goal("running")
 QUICKLY = 0.2  # seconds between two looks, while somebody waits for the result of a command
+NAME_TIMEOUT = 120  # seconds for which a gateway can try a name again, before a wait without a timeout ends
 WENT_BACK = "went back to its earlier version"
 
 UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
@@ -235,9 +237,13 @@ def await_running(session: Session, reservation_id: int, timeout: float) -> Reco
 
 
 def _progress_of(reply: Record) -> list[str]:
-    """Return what nodes do for each pending workload, as ``7/db: pulls its image``."""
-    pending = (each for each in getattr(getattr(reply, "status", None), "workloads", ()) if each.status == "pending")
-    return list(dict.fromkeys(f"{label_of(each)}: {each.message}" for each in pending if each.message))
+    """Return what nodes do for each pending workload, as ``7/db: pulls its image``, and why names are not served."""
+    if not hasattr(reply, "status"):
+        return []
+    pending = (each for each in reply.status.workloads if each.status == "pending" and each.message)
+    lines = [f"{label_of(each)}: {each.message}" for each in pending]
+    lines += [f"The gateway tries again: {each.message}" for each in reply.status.sites if each.status == "error"]
+    return list(dict.fromkeys(lines))
 
 
 def say_that_it_runs(session: Session, reply: Record) -> None:
@@ -255,7 +261,7 @@ def _follow(
     """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
     deadline = monotonic() + timeout if timeout else float("inf")
     look = f"reservation get {reservation_id}"
-    status = {"status": True}
+    status, last_try = {"status": True}, monotonic() + NAME_TIMEOUT
     while True:
         try:
             reply = as_it_is(session.manager.reservation_get, reservation_id=reservation_id, history=history, **status)
@@ -269,11 +275,17 @@ def _follow(
         reports = reply.status.workloads if status else reservation.results  # a result stays while it is tried again
         failed = [each for each in reports if str(each.status if status else each.state) == "error"]
         failed += [each for each in reports if status and RUNNING in wanted and each.reverted]
+        unserved = [each for each in reply.status.sites if each.status == "error"] if RUNNING in wanted else []
+        failed = [each for each in failed if not _is_network_at(each, unserved, reservation.data_reservation)]
         if failed and state == State.deploy and wanted & {RUNNING, State.deploy}:
             raise _failure(reservation_id, failed, in_one_line=session.as_json)
-        runs = status and state == State.deploy and all(each.status == "ok" for each in reply.status.workloads)
-        if (runs and RUNNING in wanted) or state in wanted:
+        runs = status and all(each.status == "ok" for each in (*reply.status.workloads, *reply.status.sites))
+        if (runs and state == State.deploy and RUNNING in wanted) or state in wanted:
             return
+        if not unserved or any(each.status == "pending" for each in reports):
+            last_try = monotonic() + NAME_TIMEOUT
+        if unserved and state == State.deploy and monotonic() >= (deadline if timeout else last_try):
+            raise _unserved(session, reservation_id, unserved)
         if reservation.next_action not in (rules.LIVE if wanted == {RUNNING} else rules.OPEN):
             ways = " or ".join(sorted(wanted))
             raise Conflict(f"reservation {reservation_id} ended as {state} and cannot reach {ways}", next_step=look)
@@ -282,6 +294,26 @@ def _follow(
             message = f"reservation {reservation_id} {is_in(state)} after {timeout:g} s{waits}"
             raise Unavailable(f"{message}; try again with a longer --timeout", next_step=look)
         sleep(min(every, left))
+
+
+def _is_network_at(workload: Record, sites: Sequence[Record], data: Record) -> bool:
+    """Tell whether a workload of a status is the network at the gateway of one of some names."""
+    is_there = any(each.node_id == workload.node_id for each in sites)
+    return is_there and rules.parse_gwid(workload.workload_id).workload_id in {
+        each.workload_id for each in data.networks
+    }
+
+
+def _unserved(session: Session, reservation_id: int, sites: Sequence[Record]) -> Conflict:
+    """Return the error for names that their gateway could not serve so far."""
+    names, reasons = ", ".join(each.name for each in sites), "; ".join(dict.fromkeys(each.message for each in sites))
+    error = Conflict(
+        f"reservation {reservation_id} is not served at {names} yet, and its gateway goes on trying: {reasons}",
+        next_step=f"reservation watch {reservation_id} --until running",
+    )
+    for line in record_lines(session, sites):
+        error.add_note(line)
+    return error
 
 
 def _failure(reservation_id: int, failed: Sequence[Record], *, in_one_line: bool) -> Conflict:

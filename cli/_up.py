@@ -20,24 +20,28 @@ from ._customer import OwnKey, customer_of
 from ._ended_access import marked, remove_ended_access
 from ._entries import silences
 from ._lazy import drafts, rules
-from ._money import payments_in, say_costs
+from ._money import payments_in, say_costs, told
 from ._order import sources_for
 from ._preview import workload_lines
 from ._registries import RegistryLogins
 from ._reservation_running import QUICKLY, say_warnings
 from ._session import Session
+from ._sites import Gateway, naming_places, say_sites
 from ._text import Look, Record, paint
-from ._up_files import FileName, Name, by_name, check_file, open_file
+from ._up_files import FileName, Name, by_name, check_file, note_text, open_file
 
 DELETION_TIMEOUT = 120  # seconds to wait for the room of a reservation that is being deleted
 
 Several = list[str] | None
 PULL = "Look up the tags of all images again, and start their containers anew."
+PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
+UNPUBLISH = "Remove a name; can be repeated."
 
 
 @command(
     "up",
     "",
+    "--publish web=choir",
     "compose.yaml --for 90d --memory db=2GiB --volume-size data=20GiB",
     "--image web=ghcr.io/alice/shop:2 --yes",
     "order.yaml --dry-run",
@@ -53,7 +57,10 @@ def up(
     name: Name = "",
     duration: Annotated[str, Option("--for", metavar="TIME", help="How long a new one runs; by default 30d.")] = "",
     farm: Annotated[str, Option(metavar="ID|NAME", help="The farm of a new reservation.")] = "",
-    node: Annotated[str, Option(metavar="NODE", help="Its node; by default, the one with the most room.")] = "",
+    node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with room.")] = "",
+    publish: Annotated[Several, Option(metavar="SERVICE[:PORT][=NAME]", help=PUBLISH)] = None,
+    unpublish: Annotated[Several, Option(metavar="NAME", help=UNPUBLISH)] = None,
+    gateway: Gateway = "",
     image: Annotated[Several, Option(metavar="SERVICE=IMAGE", help="The image of a service; can be repeated.")] = None,
     cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; at first 0.25.")] = None,
     memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; at first 1GiB.")] = None,
@@ -71,25 +78,29 @@ def up(
     """
     sizes = {"cpus": by_name("--cpu", cpu, "web=0.5"), "memory": by_name("--memory", memory, "web=512MiB")}
     sizes["volume_sizes"] = by_name("--volume-size", volume_size, "data=10GiB")
-    opened, choices = open_file(file), drafts.Choices(images=by_name("--image", image, "web=nginx:1.27"), **sizes)
+    choices = drafts.Choices(images=by_name("--image", image, "web=nginx:1.27"), publish=publish or (), **sizes)
+    opened = open_file(file)
     if check:
         check_file(session, opened, choices)
         return
     check_access_file(access, no_access=no_access)
-    project, given = opened.project(choices, may_keep=True), {"for": duration, "farm": farm, "node": node}
+    project = opened.project(choices, may_keep=True)
+    given = {"for": duration, "farm": farm, "node": node, "gateway": gateway}
     wishes = {**(project.wishes if project else {}), **{option: text for option, text in given.items() if text}}
     seconds, wish = _seconds(wishes.get("for", "")), _wish(session, wishes, no_access=no_access)
     app = opened.app(session, project, sources_for(opened.folder, registry_login or (), wish), name)
     run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, timeout)
-    run.remark(map(str, project.notes if project else ()))
     found, connect = app.find(run.customer.tid), None if no_access else partial(_keep_access, run, access)
-    if found is not None and found.next_action in rules.LIVE:
-        _check_wishes(run, found, wish, is_for=bool(duration))
-        _change(run, partial(app.revise, run.customer, found.id, delete_data=delete_data or ()), connect, pull=pull)
-    elif delete_data:
-        raise InputError(f"you have no reservation {app.name}, so it has no data", path="--delete-data")
-    else:
-        with naming_option("nodes", "--node"):
+    run.remark(map(note_text, app.notes))
+    with naming_places(), naming_option("unpublish", "--unpublish"):
+        if found is not None and found.next_action in rules.LIVE:
+            _check_wishes(run, found, wish, is_for=bool(duration))
+            revise = partial(app.revise, run.customer, found.id, delete_data=delete_data or ())
+            _change(run, revise, connect, unpublish=unpublish or (), pull=pull)
+        elif delete_data or unpublish:
+            what, option = ("data", "--delete-data") if delete_data else ("names", "--unpublish")
+            raise InputError(f"you have no reservation {app.name}, so it has no {what}", path=option)
+        else:
             _order(run, app.name, _first(run, app, seconds, found), connect)
 
 
@@ -105,16 +116,23 @@ def _wish(session: Session, wishes: Mapping[str, str], *, no_access: bool) -> dr
     nodes = [wishes["node"]] if "node" in wishes else []
     if farm_id and nodes and _farm_of(session, drafts.node_of(session.manager, nodes[0])) != farm_id:
         raise InputError(f"{printable(nodes[0])} is not in the farm {printable(wishes['farm'])}", path="--node")
-    return drafts.Wish(nodes=nodes, farm_id=farm_id, with_access=not no_access)
+    return drafts.Wish(nodes=nodes, farm_id=farm_id, gateway=wishes.get("gateway", ""), with_access=not no_access)
 
 
 def _farm_of(session: Session, node_id: str) -> int:
     return int(session.manager.directory.get_node(node_id).farm_id)
 
 
+def _hosts_in(data: Record) -> list[str]:
+    """Return the nodes of a reservation, without a gateway that has only its network."""
+    placements, networks = rules.placements_of(data), {each.workload_id for each in data.networks}
+    own = [each for each in placements if each.workload_id not in networks]
+    return list(dict.fromkeys(each.node_id for each in own or placements))
+
+
 def _check_wishes(run: Run, reservation: Record, wish: drafts.Wish, *, is_for: bool) -> None:
     """Refuse another node or farm for a reservation that exists, and say that its end stays."""
-    session, nodes = run.session, {each.node_id for each in rules.placements_of(reservation.data_reservation)}
+    session, nodes = run.session, _hosts_in(reservation.data_reservation)
     is_elsewhere = wish.nodes and drafts.node_of(session.manager, wish.nodes[0]) not in nodes
     if is_elsewhere or (wish.farm_id and wish.farm_id not in {_farm_of(session, each) for each in nodes}):
         message = f"reservation {reservation.id} stays on its node; another node needs another reservation, with --name"
@@ -142,11 +160,12 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Recor
     session, reservation = run.session, order.foreseen.reservation
     data, reply = reservation.data_reservation, order.foreseen if order.foreseen.status else None
     node_ids = list(dict.fromkeys(each.node_id for each in rules.placements_of(data)))
-    nodes = ", ".join(session.manager.directory.names_of(node_ids).get(each, each) for each in node_ids)
-    run.document |= {"order": data, "prices": reply.status.prices if reply else []}
+    nodes = ", ".join(session.manager.directory.names_of(node_ids).get(each, each) for each in _hosts_in(data))
+    run.document |= {"order": data, "prices": reply.status.prices if reply else [], "sites": told(reply, "sites")}
     if not session.as_json:
         heading = f"New reservation {name}, on node {nodes}, until {date(data.expiration_reservation)}:"
         session.show(f"{paint(Look.HEADING, printable(heading))}\n{workload_lines(data, reservation.json)}")
+    say_sites(session, reply)
     run.remark([*order.remarks, *silences(session.manager, node_ids)])
     say_warnings(session, reply)
     say_costs(session, payments_in(reply))
@@ -163,10 +182,13 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Recor
 
 
 def _change(
-    run: Run, revise: Callable[..., drafts.Change], connect: Callable[[Record], None] | None, *, pull: bool
+    run: Run, revise: Callable[..., drafts.Change], connect: Callable[[Record], None] | None, **once: object
 ) -> None:
-    """Show what differs, and sign it if the customer agrees. A volume that is still mounted goes in a second step."""
-    change = revise(pull=pull)
+    """Show what differs, and sign it if the customer agrees. A volume that is still mounted goes in a second step.
+
+    ``once`` are the arguments of ``revise`` for the first step alone.
+    """
+    change = revise(**once)
     run.show(change)
     if run.ends_here(change.present.id):
         return

@@ -10,7 +10,7 @@ from typing import Annotated, NamedTuple
 
 from typer import Argument, Option
 
-from ..errors import InputError, NotFound, printable
+from ..errors import InputError, NotFound, Problem, printable
 from ..words import count
 from ._files import STANDARD, read_text
 from ._lazy import drafts
@@ -36,9 +36,8 @@ class File(NamedTuple):
         """Return what a Compose file says; None for an order file."""
         if not drafts.is_compose(self.text, self.source):
             if choices and any(vars(choices).values()):
-                raise InputError(
-                    f"--image, --cpu, --memory and --volume-size are for Compose files: edit {self.source}"
-                )
+                options = "--publish is" if choices.publish else "--image, --cpu, --memory and --volume-size are"
+                raise InputError(f"{options} for Compose files: edit {self.source}")
             return None
         folder = drafts.folder_at(self.path.parent) if self.path else None
         return drafts.read_compose(
@@ -87,6 +86,11 @@ def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[s
     return values
 
 
+def note_text(note: Problem) -> str:
+    """Return a note on a Compose file, with the command that gets round it."""
+    return f"{note}; for visitors, use {note.next_step}" if note.next_step else str(note)
+
+
 def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
     """Show what a file would order, or refuse it. This asks no server."""
     if project := file.project(choices, may_keep=False):
@@ -105,9 +109,11 @@ def _say_project(session: Session, file: File, project: drafts.Project) -> None:
         Column("memory", lambda each: f"{each.memory} MiB", right=True),
         Column("volumes", lambda each: ", ".join(f"{name}:{place}" for place, name in each.volumes.items())),
     )
-    session.result(project.as_dict(), table(columns, list(project.services.values())))
+    names = Column("publishes", lambda each: ", ".join(name.name or "its default name" for name in each.publish))
+    services = list(project.services.values())
+    session.result(project.as_dict(), table([*columns, *[names] * any(each.publish for each in services)], services))
     for note in project.notes:
-        session.note(str(note), Look.WARNING)
+        session.note(note_text(note), Look.WARNING)
     if project.shell_variables:
         session.note(f"It reads these variables of your shell: {', '.join(project.shell_variables)}.")
     parts = f"{count(len(project.services), 'service')} and {count(len(project.volumes), 'volume')}"

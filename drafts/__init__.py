@@ -14,10 +14,12 @@ from ._nodes import default_image, farms_with_room, is_silent
 from ._options import files_in
 from ._order import Order, Sources
 from ._present import Customer, Present, data_in, read_present
+from ._publication import Publication, publication_of
+from ._publishing import DnsRecord, dns_records
 from ._revision import Change
 from ._rollback import rollback
 from ._syntax import format_of, write_order_text
-from ._wish import Container, Wish, image_address, ssh_keys_of, variables_of
+from ._wish import NO_GATEWAY, Container, Wish, image_address, ssh_keys_of, variables_of
 from .compose import (
     Choices,
     Folder,
@@ -45,5 +47,7 @@ __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_com
 # From a file to what runs, on the first day and on later ones:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "data_in"]
+# Publishing:
+__all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of"]
 # Names:
 __all__ += ["farm_of", "gwid_of", "node_of", "user_of"]

@@ -3,7 +3,7 @@
 Nothing is remembered between two runs. The file, the customer's key and the server's texts are enough.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from types import SimpleNamespace
@@ -15,6 +15,7 @@ from ..signing import sign
 from ..words import DAY, date
 from ._file import OrderFile, own_registry
 from ._filling import DATA, PAYING, complete
+from ._images import image_ports
 from ._keeping import Entry, Keeper, Need, variables_set
 from ._matching import FIXED_KINDS, Matching
 from ._nodes import Manager, can_change
@@ -23,6 +24,8 @@ from ._order import Finished, Sources, finish, refuse_old_server
 from ._placing import place
 from ._present import Customer, Fields, Present, Version, read_present
 from ._project_file import ProjectFile
+from ._publishing import Defaults
+from ._republishing import republish, sites_after
 from ._revision import Change, ids_to_delete, json_of, propose
 from ._sealing import Secrets
 from .compose import Project, reservation_name
@@ -87,7 +90,8 @@ class App:
         self.name = self._file.name or name or reservation_name(network) or reservation_name(folder)
         self._is_guessed = not (self._file.name or name)
         self._network = network or (folder if self._is_guessed else self.name)
-        self._knows_names = True
+        self._knows_names, self._published = True, set[str]()
+        self._defaults = Defaults(self.name, image_ports(manager, sources.logins, asks=sources.asks_registries))
         if not self.name:
             raise InputError("is needed, as the file has no name, and its folder gives none", path="--name")
 
@@ -95,6 +99,11 @@ class App:
     def has_mistakes(self) -> bool:
         """Whether the file cannot be ordered anew, whatever the nodes have."""
         return bool(self._file.problems or self._secrets.refusals())
+
+    @property
+    def notes(self) -> list[Problem]:
+        """What works otherwise than in Docker. After `find`, the ports of services that have names get no note."""
+        return self._file.project.notes_without_ports(self._published) if isinstance(self._file, ProjectFile) else []
 
     def find(self, tid: int) -> Any:  # noqa: ANN401 - an object of a generated type
         """Return the customer's reservation of this name; one that is being deleted only if there is no other; or None.
@@ -109,6 +118,8 @@ class App:
         if not live:
             return found[-1][0] if found else None
         reservation, status = live[0]
+        sites = {each.workload_id for each in status.sites}
+        self._published = {each.name for each in status.workloads if each.workload_id in sites}
         names = {each.name.lower() for each in status.workloads if each.name and each.address}
         count = len(self._whole["containers"])
         own = {name.lower() for at in range(count) for name in self._file.names_of("containers", at)}
@@ -180,9 +191,9 @@ class App:
         wish = replace(self._sources.wish, network=self.name, seed=customer.seed)
         about = self._manager, customer.tid, written, self._whole, self._secrets.options
         try:
-            draft = place(*about, replace(wish, features=frozenset({"change"})))
+            draft = place(*about, replace(wish, features=frozenset({"change"})), self._defaults)
         except Unavailable:
-            draft = place(*about, wish)
+            draft = place(*about, wish, self._defaults)
         return draft.data, draft.remarks
 
     def _foresee(self, tid: int, data: Fields) -> Any:  # noqa: ANN401 - as above
@@ -200,11 +211,17 @@ class App:
         )
 
     def revise(
-        self, customer: Customer, reservation_id: int, *, delete_data: Iterable[str] = (), pull: bool = False
+        self,
+        customer: Customer,
+        reservation_id: int,
+        *,
+        delete_data: Iterable[str] = (),
+        unpublish: Sequence[str] = (),
+        pull: bool = False,
     ) -> Change:
         """Make the revision after which a reservation is as the file says. What the file does not say stays.
 
-        ``delete_data`` names the volumes that go; ``pull`` looks up the tags of all images again.
+        ``delete_data`` and ``unpublish`` have the volumes and the names that go; ``pull`` looks up all tags again.
         """
         manager, file = self._manager, self._file
         if not self._knows_names:
@@ -220,11 +237,11 @@ class App:
             InputError.raise_if_any(file.problems)
             matching = Matching(manager, file, self._whole, present)
             InputError.raise_if_any([*matching.problems, *self._lacking_images(matching)])
+            containers = matching.data["containers"]
+            republish(manager, present, containers, self._sources.wish.gateway, self._defaults, unpublish)
             needs = self._logins(matching)
             known = {each.fields["flist"] for each in present.counting.of("containers").values()}
-            asks = self._sources.asks_registries and any(
-                each["flist"] not in known for each in matching.data["containers"]
-            )
+            asks = self._sources.asks_registries and any(each["flist"] not in known for each in containers)
             sources = replace(self._sources, asks_registries=asks)
             made = finish(manager, file, self._secrets, matching.data, sources, self._now, taken=present.addresses)
             InputError.raise_if_any(made.problems)
@@ -235,7 +252,7 @@ class App:
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
             change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
         remarks = [*(made.remarks if change.text else ()), *self._remarks(present, kept), *change.remarks]
-        return replace(change, remarks=remarks)
+        return replace(change, remarks=remarks, sites=sites_after(manager, change))
 
     def _lacking_images(self, matching: Matching) -> Iterator[Problem]:
         for at, container in enumerate(matching.data["containers"]):

@@ -1,14 +1,18 @@
 """Makes a reservation from what a customer wants: creates its network and workloads on the nodes that are chosen."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import chain, count
 from secrets import token_hex, token_urlsafe
 from typing import Any, NamedTuple, TypeAlias
 
+from ..errors import InputError
 from ..models.documents import NodeEntry
 from ..rules import OPEN
+from ._gateways import Gateways
+from ._images import Logins, image_ports
 from ._network import Network, make_network, sealed
 from ._nodes import Manager, choose_nodes, remarks_on_places
+from ._publishing import Defaults, Fields, publish
 from ._wish import Container, Wish
 
 _Places: TypeAlias = Iterator[tuple[NodeEntry, Sequence[str]]]
@@ -18,26 +22,60 @@ _Places: TypeAlias = Iterator[tuple[NodeEntry, Sequence[str]]]
 class Draft(NamedTuple):
     """A reservation before it is registered."""
 
-    data: dict[str, Any]  # its workloads, as fields of ``data_reservation``
+    data: dict[str, Any]  # its workloads, for `complete`; a container has its names under ``publish``
     access: str  # the WireGuard configuration of the customer's computer; empty if it is not in the network
     remarks: list[str]  # what the customer has to know
 
 
-def draft_of(manager: Manager, customer_tid: int, wish: Wish) -> Draft:
-    """Make a reservation. It is refused if no node has room for a part of it."""
+def draft_of(manager: Manager, customer_tid: int, wish: Wish, *, asks_registries: bool = False) -> Draft:
+    """Make a reservation. It is refused if no node has room for a part of it, or no gateway takes a name.
+
+    With ``asks_registries``, a name without a port gets that of its image.
+    """
     places = choose_nodes(manager, wish, wish.parts())
     node_ids = list(dict.fromkeys(each.node.node_id for each in places))
     used = {node_id: manager.directory.get_node(node_id) for node_id in node_ids}
-    nodes = list(used.values())
-    network = network_for(manager, customer_tid, nodes, wish) if wish.has_network else None
+    nodes, network, remarks = list(used.values()), None, list[str]()
+    named: list[Fields] = [
+        {"node_id": place.node.node_id, "flist": each.image, "publish": each.publish}
+        for each, place in zip(wish.containers, places, strict=False)
+    ]
+    if wish.has_network:
+        defaults = Defaults(wish.network, image_ports(manager, Logins(), asks=asks_registries))
+        network, remarks = connect(manager, customer_tid, node_ids, named, wish, defaults)
     password = token_urlsafe(15)
     data = _workloads(wish, ((used[each.node.node_id], each.types) for each in places), network, password)
+    for container, own in zip(data.get("containers", ()), named, strict=True):
+        container |= {"publish": own["publish"]} if "publish" in own else {}
+    if wish.zdbs and any(sealed(node, "") for node in nodes):
+        remarks.append(f"The password of the databases is {password}: keep it, it is shown only once.")
     names = manager.directory.names_of(node_ids)
-    remarks = remarks_on(nodes, network, names, password if wish.zdbs else "", with_access=wish.with_access)
-    return Draft(data, network.access if network else "", [*remarks_on_places(places, names), *remarks])
+    remarks = [*remarks_on_places(places, names), *(remarks if network else _lacking_keys(manager, nodes))]
+    return Draft(data, network.access if network else "", remarks)
 
 
-def network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wish) -> Network:
+def connect(
+    manager: Manager, tid: int, node_ids: Sequence[str], containers: Sequence[Fields], wish: Wish, defaults: Defaults
+) -> tuple[Network, list[str]]:
+    """Make a network over some nodes and the gateways that it needs, and fill in the names of its containers.
+
+    Return it with what the customer has to know.
+    """
+    gateways = Gateways(manager, node_ids, wish.gateway)
+    publish(containers, gateways, defaults)
+    nodes = gateways.nodes()
+    network = _network_for(manager, tid, nodes, wish, gateways.used)
+    InputError.raise_if_any(
+        each.problem(f"the gateway {gateways.name_of(each.gateway)} and its container's node cannot reach each other")
+        for container in containers
+        for each in container.get("publish", ())
+        if each.gateway != container.get("node_id") and {each.gateway, container.get("node_id")} & {*network.apart}
+    )
+    remarks = _remarks_on(manager, nodes, network, with_access=wish.with_access)
+    return network, [*_lacking_keys(manager, nodes), *gateways.remarks(), *remarks]
+
+
+def _network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wish, gateways: list[str]) -> Network:
     """Make a network whose name and range differ from the customer's other networks, on ports that are free."""
     reservations = manager.reservation_list(customer_tid=tid, state=list(OPEN)).reservations
     others = [network for each in reservations for network in each.data_reservation.networks]
@@ -46,9 +84,8 @@ def network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wi
     name = next(each for each in names if each not in taken)
     ranges = [each.iprange for each in others]
     ports = {node.node_id: _ordered_ports(manager, node.node_id) for node in nodes}
-    return make_network(
-        name, nodes, taken=ranges, ports=ports, with_access=wish.with_access, computer=wish.computer, seed=wish.seed
-    )
+    access: Fields = {"with_access": wish.with_access, "computer": wish.computer, "seed": wish.seed}
+    return make_network(name, nodes, taken=ranges, ports=ports, gateways=gateways, **access)
 
 
 def _ordered_ports(manager: Manager, node_id: str) -> set[int]:
@@ -62,26 +99,24 @@ def _ordered_ports(manager: Manager, node_id: str) -> set[int]:
     }
 
 
-def remarks_on(
-    nodes: Sequence[NodeEntry],
-    network: Network | None,
-    names: Mapping[str, str],
-    password: str = "",
-    *,
-    with_access: bool,
-) -> Iterator[str]:
-    """Yield remarks on secrets and connections that the customer has to know."""
-    locked = [names.get(node.node_id, node.node_id) for node in nodes if not sealed(node, "")]
-    if locked:
-        yield f"No key of {', '.join(locked)} is known: tunnels and secrets, which need one, are left out."
-    if password and len(locked) < len(nodes):
-        yield f"The password of the databases is {password}: keep it, it is shown only once."
-    if network and network.apart:
-        apart = ", ".join(names.get(node_id, node_id) for node_id in network.apart)
+def _lacking_keys(manager: Manager, nodes: Sequence[NodeEntry]) -> Iterator[str]:
+    if locked := [node.node_id for node in nodes if not sealed(node, "")]:
+        yield f"No key of {_names(manager, locked)} is known: tunnels and secrets, which need one, are left out."
+
+
+def _names(manager: Manager, node_ids: Sequence[str]) -> str:
+    names = manager.directory.names_of(node_ids)
+    return ", ".join(names.get(each, each) for each in node_ids)
+
+
+def _remarks_on(manager: Manager, nodes: Sequence[NodeEntry], network: Network, *, with_access: bool) -> Iterator[str]:
+    """Yield remarks on connections that the customer has to know."""
+    if network.apart:
+        apart = _names(manager, network.apart)
         yield f"The network does not connect {apart}: no node has a public address where the others can reach it."
-    if with_access and network and not network.access and len(locked) < len(nodes):
+    if with_access and not network.access and any(sealed(node, "") for node in nodes):
         yield "Your own computer is not in the network: none of its nodes has a public address."
-    if network and network.private_endpoint:
+    if network.private_endpoint:
         yield (
             f"Warning: your computer connects to the network at {network.private_endpoint}, a private address, so only "
             "from the node's own LAN. From elsewhere, its farmer has to forward the port and set a public address."

@@ -12,12 +12,13 @@ from typing import Any
 from ..amounts import duration_in, millicores_in, moment_in, number_in, size_in, truth_in
 from ..errors import InputError, NotFound, PermissionDenied, Problem, printable
 from ..models import FOLDER, UNITS
-from ..rules import WorkloadOptions, check_name, is_open_secret
+from ..rules import SITES_PATH, WorkloadOptions, check_name, is_open_secret
 from ..schema import SECRET_FIELDS, Property, Registry, Schema, closest
 from ._filling import DATA
 from ._names import node_of, user_of
 from ._nodes import Manager
 from ._options import folded
+from ._publication import Publication, read_publications
 from ._syntax import read_order_text
 from ._variables import variables_in
 from ._wish import image_address
@@ -35,6 +36,7 @@ OPTIONS = {
 
 _WORKLOAD = re.compile(rf"{DATA}\.(\w+)\[([0-9]+)\]")
 _LISTED_OPTION = re.compile(rf"{DATA}\.options\[([0-9]+)\]")
+_SITE = re.compile(rf"{SITES_PATH}\[([0-9]+)\](\.name)?.*")
 _MOUNT = "tfgrid.workloads.reservation.container.mount.1"
 _BESIDE = ("metadata", "status")  # fields beside the model: notes of the customer, and the printed status
 _NO_FREE_ADDRESS = "is missing: it is only chosen for you if the network is in the same file, on the same node"
@@ -64,6 +66,7 @@ class OrderFile:
         options: those of workloads as they are written, by the list and the position of each.
         listed_options: the list ``options``, if the file has one as the call takes it.
         option_owners: the path of the workload of each entry in the list ``options`` that is registered.
+        published: where each entry in the list ``publish`` that is registered comes from.
         problems: the mistakes, with their paths in the reservation.
     """
 
@@ -79,9 +82,15 @@ class OrderFile:
         self.options: dict[tuple[str, int], dict[str, Any]] = {}
         self.listed_options: list[object] = []
         self.option_owners: list[str] = []
+        self.published: list[Publication] = []
+        self._publications: dict[int, list[Publication]] = {}
         self.problems: list[Problem] = []
         with self.placing():
             self.fields = self._object(self._registry.get(RESERVATION), self._gathered(), "")
+        for position, container in enumerate(
+            self.fields.get(DATA, {}).get("containers") or () if self._publications else ()
+        ):
+            container["publish"] = self._publications.get(position, [])
         if self._is_flat:
             del self._names[DATA]
 
@@ -124,6 +133,7 @@ class OrderFile:
         places = {_object_of(path) for path in known}
         for problem in map(self._at_workload, found):
             is_written = self.has(problem.path) and not problem.path.endswith(".quorum_min")
+            is_written |= any(each.place.path == problem.path for each in self.published)
             if problem.path not in known and (is_written or _object_of(problem.path) not in places):
                 self.problems.append(problem)
 
@@ -165,6 +175,7 @@ class OrderFile:
         fields: dict[str, Any] = {"interactive": False} if "interactive" in known and not self._text.is_json else {}
         workload = _WORKLOAD.fullmatch(path)
         options = OPTIONS.get(workload[1], ()) if workload else ()
+        options += ("publish",) * bool(workload and workload[1] == "containers")
         for typed, part in value.items():
             name = folded(typed) if folded(typed) in (*known, *options) else typed
             place = f"{path}.{name}" if path else name
@@ -181,6 +192,10 @@ class OrderFile:
             if place == f"{DATA}.name":
                 self.name = str(part or "").strip()
                 self.problems += check_name(self.name, place) if self.name else []
+                continue
+            if workload and name == "publish" in options:
+                self._publications[int(workload[2])], problems = read_publications(part, place)
+                self.problems += problems
                 continue
             if name in options and (name not in known or isinstance(part, list)):  # a string entrypoint is the model's
                 self._options_at(place)[name] = part
@@ -293,7 +308,9 @@ class OrderFile:
         return value if moment is None else moment
 
     def _at_workload(self, problem: Problem) -> Problem:
-        """Move a mistake in the list ``options`` to the workload in which the file has the option."""
+        """Move a mistake in the list ``options`` to the workload in which the file has the option; also for names."""
+        if (site := _SITE.fullmatch(problem.path)) and int(site[1]) < len(self.published):
+            return self.published[int(site[1])].refused(problem.message, is_for_name=bool(site[2]))
 
         def owner(found: re.Match[str]) -> str:
             return self.option_owners[at] if (at := int(found[1])) < len(self.option_owners) else found[0]
@@ -343,6 +360,7 @@ def _unknown_field(problem: Problem, path: str, options: Iterable[str]) -> Probl
     typed, guess = folded(problem.path.removeprefix(f"{path}.")), problem.message.partition("; ")[2]
     option = "command" if typed in ("cmd", "args") and "command" in options else closest(typed, options, cutoff=0.8)
     advice = f"did you mean '{option}'?" if option else guess or f"see {_explanation(path)}"
+    advice = "it belongs to a container" if typed == "publish" else advice
     return replace(problem, message=f"is not a field here; {advice}")
 
 

@@ -10,6 +10,7 @@ from ..errors import InputError, NotFound, Problem
 from ..schema import NOT_SET, Registry, near_miss, to_dict
 from ._names import gwid_of
 from ._nodes import Manager
+from ._publication import Publication
 
 DATA = "data_reservation"
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")
@@ -25,11 +26,13 @@ def complete(
     """Fill in the fields that the data of a reservation leaves out.
 
     Workloads are numbered in the order of the fields. A reservation with a ``json`` text, which is signed, stays as it
-    is. No workload gets an address that is ``taken``, each after the name of its network.
+    is. No workload gets an address that is ``taken``, each after the name of its network. The names of containers
+    become the list ``publish``.
     """
     if reservation.get("json"):
         return dict(reservation)
-    data = registry.get("tfgrid.workloads.reservation.data.1").convert(reservation.get(DATA, {}), path=DATA, now=now)
+    written, names = _without_names(reservation.get(DATA, {}))
+    data = registry.get("tfgrid.workloads.reservation.data.1").convert(written, path=DATA, now=now)
     kinds = sorted(KINDS, key=[*reservation.get(DATA, ()), *KINDS].index)
     workloads = [workload for kind in kinds for workload in getattr(data, kind)]
     ids = {workload.workload_id for workload in workloads}
@@ -44,7 +47,24 @@ def complete(
     _mount(data)
     if data.expiration_reservation and not data.expiration_provisioning:
         data.expiration_provisioning = min(now + PROVISIONING, data.expiration_reservation)
-    return {**reservation, DATA: to_dict(data)}
+    sites = [
+        {"name": each.name, "port": each.port, "workload_id": data.containers[at].workload_id, "node_id": each.gateway}
+        for at, each in names
+    ]
+    return {**reservation, DATA: to_dict(data) | ({"publish": sites} if sites else {})}
+
+
+def names_in(written: Mapping[str, Any]) -> list[tuple[int, Publication]]:
+    """Return the names of containers, each after the position of its container, in the order of ``publish``."""
+    containers = enumerate(written.get("containers") or ())
+    return [(at, name) for at, each in containers if isinstance(each, Mapping) for name in each.get("publish", ())]
+
+
+def _without_names(written: Mapping[str, Any]) -> tuple[Mapping[str, Any], list[tuple[int, Publication]]]:
+    if not (names := names_in(written)):
+        return written, []
+    containers = [{key: value for key, value in each.items() if key != "publish"} for each in written["containers"]]
+    return {**written, "containers": containers}, names
 
 
 def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, int]) -> list[Problem]:

@@ -76,6 +76,23 @@ def check_images(
     return checked._replace(remarks=list(dict.fromkeys(checked.remarks)))
 
 
+def image_ports(manager: Manager, logins: Logins, *, asks: bool) -> Callable[[Mapping[str, Any]], Sequence[int]]:
+    """Return a function that finds the TCP ports which the image of a container exposes; none if it cannot tell."""
+
+    @cache
+    def ports(image: str, node_id: str) -> Sequence[int]:
+        if not (asks and image_form(image) == "docker"):
+            return ()
+        if not _pulling_nodes(manager, {0: {"flist": image, "node_id": node_id}}):
+            return ()
+        answer = _ask({0: (image, logins.given.get(registry_of(image)))}, with_ports=True).get(0)
+        if answer and answer.outcome == "denied" and (login := logins.stored(image)):
+            answer = _ask({0: (image, login)}, with_ports=True).get(0)
+        return answer.ports if answer else ()
+
+    return lambda container: ports(container.get("flist") or "", container.get("node_id") or "")
+
+
 def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]) -> dict[int, FoundNode]:
     """Return the nodes of the containers whose image is pulled from a registry. Simulated nodes name no processor."""
     found: dict[str, FoundNode] = {}
@@ -92,12 +109,12 @@ def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]
     }
 
 
-def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]]) -> dict[int, Answer]:
+def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_ports: bool = False) -> dict[int, Answer]:
     if not wanted:
         return {}
     from ._registry import Question, ask  # slow to load
 
-    questions = {at: Question(*each) for at, each in wanted.items()}
+    questions = {at: Question(*each, with_ports) for at, each in wanted.items()}
     answers = ask(questions.values())
     return {at: answers[question] for at, question in questions.items() if question in answers}
 

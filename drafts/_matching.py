@@ -106,7 +106,9 @@ class Matching:
 
     def _place(self, kind: str, workload: Fields) -> None:
         """Put a new workload on the node of the reservation. If it has several, the server asks for one."""
-        nodes = {each.node_id for each in self._present.reply.status.workloads}
+        data = self._present.counting.data  # a gateway that has only the network does not count
+        nodes = {each["node_id"] for kind in (*_NOUNS, *FIXED_KINDS) for each in data[kind]}
+        nodes = nodes or {each.node_id for each in self._present.reply.status.workloads}
         if not workload.get("node_id") and len(nodes) == 1:
             workload["node_id"] = min(nodes)
         if kind == "volumes" and workload.get("type") is None and workload.get("node_id") in nodes:

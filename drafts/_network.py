@@ -2,7 +2,8 @@
 
 Each node has its own subnet. Nodes that can connect to each other are peers. The others reach each other through one
 node, the hub. The customer's own computer is a peer of each node that it can reach, and reaches the others through the
-hub, too. Nodes derive the address of a tunnel from its subnet: ``100.64.20.3`` from ``10.20.3.0/24``.
+hub, too. A gateway comes first, and so is the hub.
+Nodes derive the address of a tunnel from its subnet: ``100.64.20.3`` from ``10.20.3.0/24``.
 """
 
 from __future__ import annotations
@@ -101,10 +102,12 @@ def make_network(
     with_access: bool = True,
     computer: str = "",
     seed: bytes = b"",
+    gateways: Collection[str] = (),
 ) -> Network:
     """Make a network over nodes; its range overlaps none that is taken.
 
-    It avoids the ports that a node reports, and those that ``ports`` has for its id.
+    It avoids the ports that a node reports, and those that ``ports`` has for its id. The address of a node among
+    the ``gateways`` counts as public.
     With access, the customer's own computer is a peer, if it can reach a node. If it has a public key already, its
     private key is left out of the configuration. With a secret ``seed``, `access_of` can make the configuration again.
     """
@@ -112,7 +115,7 @@ def make_network(
         raise InputError(f"a network has at most {MOST_NODES} nodes, this one {len(nodes)}")
     reach = _free_range(taken)
     _, *subnets = reach.subnets(new_prefix=24)
-    ends = _ends_of(nodes, subnets, ports or {})
+    ends = _ends_of(nodes, subnets, ports or {}, gateways)
     hub = _hub_of(ends)
     everyone, access, private_endpoint = [*ends], "", ""
     if hub and with_access:
@@ -147,7 +150,9 @@ def access_of(data: Data, seed: bytes, node_of: Callable[[str], NodeEntry]) -> s
     for resources in (network.network_resources for network in data.networks if network.network_resources):
         private_key, public_key = _new_keys(seed, resources[0].wireguard_public_key)
         if public_key in guests:
-            hosts = _hosts_of([node_of(each.node_id) for each in resources])
+            knows = [any(peer.public_key == public_key for peer in each.peers) for each in resources]
+            nodes = [node_of(each.node_id) for each in resources]
+            hosts = [gateway_hosts(node) if is_peer else [] for node, is_peer in zip(nodes, knows, strict=True)]
             ends = [
                 _end(each.node_id, IPv4Network(each.iprange), each.wireguard_listen_port, found)._replace(
                     public_key=each.wireguard_public_key
@@ -159,6 +164,16 @@ def access_of(data: Data, seed: bytes, node_of: Callable[[str], NodeEntry]) -> s
                 computer = _End("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4)
                 return _configuration(computer, computer.peers([*ends, computer], hub))
     return ""
+
+
+def is_behind_nat(node: NodeEntry) -> bool:
+    """Tell whether a node has no address, or only one of a local network."""
+    return not _global_hosts(node) and all(map(_is_local, _hosts([node.address])))
+
+
+def gateway_hosts(node: NodeEntry) -> list[str]:
+    """Return where others reach a node that they are known to reach, such as a gateway, the best first."""
+    return _global_hosts(node) or list(_hosts([node.address]))
 
 
 def sealed(node: NodeEntry, text: str) -> str:
@@ -190,11 +205,14 @@ def _free_port(node_id: str, taken: set[int]) -> int:
 
 
 def _ends_of(
-    nodes: Sequence[NodeEntry], subnets: Iterable[IPv4Network], ports: Mapping[str, Collection[int]]
+    nodes: Sequence[NodeEntry],
+    subnets: Iterable[IPv4Network],
+    ports: Mapping[str, Collection[int]],
+    gateways: Collection[str],
 ) -> list[_End]:
     """Make the nodes' ends: their keys, ports that nobody uses, and their addresses."""
     ends, used = list[_End](), set[int]()
-    for node, subnet, found in zip(nodes, subnets, _hosts_of(nodes), strict=False):
+    for node, subnet, found in zip(nodes, subnets, _hosts_of(nodes, gateways), strict=False):
         port = _free_port(node.node_id, {*node.wg_ports, *ports.get(node.node_id, ()), *used})
         used.add(port)  # several nodes can be on one machine
         private_key, public_key = _new_keys()
@@ -216,12 +234,12 @@ def _hub_of(ends: Iterable[_End]) -> _End | None:
     return min(open_ends, key=lambda end: not end.ipv4, default=None)
 
 
-def _hosts_of(nodes: Sequence[NodeEntry]) -> list[list[str]]:
+def _hosts_of(nodes: Sequence[NodeEntry], gateways: Collection[str]) -> list[list[str]]:
     """Return where each node can be reached.
 
     Private addresses only count if no node has another one: then all are in one local network, or on one machine.
     """
-    hosts = list(map(_global_hosts, nodes))
+    hosts = [gateway_hosts(node) if node.node_id in gateways else _global_hosts(node) for node in nodes]
     return hosts if any(hosts) else [list(_hosts([node.address])) for node in nodes]
 
 

@@ -21,7 +21,7 @@ FoundNode: TypeAlias = Any
 """A node as `nodes_find` returns it. What earlier servers do not tell has its default."""
 
 BOUNDLESS = Room(*[2**60] * len(Room._fields))
-SILENT = 86400
+SILENT, OFFLINE = 86400, 20 * 60  # seconds without a poll or a report
 OFFERS = {
     "container": "containers",
     "volume": "disks",
@@ -93,6 +93,11 @@ def is_silent(node: FoundNode) -> bool:
     return bool(time.time() - node.seen > SILENT)
 
 
+def is_online(node: FoundNode) -> bool:
+    """Tell whether a node was seen lately. It reports at least every ten minutes."""
+    return bool(time.time() - node.seen <= OFFLINE)
+
+
 def choose_nodes(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Place]:
     """Return a place for each part, where the wish wants them."""
     return _named(manager, wish.nodes, parts) if wish.nodes else _fitting(_candidates(manager, wish, parts), parts)
@@ -152,7 +157,18 @@ def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Fou
                 raise Unavailable(f"no node{where} {why}")
             raise NotFound(f"there is no node{where} yet", next_step="node run --farm NAME")
     # of the nodes with an unknown capacity, the one that was seen last is the likeliest to run
-    return sorted(found, key=lambda node: (*_doubts(node), 0 if node.known else -node.seen))
+    first = _gateways_among(manager, found, wish) if "network" in whole.needs else set()
+    return sorted(found, key=lambda node: (*_doubts(node), node.node_id not in first, 0 if node.known else -node.seen))
+
+
+def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], wish: Wish) -> set[str]:
+    """Return the gateways that fit a wish. On them, a reservation needs no second node, also for later names."""
+    gateways = {node.node_id: node.gateway for node in nodes if node.gateway and is_online(node)}
+    if not (gateways and (wished := wish.gateway.strip())):
+        return {*gateways}
+    with suppress(NotFound, InputError):  # the choice of the gateway reports it
+        return {manager.nodes_resolve(name=wished).node_id} & gateways.keys()
+    return {node_id for node_id, domain in gateways.items() if domain == wished.lower()}
 
 
 def _doubts(node: FoundNode) -> tuple[bool, bool]:

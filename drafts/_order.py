@@ -12,11 +12,12 @@ from typing import Any, NamedTuple
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..rules import LIVE, RegistryLogin, is_name
 from ._file import MOMENTS, OrderFile
-from ._filling import DATA, PAYING, complete, mount_by_name
-from ._images import Logins, check_images
+from ._filling import DATA, PAYING, complete, mount_by_name, names_in
+from ._images import Logins, check_images, image_ports
 from ._nodes import Manager
 from ._options import ReadFile, no_files
 from ._placing import lacks_network, lacks_nodes, place
+from ._publishing import Defaults
 from ._sealing import Secrets
 from ._wish import Wish
 
@@ -36,7 +37,7 @@ class Sources:
     logins: Logins = field(default_factory=Logins)
     asks_registries: bool = False  # whether this computer may ask the registries of the images
     customer: Callable[[], int] = lambda: 0  # finds who orders, if the text does not say it
-    wish: Wish = field(default_factory=Wish)  # the node, the network and the access, if the text leaves them out
+    wish: Wish = field(default_factory=Wish)  # node, gateway, network and access, if the text leaves them out
 
 
 class Order:
@@ -199,13 +200,15 @@ class Order:
         if self.is_signed:
             return self._whole["json"]
         more = {"options": [*self._secrets.outline(), *self._file.listed_options], "nodes": self._sources.wish.nodes}
-        more["name"] = self._file.name
+        more |= {"name": self._file.name, "gateway": self._sources.wish.gateway}
         return {**self._whole[DATA], **self._moments(), **{name: each for name, each in more.items() if each}}
 
     def _build(self, *, asks_registries: bool) -> tuple[dict[str, Any], list[Problem]]:
         """Return the reservation with its nodes, network, logins and sealed secrets, and the mistakes found in this."""
         manager, file, sources, options = self._manager, self._file, self._sources, self._secrets.options
-        draft = place(manager, self.customer_tid or 0, file.fields[DATA], self._whole[DATA], options, sources.wish)
+        ports = image_ports(manager, sources.logins, asks=sources.asks_registries)
+        about = file.fields[DATA], self._whole[DATA], options, sources.wish
+        draft = place(manager, self.customer_tid or 0, *about, Defaults(file.name or sources.wish.network, ports))
         made = finish(
             manager, file, self._secrets, draft.data, replace(sources, asks_registries=asks_registries), self._now
         )
@@ -220,7 +223,11 @@ class Order:
         """Collect the mistakes that later steps would find, so that all are reported at once."""
         if not self.is_signed and self._file.has_all_lists:
             with suppress(WorkloadManagerError):  # such as no node with room: the file comes first
-                reservation, problems = self._build(asks_registries=False)
+                try:
+                    reservation, problems = self._build(asks_registries=False)
+                except InputError as error:  # a name has no gateway or no port
+                    self._file.problems += error.errors
+                    return
                 self._file.add_further(problems)
                 self._add_refusals(reservation)
 
@@ -256,7 +263,7 @@ def finish(
 ) -> Finished:
     """Complete the data of a file, once it has nodes and a network: check its images, and seal its secrets."""
     reservation = complete(manager.registry, {**file.fields, DATA: placed}, now, taken)
-    data = reservation[DATA]
+    data, file.published = reservation[DATA], [each for _, each in names_in(placed)]
     problems = mount_by_name(manager, data, secrets.volume_names())
     images = check_images(manager, data["containers"], secrets.options, sources.logins, asks=sources.asks_registries)
     listed, unsealable = secrets.seal(manager, data, images.logins)

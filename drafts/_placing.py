@@ -8,13 +8,16 @@ from typing import Any
 from ..errors import NotFound
 from ..rules import Room, container_room, image_form
 from ..schema import NOT_SET
-from ._draft import Draft, network_for, remarks_on
+from ._draft import Draft, connect
+from ._gateways import Gateways
 from ._nodes import Manager, Place, choose_nodes, place_on, remarks_on_places
 from ._options import WrittenOptions
+from ._publishing import Defaults, publish
 from ._wish import MACHINE, Part, Wish
 
 _KINDS = {"containers": "container", "volumes": "volume", "zdbs": "zdb", "kubernetes": "kubernetes"}
 _DISK_TYPES = {"volumes": "type", "zdbs": "disk_type"}
+_FIXED = "the networks of this file; add it there, or leave out networks, so that one is made"
 
 Fields = Mapping[str, Any]
 OptionsAt = Mapping[tuple[str, int], WrittenOptions]
@@ -32,26 +35,34 @@ def lacks_network(written: Fields) -> bool:
     return bool(needing) and not written.get("networks")
 
 
-def place(manager: Manager, tid: int, written: Fields, whole: Fields, options: OptionsAt, wish: Wish) -> Draft:
-    """Fill in the nodes and the network that the ``written`` data of an order leaves out.
+def place(
+    manager: Manager, tid: int, written: Fields, whole: Fields, options: OptionsAt, wish: Wish, defaults: Defaults
+) -> Draft:
+    """Fill in the nodes, the network and the names that the ``written`` data of an order leaves out.
 
-    ``whole`` is the same data with its defaults. Of the wish, only nodes, network and access count.
+    ``whole`` is the same data with its defaults. Of the wish, only nodes, gateway, network and access count.
     """
     data = deepcopy(dict(written))
     remarks = _put_on_node(manager, data, whole, options, wish) if lacks_nodes(data) else []
+    containers, node_ids = data.get("containers") or [], []
     if not lacks_network(written):
+        publish(containers, Gateways(manager, members_in(whole), wish.gateway, _FIXED), defaults)
         return Draft(data, "", remarks)
-    nodes = []
     for node_id in dict.fromkeys(filter(None, (each.get("node_id") for each in _outside(data)))):
         with suppress(NotFound):  # which the registration reports, with all other mistakes
-            nodes.append(manager.directory.get_node(node_id))
-    if not nodes:
+            node_ids.append(manager.directory.get_node(node_id).node_id)
+    if not node_ids:
+        for container in containers:
+            container.pop("publish", None)
         return Draft(data, "", remarks)
-    network = network_for(manager, tid, nodes, wish)
+    network, more = connect(manager, tid, node_ids, containers, wish, defaults)
     data.pop("networks", None)  # it comes last, so that the other workloads keep their ids
-    names = manager.directory.names_of([node.node_id for node in nodes])
-    remarks += remarks_on(nodes, network, names, with_access=wish.with_access)
-    return Draft({**data, "networks": [network.fields]}, network.access, remarks)
+    return Draft({**data, "networks": [network.fields]}, network.access, [*remarks, *more])
+
+
+def members_in(whole: Fields) -> list[str]:
+    """Return the nodes in the networks of data with all its defaults."""
+    return [each["node_id"] for network in whole["networks"] for each in network["network_resources"]]
 
 
 def _outside(data: Fields) -> list[Fields]:

@@ -1,19 +1,20 @@
 """What a reservation is now: the text that counts, the one that waits, and what the next one has to respect."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Self
 
 import msgspec
 
-from ..rules import OPEN, digest_of, is_name, members_of, options_of, parse_gwid
+from ..rules import OPEN, Site, digest_of, is_name, members_of, options_of, parse_gwid, sites_of
 from ..schema import to_dict
 from ..signing import Key, verify
 from ._file import DATA_MODEL
 from ._filling import KINDS
 from ._keeping import Entry
 from ._nodes import Manager
+from ._publication import tcp_ports_in
 
 Fields = dict[str, Any]
 
@@ -46,6 +47,7 @@ class Version:
     options: dict[int, Fields]  # by workload id
     name: str = ""
     delete_data: tuple[int, ...] = ()
+    sites: tuple[Site, ...] = ()
 
     @classmethod
     def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
@@ -53,9 +55,8 @@ class Version:
         signed = json.loads(text)
         options = {each.workload_id: msgspec.to_builtins(each) for each in options_of(text)}
         name, deleted = signed.get("name"), signed.get("delete_data") if "revision" in signed else None
-        return cls(
-            number, text, to_dict(data_in(manager, text)), options, name if is_name(name) else "", tuple(deleted or ())
-        )
+        data = to_dict(data_in(manager, text))
+        return cls(number, text, data, options, name if is_name(name) else "", tuple(deleted or ()), sites_of(text))
 
     def of(self, kind: str) -> dict[int, Entry]:
         """Return the workloads of a list, each with its options, by id."""
@@ -64,7 +65,8 @@ class Version:
 
     def orders(self) -> dict[int, object]:
         """Return what it orders by workload id, and its other fields under 0, for comparing it with another one."""
-        found: dict[int, object] = {0: {name: value for name, value in self.data.items() if name not in KINDS}}
+        others = {name: value for name, value in self.data.items() if name not in KINDS}
+        found: dict[int, object] = {0: (others, frozenset(self.sites))}
         return found | {number: each.orders() for kind in KINDS for number, each in self.of(kind).items()}
 
 
@@ -94,6 +96,22 @@ class Present:
     def latest(self, kind: str) -> dict[int, Entry]:
         """Return the workloads of a list by id, as the revision that waits has them, or else the one that counts."""
         return self.counting.of(kind) | (self.waiting.of(kind) if self.waiting else {})
+
+    def latest_sites(self) -> list[Site]:
+        """Return the names of the containers in `latest`."""
+        if not self.waiting:
+            return [*self.counting.sites]
+        names, staying = {each.name for each in self.waiting.sites}, self.waiting.of("containers")
+        earlier = (each for each in self.counting.sites if each.workload_id not in staying and each.name not in names)
+        return [*self.waiting.sites, *earlier]
+
+    def ports_of(self, container: Mapping[str, Any]) -> tuple[int, ...]:
+        """Return the TCP ports that a container has while it keeps its image: those that answer HTTP, or else all."""
+        old = self.counting.of("containers").get(container["workload_id"])
+        for each in self.reply.status.workloads if old and old.fields["flist"] == container.get("flist") else ():
+            if parse_gwid(each.workload_id).workload_id == container["workload_id"]:
+                return tuple(each.http_ports) or tcp_ports_in(each.ports)
+        return ()
 
     def versions_of(self, number: int) -> list[Entry]:
         """Return the versions of a container, the latest first."""

@@ -15,7 +15,7 @@ class ProjectFile(OrderFile):
     def __init__(self, project: Project) -> None:
         self.project, self.name, self.fields = project, project.name, {DATA: project.data()}
         self.options, self.listed_options, self.option_owners, self.problems = {}, [], [], []
-        self._names, self._no_objects = {}, set()
+        self.published, self._names, self._no_objects = [], {}, set()
 
     @property
     def is_json(self) -> bool:

@@ -1,4 +1,4 @@
-"""Asks a registry whether it has an image, and for which processors, by the OCI distribution API."""
+"""Asks a registry whether it has an image, for which processors and with which ports, by the OCI distribution API."""
 
 import base64
 import json
@@ -17,6 +17,7 @@ from urllib.parse import urlencode, urlsplit
 from urllib.request import HTTPRedirectHandler, ProxyHandler, Request, build_opener, getproxies
 
 from ..rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
+from ._publication import tcp_ports_in
 
 Key = TypeVar("Key")
 Value = TypeVar("Value")
@@ -34,6 +35,7 @@ class Question(NamedTuple):
 
     image: str
     login: RegistryLogin | None = None
+    with_ports: bool = False  # which can take two more requests
 
 
 class Answer(NamedTuple):
@@ -41,6 +43,7 @@ class Answer(NamedTuple):
 
     outcome: Literal["found", "missing", "denied"]
     architectures: frozenset[str] = frozenset()  # for Linux; empty if they are not known
+    ports: tuple[int, ...] = ()  # the TCP ports that it exposes, if the question asks for them
 
 
 def ask(questions: Iterable[Question]) -> dict[Question, Answer]:
@@ -103,7 +106,18 @@ def _answer(question: Question) -> Answer:
         with suppress(OSError, HTTPException, ValueError):
             platforms = [repository.read(f"blobs/{manifest['config']['digest']}")]
     found = (each.get("architecture") for each in platforms if each.get("os") == "linux")
-    return Answer("found", frozenset(each for each in found if re.fullmatch(r"[a-z0-9_]{1,20}", each or "")))
+    architectures = frozenset(each for each in found if re.fullmatch(r"[a-z0-9_]{1,20}", each or ""))
+    return Answer("found", architectures, _ports(repository, manifest) if question.with_ports else ())
+
+
+def _ports(repository: "_Repository", manifest: Mapping[str, Any]) -> tuple[int, ...]:
+    """Return the TCP ports of an image; of one for several processors, those of the first for Linux."""
+    for each in manifest.get("manifests", ()):
+        if each.get("platform", {}).get("os") == "linux":
+            manifest = repository.read(f"manifests/{each['digest']}")
+            break
+    exposed = repository.read(f"blobs/{manifest['config']['digest']}")["config"].get("ExposedPorts") or ()
+    return tcp_ports_in(exposed)
 
 
 class _Repository(HTTPRedirectHandler):

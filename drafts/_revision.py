@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from ..errors import Conflict, InputError, Problem, printable
-from ..rules import format_gwid
+from ..rules import SiteStatus, format_gwid
 from ..schema import near_miss
 from ..signing import sign
 from ._keeping import Entry
@@ -31,6 +31,7 @@ class Change:
     foreseen: Any = None  # the reply of a dry run, with the plan, the prices and the signers
     remarks: list[str] = field(default_factory=list)  # what the customer has to know
     postponed: list[str] = field(default_factory=list)  # the volumes that only a further revision can delete
+    sites: list[SiteStatus] = field(default_factory=list)  # the names after it; new ones are waiting
 
     @property
     def awaited(self) -> tuple[int, str]:

@@ -12,6 +12,8 @@ from ._filling import DATA, complete
 from ._keeping import Entry
 from ._nodes import Manager
 from ._present import Customer, Present, Version, is_signed_by
+from ._publishing import keep
+from ._republishing import sites_after
 from ._revision import NOT_OWN, Change, ids_to_delete, propose
 
 _COUNTERS = ("attempt", "pull")
@@ -22,7 +24,7 @@ def rollback(
 ) -> tuple[int, Change]:
     """Return the number of the revision to go back to, and the change. By default it is the last that ran completely.
 
-    Images are pinned to what ran then, as a tag may have moved.
+    Images are pinned to what ran then, as a tag may have moved. The present names stay with their containers.
     """
     if not present.runs:
         raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")
@@ -32,7 +34,8 @@ def rollback(
         raise InputError(f"revision {number} never counted: it is {revision.outcome}", path="--to", next_step=history)
     digests = {int(each.partition("=")[0]): each.partition("=")[2] for each in revision.images}
     containers = list(_containers(present, Version.read(manager, revision.json, number), digests))
-    data = {**present.counting.data, "containers": [each.fields for each in containers]}
+    data = {**present.counting.data, "containers": [{**each.fields} for each in containers]}
+    keep(data["containers"], present.counting.sites)
     data = complete(manager.registry, {DATA: data}, now, present.addresses)[DATA]
     volumes = present.counting.of("volumes")
     data["options"] = [each.options for each in (*containers, *volumes.values())]
@@ -40,7 +43,7 @@ def rollback(
     change = propose(manager, present, data, deleted, now)
     if present.is_own and not is_signed_by(customer, present.id, revision):
         change = replace(change, remarks=[*change.remarks, NOT_OWN.format(present.id)])
-    return number, change
+    return number, replace(change, sites=sites_after(manager, change))
 
 
 def _last_good(manager: Manager, present: Present) -> int:

@@ -7,11 +7,13 @@ from typing import NamedTuple
 
 from ..errors import InputError, printable
 from ..rules import FLIST_ADDRESS, IMAGE_NAME, Room, image_form
+from ._publication import Publication
 
 IMAGE = "nginx:stable"
 FLIST = "https://hub.grid.tf/tf-official-apps/base:latest.flist"  # a small Linux with a shell
 EXAMPLES = "examples: nginx:1.27, ghcr.io/org/app:1, or https://hub.example/app.flist"
 MACHINE = Room(cpu=1, memory=2048, ssd=50)  # the capacity of a kubernetes machine of size 1
+NO_GATEWAY = "none"  # as the gateway of a wish, it keeps gateways out of the network
 
 _OCI = "docker://"
 _SSH_KEY = re.compile(r"(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( |$)")
@@ -36,6 +38,7 @@ class Container:
     environment: Mapping[str, str] = field(default_factory=dict)
     secret_environment: Mapping[str, str] = field(default_factory=dict)  # variables that only the node can read
     mounts: Sequence[tuple[int, str]] = ()  # the GiB of its disks, and where it mounts them
+    publish: Sequence[Publication] = ()  # its names
 
     def part(self) -> Part:
         """Return what it needs of its node."""
@@ -58,6 +61,7 @@ class Wish:
     nodes: Sequence[str] = ()  # the nodes, by id or name, which take turns; empty for any that have room
     farm_id: int = 0  # the farm of the nodes; 0 for any
     country: str = ""  # the country of the nodes; empty for any
+    gateway: str = ""  # the gateway, by id, name or domain; empty for the best, if names or nodes behind NAT need one
     network: str = "network"  # the name of the network, if one is needed
     with_access: bool = True  # whether the customer's own computer is in it, if it can reach a node
     computer: str = ""  # the public WireGuard key of that computer; empty for a new one

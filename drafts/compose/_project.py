@@ -2,7 +2,7 @@
 
 import dataclasses
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import ceil
 from typing import Any, Literal
@@ -10,6 +10,7 @@ from typing import Any, Literal
 from ...errors import Problem
 from ...rules import File
 from .._options import WrittenOptions
+from .._publication import Publication
 from ._tree import Part
 
 MILLICORES, MEMORY, VOLUME_SIZE = 250, 1024, 5
@@ -30,6 +31,7 @@ class Choices:
     cpus: Mapping[str, str] = field(default_factory=dict)
     memory: Mapping[str, str] = field(default_factory=dict)
     volume_sizes: Mapping[str, str] = field(default_factory=dict)
+    publish: Sequence[str] = ()  # names, each as SERVICE[:PORT][=NAME]
 
 
 @dataclass(frozen=True)
@@ -59,6 +61,7 @@ class Service:
     stated: set[str] = field(default_factory=set)  # which of "cpu" and "memory" are no defaults
     environment: dict[str, str] = field(default_factory=dict, repr=False)
     ports: list[str] = field(default_factory=list)  # those of the container, as 80/tcp
+    publish: list[Publication] = field(default_factory=list)  # its names
     volumes: dict[str, str] = field(default_factory=dict)  # the names of volumes, by where it mounts them
     copies: dict[str, str] = field(default_factory=dict)  # the local files, configs and secrets, likewise
     files: dict[str, File] = field(default_factory=dict, repr=False)  # their content, by its paths in the container
@@ -74,6 +77,7 @@ class Service:
             "environment": {name: "" for name, value in self.environment.items() if not value},
             "secret_environment": {name: value for name, value in self.environment.items() if value},
             "volumes": [{"volume_id": name, "mountpoint": target} for target, name in self.volumes.items()],
+            **({"publish": list(self.publish)} if self.publish else {}),
         }
 
     def options(self) -> WrittenOptions:
@@ -96,6 +100,7 @@ class Service:
             **self.settings,
             "environment": self.environment,
             "ports": self.ports,
+            **({"publish": [each.as_dict() for each in self.publish]} if self.publish else {}),
             "volumes": {**self.volumes, **self.copies},
             "cpu": self.millicores / 1000,
             "memory": self.memory,
@@ -119,7 +124,7 @@ class Project:
     """A Compose file that can be ordered."""
 
     name: str = ""  # of its reservation; empty if the file has none
-    wishes: dict[str, str] = field(default_factory=dict)  # "for", "farm" and "node" of ``x-workloadmanager``
+    wishes: dict[str, str] = field(default_factory=dict)  # for, farm, node and gateway of ``x-workloadmanager``
     services: dict[str, Service] = field(default_factory=dict)
     volumes: dict[str, Volume] = field(default_factory=dict)
     notes: list[Problem] = field(default_factory=list)  # what works otherwise than in Docker
@@ -136,6 +141,11 @@ class Project:
         """Return the options of the workloads in `data`, by their list and their position in it."""
         options = {("containers", at): each.options() for at, each in enumerate(self.services.values())}
         return options | {("volumes", at): WrittenOptions({"name": name}) for at, name in enumerate(self.volumes)}
+
+    def notes_without_ports(self, services: Collection[str]) -> list[Problem]:
+        """Return the notes, but for those that say that the ports of some services are not public."""
+        paths = {each.part.get("ports").path for each in self.services.values() if each.name in services}
+        return [each for each in self.notes if each.path not in paths]
 
     def placed(self, problem: Problem) -> Problem:
         """Move a mistake in `data` to its place in the file."""

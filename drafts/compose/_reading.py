@@ -19,6 +19,7 @@ from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
 from ._links import read_links
 from ._mounts import Mounts
 from ._project import Choices, Project, Reading, Service, Volume
+from ._publishing import read_names
 from ._reader import MOST_PROBLEMS, PastLimit, Reader
 from ._services import read_settings, set_memory, set_millicores
 from ._tree import Part, merged, read_tree
@@ -61,7 +62,7 @@ def read_compose(
         source: its name, for messages.
         folder: the files beside it; by default there are none.
         environ: the variables of the shell. Only those that the project names are read.
-        choices: images and sizes that win over those of the file.
+        choices: images, sizes and names that win over those of the file.
         merges_override: whether ``compose.override.yaml`` is merged into it. Otherwise that gets a note.
         may_keep: whether a reservation may have what this computer lacks. Then a missing file or variable is not
             refused here, but is among the project's ``readings`` with its refusal.
@@ -133,6 +134,7 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     mounts.finish()
     read_links(reader, left_out)
     _apply_choices(reader, choices, left_out)
+    read_names(reader, top.get(_OWN).get("publish"), choices.publish, left_out)
     reader.problems += check_project(project)
 
 
@@ -140,7 +142,7 @@ def _read_wishes(reader: Reader) -> None:
     """Read the name of the project, and what ``x-workloadmanager`` says of the reservation."""
     own, project = reader.top.get(_OWN), reader.project
     given = reader.table(own, keys.WISHES)
-    project.wishes = {key: text for key in ("for", "farm", "node") if (text := reader.text(own.get(key)))}
+    project.wishes = {key: text for key in ("for", "farm", "node", "gateway") if (text := reader.text(own.get(key)))}
     named = given.get("name", reader.top.get("name"))
     typed = reader.text(named)
     if not typed and (variable := reader.dotenv.get("COMPOSE_PROJECT_NAME")):

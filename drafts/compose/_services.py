@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from fractions import Fraction
 from math import ceil
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 from ...amounts import bytes_in, seconds_in
 from ...errors import InputError
 from ...schema import brief
+from .._publication import tcp_ports_in
 from . import _keys as keys
 from ._interpolation import Value, together
 from ._project import Sealed, Service
@@ -33,6 +35,11 @@ def read_settings(reader: Reader, service: Service) -> None:
         if key in _READERS:
             with reader.at(part):
                 _READERS[key](own, part)
+
+
+def tcp_ports(reader: Reader, service: Service) -> tuple[int, ...]:
+    """Return the TCP ports of a service: those of ``ports``, or else those of ``expose``."""
+    return tcp_ports_in(service.ports) or tcp_ports_in(_Settings(reader, service).listed(service.part.get("expose")))
 
 
 def set_millicores(service: Service, millicores: int) -> None:
@@ -137,13 +144,19 @@ class _Settings:
         self._set("restart", _RESTARTS.get(word))
 
     def ports(self, part: Part) -> None:
+        self._service.ports = self.listed(part)
+        if self._service.ports:
+            note = part.problem("nothing becomes public: they answer in your network, at the container's own port")
+            way = f"up --publish {self._service.name}" if tcp_ports_in(self._service.ports) else ""
+            self._reader.project.notes.append(replace(note, next_step=way))
+
+    def listed(self, part: Part) -> list[str]:
+        """Return the ports in a list, as ``80/tcp``."""
         ports = dict[str, None]()
         for each in part.items():
             with self._reader.at(each):
                 ports |= dict.fromkeys(self._ports_of(each))
-        self._service.ports = list(ports)
-        if ports:
-            self._reader.note(part, "nothing becomes public: they answer in your network, at the container's own port")
+        return list(ports)
 
     def _ports_of(self, part: Part) -> list[str]:
         """Return the ports of the container. Those of the machine mean nothing on a node."""

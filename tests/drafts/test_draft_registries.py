@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from workloadmanager.drafts import Logins
+from workloadmanager.errors import InputError
 from workloadmanager.rules import RegistryLogin
 
 from .conftest import NODE, container_with
@@ -27,7 +28,10 @@ DOCUMENTS = {
     "/v2/public/manifests/single": {"config": {"digest": "sha256:1"}},
     "/v2/public/manifests/odd": {"manifests": 7},
     "/v2/private/manifests/1": index("amd64"),
-    "/storage": {"os": "linux", "architecture": "riscv64"},
+    "/v2/public/manifests/web": {
+        "manifests": [{"platform": {"os": "linux", "architecture": "amd64"}, "digest": "single"}]
+    },
+    "/storage": {"os": "linux", "architecture": "riscv64", "config": {"ExposedPorts": {"2368/tcp": {}, "53/udp": {}}}},
 }
 
 
@@ -78,6 +82,13 @@ def tried(grid, registry):
         return grid.register(container_with(fields, f"{registry.host}/{image}"), dry_run=True, **usual | sources)
 
     return order
+
+
+def test_a_name_gets_the_port_that_its_image_exposes(grid, tried):
+    grid.add_node(NODE, "north", architecture="amd64", registries=["127.0.0.1"], gateway="gw.example")
+    assert json.loads(tried("public:web", "publish: blog").json)["publish"][0]["port"] == 2368
+    with pytest.raises(InputError, match="as in blog:80"):
+        tried("public:busy", "publish: blog")
 
 
 @pytest.mark.parametrize("image", ["public:1", "public:odd", "public:busy"])

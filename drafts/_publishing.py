@@ -1,0 +1,134 @@
+"""Gives the names that a customer wants their gateway, their domain and their port (``docs/publish.md``).
+
+Until `complete` makes the list of the signed text from them, a container has its names under ``publish``.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from ipaddress import ip_address
+from typing import Any, NamedTuple
+
+from ..errors import InputError, Problem
+from ..rules import MAX_SITES, Site, is_below
+from ._gateways import Gateways
+from ._network import gateway_hosts
+from ._nodes import Manager
+from ._publication import TOO_MANY, Publication, label_from
+
+Fields = dict[str, Any]
+PortsOf = Callable[[Mapping[str, Any]], Sequence[int]]
+"""Returns the TCP ports of a container that its file does not state; none if they are not known."""
+
+_TLS_PORTS = (443, 8443)  # a gateway speaks plain HTTP to containers
+_MAX_LISTED = 8
+
+
+class Defaults(NamedTuple):
+    """What a name gets if it does not say it."""
+
+    name: str  # of the reservation
+    ports_of: PortsOf = lambda _: ()
+
+
+class DnsRecord(NamedTuple):
+    """A record that an own domain needs."""
+
+    name: str
+    type: str
+    value: str  # empty for an address that is not known: it is that of the site's ``cname``
+
+
+def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults, present: Sequence[Site] = ()) -> None:
+    """Fill in the names of containers. Of the ``present`` ones, those stay that are not named and have their container.
+
+    Raises:
+        InputError: with each name that has no gateway or no port, at its place.
+    """
+    wanted = [(container, each) for container in containers for each in container.pop("publish", ())]
+    if len(wanted) > MAX_SITES:
+        raise InputError.of([wanted[MAX_SITES][1].problem(TOO_MANY)])
+    made, problems = dict[tuple[str, str], tuple[Fields, Publication]](), list[Problem]()
+    for container, each in wanted:
+        try:
+            name, gateway = _name_and_gateway(each, gateways, defaults.name, present)
+            own = (site for site in present if (site.name, site.workload_id) == (name, container.get("workload_id")))
+            port = each.port or _port(each, container, defaults.ports_of, next((site.port for site in own), 0))
+        except InputError as error:
+            problems.append(replace(each.problem(error.message), next_step=error.next_step))
+            continue
+        whole = replace(each, name=name, port=port, gateway=gateway)
+        other, first = made.setdefault((name, gateway), (container, whole))
+        if other is not container or first.port != port:
+            problems.append(each.problem(f"{name} is published twice; choose another name{_as_in(each.name_example)}"))
+    InputError.raise_if_any(problems)
+    for container, whole in made.values():
+        container.setdefault("publish", []).append(whole)
+    keep(containers, [site for site in present if all(site.name != name for name, _ in made)])
+
+
+def keep(containers: Iterable[Fields], sites: Sequence[Site]) -> None:
+    """Give containers the names that a reservation has for their ids."""
+    for container in containers:
+        for site in (each for each in sites if each.workload_id == container.get("workload_id")):
+            kept = Publication(site.name, site.port, site.node_id, place=Problem("", site.name))
+            container.setdefault("publish", []).append(kept)
+
+
+def dns_records(manager: Manager, site: Any) -> list[DnsRecord]:  # noqa: ANN401 - an object of a generated type
+    """Return the records that an entry of ``status.sites`` needs; none for a name below the gateway's domain."""
+    if not site.cname:
+        return []
+    if site.name.count(".") > 1:
+        return [DnsRecord(site.name, "CNAME", site.cname)]
+    address = next(filter(_is_ipv4, gateway_hosts(manager.directory.get_node(site.node_id))), "")
+    return [DnsRecord(site.name, "A", address), DnsRecord(f"_owner.{site.name}", "CNAME", site.cname)]
+
+
+def _is_ipv4(host: str) -> bool:
+    try:
+        return ip_address(host).version == 4
+    except ValueError:
+        return False
+
+
+def site_named(name: str, sites: Sequence[Site], gateways: Gateways) -> Site | None:
+    """Find a site by its name, or by its label below the gateway's domain, also if the node is no gateway any more."""
+    for site in sites:
+        domain = gateways.domain_of(site.node_id)
+        if name == site.name or (name == site.name.partition(".")[0] and (not domain or is_below(site.name, domain))):
+            return site
+    return None
+
+
+def _name_and_gateway(
+    wanted: Publication, gateways: Gateways, default: str, present: Sequence[Site]
+) -> tuple[str, str]:
+    name = wanted.name or label_from(default)
+    if not name:
+        raise InputError(f"needs a name{_as_in(wanted.name_example)}")
+    if not (wanted.gateway or gateways.is_wished) and (site := site_named(name, present, gateways)):
+        return site.name, site.node_id
+    gateway = gateways.for_name(name, wanted.gateway)
+    return name if "." in name else f"{name}.{gateways.domain_of(gateway)}", gateway
+
+
+def _port(wanted: Publication, container: Fields, ports_of: PortsOf, present: int) -> int:
+    """Return the only port that the file states, else the one that the name has, else the only one of the image."""
+    ports = _plain(wanted.ports)
+    if len(ports) != 1 and present:
+        return present
+    ports = ports or _plain(ports_of(container))
+    if len(ports) == 1:
+        return ports[0]
+    listed = ", ".join(map(str, ports[:_MAX_LISTED])) + ", …" * (len(ports) > _MAX_LISTED)
+    reason = f"its container has the ports {listed}" if ports else "the port of its container is not known"
+    example = wanted.port_example.replace("{}", str(80 if 80 in ports or not ports else ports[0]))
+    raise InputError(f"{reason}; give the one that answers HTTP{_as_in(example)}")
+
+
+def _plain(ports: Sequence[int]) -> list[int]:
+    return sorted({*ports}.difference(_TLS_PORTS) or {*ports})
+
+
+def _as_in(example: str) -> str:
+    return f", as in {example}" if example else ""

@@ -1,0 +1,65 @@
+"""The names of services: ``publish`` of ``x-workloadmanager``, and what the customer says beside the file."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+
+from ...errors import InputError
+from ...rules import MAX_SITES
+from ...schema import brief, near_miss
+from .._publication import TOO_MANY, Publication, port_in, truth_of, web_name
+from ._project import Service
+from ._reader import PastLimit, Reader
+from ._services import tcp_ports
+from ._tree import Part
+
+_FORM = "the form is SERVICE[:PORT][=NAME]"
+
+
+def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Collection[str]) -> None:
+    """Give the services their names. One that is ``given`` beside the file replaces the same name in it."""
+    found = list[tuple[Service, Publication]]()
+    for part, text in _entries(reader, listed, given):
+        with reader.at(part):
+            if not (part.source and text.partition("=")[0].partition(":")[0].strip() in left_out):
+                service, new = _read(reader, part, text)
+                if not part.source:
+                    found = [each for each in found if each[1].name != new.name or not each[1].place.source]
+                found.append((service, new))
+        if len(found) > MAX_SITES:
+            raise PastLimit(part.problem(TOO_MANY))
+    for service, each in found:
+        service.publish.append(each)
+    reader.project.notes = reader.project.notes_without_ports({service.name for service, _ in found})
+
+
+def _entries(reader: Reader, listed: Part, given: Sequence[str]) -> Iterator[tuple[Part, str]]:
+    """Yield each name as ``SERVICE[:PORT][=NAME]``. A mapping has ``SERVICE[:PORT]`` with one name or several."""
+    tables = listed.items() if isinstance(listed.content, list) else [listed]
+    for table in tables:
+        with reader.at(table):
+            if isinstance(table.content, dict):
+                for key, names in table.content.items():
+                    for part in names.items() or [names]:
+                        if (truth := truth_of(name := reader.text(part))) is not False:
+                            yield part, f"{key}={'' if truth else name}"
+            elif text := reader.text(table):
+                yield table, text
+    yield from ((Part(text, "--publish"), text) for text in given)
+
+
+def _read(reader: Reader, part: Part, text: str) -> tuple[Service, Publication]:
+    target, _, name = text.partition("=")
+    key, _, port = (each.strip() for each in target.partition(":"))
+    services = reader.project.services
+    if key not in services:
+        advice = near_miss(key, services) or f"; there are {brief(', '.join(services), 200) or 'none'}, and {_FORM}"
+        raise InputError(f'there is no service "{brief(key, 80)}"{advice}')
+    try:
+        number, name = port_in(port), web_name(name)
+    except InputError as error:
+        raise InputError(f"{error.message}; {_FORM}") from error
+    wanted = Publication(name, number, ports=() if number else tcp_ports(reader, services[key]), place=part.problem(""))
+    named, at = f"={name}" * bool(name), f":{number}" * bool(number)
+    return services[key], replace(
+        wanted, port_example=f"{key}:{{}}{named}", name_example="" if name else f"{key}{at}=NAME"
+    )
