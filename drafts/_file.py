@@ -87,10 +87,9 @@ class OrderFile:
         self.problems: list[Problem] = []
         with self.placing():
             self.fields = self._object(self._registry.get(RESERVATION), self._gathered(), "")
-        for position, container in enumerate(
-            self.fields.get(DATA, {}).get("containers") or () if self._publications else ()
-        ):
-            container["publish"] = self._publications.get(position, [])
+        for position, container in enumerate(self.fields.get(DATA, {}).get("containers") or ()):
+            if names := self._publications.get(position):
+                container["publish"] = names
         if self._is_flat:
             del self._names[DATA]
 

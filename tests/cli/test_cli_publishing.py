@@ -153,10 +153,10 @@ def test_without_a_gateway_the_customer_hears_it_before_she_pays_and_no_name_can
 
 def test_signers_and_farmers_see_the_names_that_they_sign_for(shop):
     shop.sell()
-    shop.gateway.offer(gateway="gw.example", name_price="2")
+    shop.gateway.offer(gateway="gw.example", name_price="2.50")
     order = "signing_request_provision: {signers: [bob]}\ncontainers: [{name: web, flist: nginx, publish: 'choir:80'}]"
     shop.write(order, "order.yaml")
-    assert "It costs 2.00 EUR" in shop.up("order.yaml", 3).out
+    assert "It costs 2.50 EUR" in shop.up("order.yaml", 3).out
     for words in ("provision 1 --key bob", "farmer 1 --key farmer"):
         assert "It publishes https://choir.gw.example" in shop.run(f"reservation sign {words}").out
     shop.up("order.yaml")
@@ -164,8 +164,8 @@ def test_signers_and_farmers_see_the_names_that_they_sign_for(shop):
     assert [each["status"] for each in shop.up("order.yaml --json", 3).document["sites"]] == ["ok", "waiting"]
     for words in ("change 1 --key bob", "change-paid 1 --key farmer"):
         assert "publish sing.gw.example" in shop.run(f"reservation sign {words}").out
-    assert "2.00 EUR each for 30 days" in shop.run("node list").out
-    assert "names below gw.example and own domains cost 2.00 EUR" in shop.run("node show harbour").out
+    assert "2.50 EUR each for 30 days" in shop.run("node list").out
+    assert "names below gw.example and own domains cost 2.50 EUR" in shop.run("node show harbour").out
     assert shop.run("node show harbour --json").document["gateway"] == "gw.example"
 
 

@@ -112,7 +112,7 @@ def test_a_mistake_in_a_name_has_its_line_also_if_the_server_finds_it(home, entr
 
 def test_too_many_names_and_names_outside_a_container_are_refused(home):
     (problem,) = home.mistakes(container_with(f"publish: {[f'n{each}:80' for each in range(21)]}"))
-    assert (problem.line, "at most 20" in problem.message) == (5, True), problem
+    assert (problem.line, "at most 20" in problem.message) == (5, True)
     (problem,) = home.mistakes(container_with("") + "publish: [choir]\n")
     assert "belongs to a container" in problem.message
 
