@@ -17,6 +17,7 @@ from ._order import sources_for
 from ._preview import workload_lines
 from ._reservation_running import say_warnings
 from ._session import Session
+from ._sites import say_sites
 from ._text import Look, Record, is_in, paint
 from ._up_files import FileName, Name, open_file
 
@@ -70,6 +71,7 @@ def _show(run: Run, name: str, reply: Record) -> None:
     if not session.as_json:
         heading = paint(Look.HEADING, printable(f"Delete reservation {reply.reservation.id} ({name}):"))
         session.show(f"{heading}\n{workload_lines(data, present_text(session, reply))}")
+    say_sites(session, reply, with_records=False)
     if (disks := len(data.volumes) + len(data.zdbs)) and str(reply.reservation.next_action) == "deploy":
         run.remark([f"The data of {count(disks, 'volume')} is deleted for good."])
     say_warnings(session, reply)

@@ -14,7 +14,7 @@ from ._nodes import default_image, farms_with_room, is_silent
 from ._options import files_in
 from ._order import Order, Sources
 from ._present import Customer, Present, data_in, read_present
-from ._publication import Publication, publication_of
+from ._publication import Publication, publication_of, web_name
 from ._publishing import DnsRecord, dns_records
 from ._revision import Change
 from ._rollback import rollback
@@ -48,6 +48,6 @@ __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_com
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "data_in"]
 # Publishing:
-__all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of"]
+__all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]
 # Names:
 __all__ += ["farm_of", "gwid_of", "node_of", "user_of"]

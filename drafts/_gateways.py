@@ -31,7 +31,7 @@ class Gateways:
     def __init__(self, manager: Manager, node_ids: Sequence[str], wished: str, fixed: str = "") -> None:
         self._manager, self._members, self._fixed = manager, node_ids, fixed
         self._is_off, self._is_earlier = wished.strip().lower() == NO_GATEWAY, False
-        self._entry = cache(manager.directory.get_node)
+        self._entry, self._farmer_of = cache(manager.directory.get_node), cache(partial(_farmer_of, manager))
         self.used = list[str]()
         try:
             self._wished = self._use(self._named(wished)) if wished and not self._is_off else None
@@ -101,8 +101,10 @@ class Gateways:
             yield f"{who}, so the network is reached through the gateway {self.name_of(self.used[0])}."
         elif len(hidden) == len(self._members):
             yield f"Warning: {who}, and no gateway connects it: nobody can reach it from the internet."
-        for node_id in self.used:
-            if node_id not in self._members and not is_online(self._all[node_id]):
+        for node_id in (each for each in self.used if each not in self._members):
+            if self._is_foreign(self._all[node_id]):
+                yield f"The gateway {self.name_of(node_id)} has another farmer, who has to accept the order, too."
+            if not is_online(self._all[node_id]):
                 yield f"Warning: the gateway {self.name_of(node_id)} is offline. Ask its farmer before you pay."
 
     def _use(self, node: FoundNode) -> str:
@@ -139,16 +141,20 @@ class Gateways:
             return ""
         return f"{self.name_of(node.node_id)} {reason}"
 
+    def _is_foreign(self, node: FoundNode) -> bool:
+        """Tell whether a gateway has another farmer than the nodes of the network."""
+        with suppress(NotFound):  # which the registration reports
+            farms = {self._entry(each).farm_id for each in self._members}
+            return self._farmer_of(node.farm_id) not in map(self._farmer_of, farms)
+        return True
+
     def _ranked(self, nodes: Sequence[FoundNode]) -> Iterator[FoundNode]:
         """Yield those that can be used, the best first. One of the same farmer needs no further signature."""
-        farmer_of, farmers = cache(partial(_farmer_of, self._manager)), set[int]()
-        for node_id in self._members if nodes else ():
-            with suppress(NotFound):  # which the registration reports
-                farmers.add(farmer_of(self._entry(node_id).farm_id))
 
         def rank(node: FoundNode) -> tuple[bool, ...]:
             is_new = node.node_id not in self.used, node.node_id not in self._members
-            return *is_new, is_silent(node), not is_online(node), farmer_of(node.farm_id) not in farmers
+            doubts = is_behind_nat(self._entry(node.node_id)), is_silent(node), not is_online(node)
+            return *is_new, *doubts, self._is_foreign(node)
 
         return (each for each in sorted(nodes, key=rank) if not self._refusal(each))
 

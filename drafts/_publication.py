@@ -1,7 +1,7 @@
 """A name that a customer wants for a container, and the forms in which people write it (``docs/publish.md``)."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 from unicodedata import category, normalize
@@ -135,6 +135,7 @@ def truth_of(text: str) -> bool | None:
 
 def _of_table(table: Mapping[str, Any], path: str) -> Publication:
     fields, problems = dict[str, Any](), list[Problem]()
+    readers: dict[str, Callable[[str], object]] = {"name": web_name, "port": port_in, "gateway": str.strip}
     for typed, value in table.items():
         try:
             if (key := folded(typed)) not in _FIELDS:
@@ -143,7 +144,7 @@ def _of_table(table: Mapping[str, Any], path: str) -> Publication:
             elif isinstance(value, Mapping | list | bool):
                 problems.append(Problem("must be one text or number", f"{path}.{typed}"))
             elif value is not None:
-                fields[key] = {"name": web_name, "port": port_in, "gateway": str.strip}[key](str(value))
+                fields[key] = readers[key](str(value))
         except InputError as error:
             problems.append(Problem(error.message, f"{path}.{typed}"))
     InputError.raise_if_any(problems)

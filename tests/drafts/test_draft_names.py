@@ -176,7 +176,8 @@ def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_fa
     assert sites(home.container("publish: a:80")) == [("a.gw.example", 80, OTHER.node_id)]
     assert sites(home.container("publish: a.far.example:80")) == [("a.far.example", 80, FAR.node_id)]
     real, home.manager = home.manager, Offline(home.manager)
-    assert nodes_of(home.container(""))[0] == FAR.node_id
+    made = home.container("")
+    assert (nodes_of(made)[0], any("far has another farmer" in each for each in made.remarks)) == (FAR.node_id, True)
     real.nodes_pause(node_id=FAR.node_id)
     assert any("harbour is offline" in each for each in home.container("").remarks)
     assert "paused" in home.mistakes(container_with("publish: a.far.example:80"))[0].message
