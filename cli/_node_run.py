@@ -25,10 +25,11 @@ from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerE
 from ._access import address_towards
 from ._command import NO_SETTINGS, Every, InFarm, command
 from ._lazy import client, drafts, host, rules, server, signing
+from ._node_gateway import Acme, Domain, Listen, NamePrice, gateway_options, gateway_warnings
 from ._session import Session
 
 if TYPE_CHECKING:
-    from ..node import Options
+    from ..node import Node, Options
 
 NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its volumes and images.")]
 NODE_FOLDER = Path("/var/lib/workloadmanager-node")
@@ -50,6 +51,10 @@ PRIVATE = (
     "Warning: {} is a private address, so only customers in this LAN reach their containers. For others, forward UDP "
     "2000 to 8999 to this machine, and give the router's public address with --address."
 )
+PRIVATE_GATEWAY = (
+    "Warning: {} is a private address, so only nodes in this LAN reach this gateway. For others, forward TCP 80 and "
+    "443 and UDP 2000 to 8999 to this machine, and give the router's public address with --address."
+)
 ROOT = "The root file system of each container; by default 2GiB."
 IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
 REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
@@ -58,18 +63,24 @@ TRIAL = "How long a changed container has to run before its earlier version is g
 ZDB = "Offer 0-db, with this image."
 
 
-@command("node doctor", "", "--connect tcp://grid.example.org:8901 --json", shared=NO_SETTINGS)
-def diagnose(session: Session, *, folder: NodeFolder = NODE_FOLDER) -> None:
+@command(
+    "node doctor", "", "--gateway-domain gw.example", "--connect tcp://grid.example.org:8901 --json", shared=NO_SETTINGS
+)
+def diagnose(
+    session: Session, *, folder: NodeFolder = NODE_FOLDER, gateway_domain: Domain = "", gateway_listen: Listen = ""
+) -> None:
     """Find what this machine lacks to be a node, and how to get it.
 
     This starts a small container and removes it, and changes nothing else. The exit status is 1 if something is wrong.
+    For a node that runs as a gateway, or with --gateway-domain, it also checks Caddy, the ports and DNS.
     """
-    from ..node import examine
+    from ..node import examine, examine_gateway
     from ._doctor import look_at_manager, report
 
+    gateway = gateway_options(gateway_domain, gateway_listen)
     use_files_of_caller(session)
     manager = [check for check in look_at_manager(session) if check.name in CONNECTION]
-    report(session, [*examine(folder, as_root=as_root()), *manager])
+    report(session, [*examine(folder, as_root=as_root()), *examine_gateway(folder, gateway), *manager])
 
 
 def as_root() -> str:
@@ -100,6 +111,7 @@ def use_files_of_caller(session: Session) -> None:
     "--farm green-valley",
     "--farm green-valley --connect tls://grid.example:8901 --address 192.0.2.7",
     "--farm green-valley --memory 16GiB --ssd 500GiB",
+    "--farm green-valley --gateway-domain gw.example --name-price 0.50",
 )
 def run(
     session: Session,
@@ -117,6 +129,10 @@ def run(
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = "",
     nameserver: Annotated[str, Option(metavar="ADDRESS", help="The name server of containers.")] = "",
     trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10,
+    gateway_domain: Domain = "",
+    gateway_listen: Listen = "",
+    acme: Acme = "",
+    name_price: NamePrice = "",
     folder: NodeFolder = NODE_FOLDER,
     every: Every = 5,
     once: Annotated[bool, Option("--once", help="Poll once, wait until all is done, and exit.")] = False,
@@ -128,6 +144,7 @@ def run(
     """
     from ..node import Node, Options, default_root_size, problems
 
+    gateway = gateway_options(gateway_domain, gateway_listen, acme, name_price)
     _refuse(problems(as_root=as_root()), farm)
     following = session.command_line("up")  # without the options that sudo needs
     use_files_of_caller(session)
@@ -135,7 +152,7 @@ def run(
     registries, folder = tuple(map(_registry, allow_registry or ())), _folder(folder)
     root = root or default_root_size(folder)
     resolver, public = _resolver(nameserver), _range(public_ip6)
-    options = Options(folder, root, zdb_image, resolver, public, images, registries, trial_time)
+    options = Options(folder, root, zdb_image, resolver, public, images, registries, trial_time, gateway=gateway)
     offered = _offered(options, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
     key = _key_in(options.folder)
     session.with_resource(server.logging_to())
@@ -144,21 +161,27 @@ def run(
     with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, every) as node:
         _test_containers(session, options.folder, farm)
         if not address and _is_behind_nat(here):
-            session.note(PRIVATE.format(here))
+            session.note((PRIVATE_GATEWAY if gateway else PRIVATE).format(here))
         try:
             node.report()
         except Unavailable:  # the server can be away, if the node knows its workloads
             if not (options.folder / "journal").exists():
                 raise
+        for warning in gateway_warnings(manager, farm, node.node_id, name_price) if gateway else ():
+            session.note(f"Warning: {warning}")
         say_that_it_polls(session, manager, node.node_id, farm, once=once, following=following)
-        if not once:
-            node.run(_stopped_by_signals())
-            session.note("The containers go on running.")
-            return
-        was_busy = True
-        while node.run_once().in_progress and (was_busy or node.is_busy):  # else all that is left waits for a failure
-            was_busy = node.is_busy
-            time.sleep(ONCE_INTERVAL)
+        _poll(session, node, once=once)
+
+
+def _poll(session: Session, node: Node, *, once: bool) -> None:
+    if not once:
+        node.run(_stopped_by_signals())
+        session.note("The containers go on running.")
+        return
+    was_busy = True
+    while node.run_once().in_progress and (was_busy or node.is_busy):  # else all that is left waits for a failure
+        was_busy = node.is_busy
+        time.sleep(ONCE_INTERVAL)
 
 
 @command("node podman", "-- ps", "--folder /srv/node -- images", shared=())

@@ -251,6 +251,8 @@ class Life:
             logger.warning("workload %s does not run: %s", self.gwid, problem)
             self._fail(problem)
             self._attempts.has_ended = True
+        elif problem and self.phase is Phase.DOWN and str(self.workload.type) == "network":
+            self._report_other_failure(problem)
         if not problem and self.phase is Phase.RESTORING:
             self.phase = Phase.RUNNING if self.entry.state == "runs" else Phase.DOWN
         if (not problem and self._report_news()) or self._attempts.is_waiting(now):
@@ -274,6 +276,12 @@ class Life:
         else:
             return False
         return True
+
+    def _report_other_failure(self, problem: str) -> None:
+        """Keep the error of a network true: its names at a gateway fail and recover one by one."""
+        entry, data = self.entry, self._functions.describe(self.workload)
+        if data is not None and (problem, data_json_of(entry, data)) != (entry.failure, entry.data_json):
+            self._fail(problem)
 
     def _runs(self, data: object) -> None:
         logger.info("workload %s runs", self.gwid)

@@ -81,7 +81,8 @@ class Dependencies:
     def _is_preparing(self, customer: str) -> bool:
         """Return whether a network or a volume of a customer is being set up."""
         own = (each for each in self._tasks if each.workload.customer == customer and not each.deletes)
-        return any(each.state == "pending" and each.workload.kind in ("network", "volume") for each in own)
+        pending = (each for each in own if each.state == "pending" and not each.is_created)
+        return any(each.workload.kind in ("network", "volume") for each in pending)
 
     def _volume(self, customer: str, gwid: str) -> Path | None:
         for each in self._tasks:

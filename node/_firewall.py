@@ -86,7 +86,9 @@ table inet workloadmanager {{
     ip6 daddr @lan6 drop
   }}
   chain forward {{ type filter hook forward priority filter;
+    iifname "out" oifname "out" drop
     oifname "out" goto egress
+    iifname "out" ip saddr {HOST_GATEWAY} ct status dnat accept comment "from a gateway's Caddy"
     iifname "out" oifname != "p*" ct state != {{ established, related }} drop
   }}
   chain output {{ type filter hook output priority filter;

@@ -1,6 +1,6 @@
 """This machine's workloads: the functions that a node agent calls to deploy, change, check and delete them."""
 
-import logging
+import math
 import re
 import threading
 import time
@@ -11,29 +11,29 @@ from ipaddress import IPv6Network
 from pathlib import Path
 
 from ..client import InProgress, Workload
-from ..errors import WorkloadManagerError
 from ._api import Api
+from ._caddy import GatewayOptions
 from ._containers import Containers
 from ._dependencies import Dependencies
 from ._disks import bytes_in, make_passable, remove_folder, unmount
 from ._firewall import Firewall
+from ._gateway import Gateway
 from ._images import Images
 from ._inherited import Inherited
 from ._logs import Logs
 from ._networks import NetworkManager
+from ._peers import Peers
 from ._podman import Podman
 from ._process import short_hash
+from ._sites import Sites
 from ._storage import Storage, default_image_space
 from ._supervisor import Supervisor
-from ._tasks import Task, Tasks, Trial
+from ._tasks import State, Task, Tasks, Trial, seconds_until
 from ._versions import Versions
 from ._volume_tasks import VolumeTasks
-from ._wireguard import NodeHosts, find_endpoints, has_host_names, set_endpoints
+from ._wireguard import NodeHosts
 from ._workload import LocalWorkload, since_in
 
-logger = logging.getLogger(__name__)
-
-_RESOLVE_INTERVAL, _RESOLVE_BACKOFF = 300.0, 10.0  # seconds until the names of peers are looked up again
 _RESTART_PAUSE = 10.0  # seconds after which a container that ended is started again while its next image is pulled
 
 
@@ -49,6 +49,7 @@ class Options:
     image_space: str = ""  # the size of the file system for images; by default a fifth of the disk, up to 20 GiB
     registries: tuple[str, ...] = ()  # on this machine or in its LAN, which customers can name: HOST or HOST:PORT
     trial_time: float = 10.0  # seconds that a new version has to run; it has six times as long to become healthy
+    gateway: GatewayOptions | None = None  # if the node publishes containers
 
 
 class Machine:
@@ -70,6 +71,7 @@ class Machine:
         self._untidy: set[str] = set()  # the containers that can have versions to release
         self.firewall = Firewall(options.nameserver, has_public_addresses=options.public_ip6 is not None)
         self.networks = NetworkManager(node_id, unseal, self.firewall, options.public_ip6)
+        self.gateway = Gateway(node_id, folder / "gateway", options.gateway, self.networks, self._tasks.notify)
         self.logs = Logs(folder / "logs")
         self._api, farmers = Api(self.logs), Podman()
         storage = Storage(folder, bytes_in(options.image_space) if options.image_space else default_image_space(folder))
@@ -101,6 +103,8 @@ class Machine:
         task = self._tasks.get(local.name)
         has_failed = task is not None and task.is_finished and task.state == "failed" and task.is_reported
         if task is None or not _is_for(task, local) or has_failed or (task.is_reported and self._drift(task)):
+            if local.kind == "network":  # here, so that of two orders with one name the later one counts
+                self.gateway.claim(local)
             self._tasks.start(local, self._work_for(local))
             self._untidy.add(local.name)
             raise InProgress
@@ -260,31 +264,28 @@ class Machine:
         task.wait_until(lambda: all(each.is_finished for each in leaving))
 
     def _run_network(self, task: Task) -> None:
-        """Set up a network, and keep the endpoints of its peers up to date. Containers need not wait for these."""
+        """Set up a network, and look after its peers and its names. Containers need not wait for these."""
         workload = task.workload
         netns, resource = self.networks.setup(workload), self.networks.resource_of(workload)
         self._api.listen(netns)
-        task.facts, known = {"subnet": netns.gateway_cidr}, dict[str, str]()
+        self.gateway.sync()
+        peers, sites = (
+            Peers(workload, resource, netns, self._hosts_of),
+            Sites(self.gateway, workload, self._tasks.notify),
+        )
+        task.is_created = True
         task.set("pending")  # for the containers that wait
-        while netns.reservation_id == workload.reservation_id:  # else a newer reservation has the say
-            try:
-                found = find_endpoints(workload.spec, resource, self._hosts_of)
-            except WorkloadManagerError as error:
-                logger.warning("network %s waits for the addresses of other nodes: %s", workload.gwid, error)
-                task.sleep(_RESOLVE_BACKOFF)
-                continue
-            set_endpoints(netns.wireguard_interface, netns.path, dict(found.usable.items() - known.items()))
-            known = found.usable
-            task.facts = {"subnet": netns.gateway_cidr} | ({"not_called": found.in_lan[:32]} if found.in_lan else {})
-            if found.unresolved:
-                task.set("failed", f"the host name {found.unresolved[0]} of one of its peers cannot be resolved")
-            elif has_host_names(resource):
-                task.set("ok")
-            else:
+        while True:
+            due = min(sites.advance(), peers.advance())
+            statuses, facts = sites.report()
+            task.facts = {"subnet": netns.gateway_cidr, **peers.facts, **facts}
+            task.set(*_worst_of([peers.status, *statuses]))
+            if due == math.inf and not statuses:
                 return
-            task.sleep(_RESOLVE_BACKOFF if found.unresolved else _RESOLVE_INTERVAL)
+            task.wait_until(sites.has_news, None if due == math.inf else seconds_until(due))
 
     def _delete_network(self, task: Task) -> None:
+        self.gateway.release(task.workload)
         self._wait_for_containers(task)
         self._api.close(self.networks.teardown(task.workload))
 
@@ -300,6 +301,14 @@ class Machine:
         else:
             self._supervisor.stop(task)
         unmount(task.workload.folder / "disk")
+
+
+def _worst_of(statuses: list[tuple[State, str]]) -> tuple[State, str]:
+    """Return the status of a workload, given those of its parts. It has no outcome before all of them have one."""
+    for wanted in ("pending", "failed"):
+        if found := [message for state, message in statuses if state == wanted]:
+            return wanted, "; ".join(dict.fromkeys(filter(None, found[:1] if wanted == "pending" else found)))
+    return "ok", ""
 
 
 def _is_for(task: Task, workload: LocalWorkload) -> bool:

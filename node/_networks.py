@@ -31,7 +31,7 @@ from ._wireguard import check_port, configure_tunnel, create_tunnel
 from ._workload import LocalWorkload
 
 # Both pools are in 198.18.0.0/15, which RFC 2544 reserves for benchmarks, so they collide with no real network.
-_EGRESS_POOL = IPv4Network("198.18.0.0/16")  # one address for each namespace
+EGRESS_POOL = IPv4Network("198.18.0.0/16")  # one address for each namespace
 _DUAL_STACK_POOL = IPv4Network("198.19.0.0/16")  # one address for each container in an IPv6 network
 _UPSTREAM_6, _DOWNSTREAM_6 = "fe80::1", "fe80::2"  # the two ends of the veth pairs that carry public addresses
 _BRIDGE, _EGRESS = "bridge", "out"  # interface names inside a namespace
@@ -47,6 +47,7 @@ class Namespace:
     reservation_id: int = 0  # the newest reservation that configured it
     gateway_cidr: str = ""  # the node's address on the bridge, such as 10.20.1.1/24
     cidr: str = ""  # the range of the whole network, on all nodes; empty until the setup is complete
+    egress: str = ""  # its address as the host sees it; empty once it is deleted
     _lock: threading.Lock = field(default_factory=threading.Lock)  # threads share the file offset of `net_dev`
 
     @property
@@ -77,6 +78,7 @@ class Namespace:
     def close(self) -> None:
         with self._lock:
             self.net_dev.close()
+            self.egress = ""
 
 
 @dataclass(slots=True)
@@ -250,10 +252,11 @@ def _ensure_egress(netns: Namespace) -> None:
         with suppress(RuntimeError):  # the end of a namespace that was deleted by hand
             ip(f"link delete {veth}")
         ip(f"link add {veth} group {_link_group(netns.name)} type veth peer name {_EGRESS} netns {netns.name}")
-    address = _EGRESS_POOL[socket.if_nametoindex(veth) % _EGRESS_POOL.num_addresses]  # unique without an allocator
+    address = EGRESS_POOL[socket.if_nametoindex(veth) % EGRESS_POOL.num_addresses]  # unique without an allocator
     ip_batch([*_link_up(veth, f"{HOST_GATEWAY}/32"), f"route replace {address} dev {veth}"])
     routes = [f"route replace {to} dev {_EGRESS}" for to in (HOST_GATEWAY, f"0.0.0.0/0 via {HOST_GATEWAY}")]
     ip_batch([*_link_up(_EGRESS, f"{address}/32"), *routes], netns.path)
+    netns.egress = str(address)
 
 
 def _attach(netns: Namespace, pid: int, index: int, veth: str, address: str) -> None:

@@ -68,9 +68,10 @@ class Node(NodeAgent):
             undo.callback(super().close)
             entries = self._journal.workloads.values()
             self._trust.adopt(each.workload for each in entries if each.is_verified and each.state != "deleted")
+            _, most = resource.getrlimit(resource.RLIMIT_NOFILE)  # containers, readers of logs and visitors take some
+            resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+            machine.gateway.start(self._closed)
             undo.pop_all()
-        _, most = resource.getrlimit(resource.RLIMIT_NOFILE)  # each container and each reader of logs takes some
-        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         threading.Thread(target=self._keep_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
 
     @property
@@ -116,6 +117,8 @@ class Node(NodeAgent):
             root_size=math.ceil(root) if root >= 1 else 0,
             architecture=ARCHITECTURE,
             registries=list(options.registries),
+            gateway=options.gateway.domain if options.gateway else "",
+            name_price=options.gateway.name_price if options.gateway else "",
         )
 
     def _delete(self, workload: Workload) -> None:

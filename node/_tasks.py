@@ -46,7 +46,7 @@ class Task:
         self.workload, self.deletes = workload, deletes
         self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
         self.facts: Mapping[str, object] | None = None  # the data of its result
-        self.is_created = False  # whether its container is there, and has filled its empty volumes
+        self.is_created = False  # whether its network is there; or its container, which has filled its empty volumes
         self.has_started = False  # whether the program of its container was started
         self.pid = 0  # of that program
         self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on

@@ -1,0 +1,270 @@
+"""A gateway publishes containers under host names, over HTTPS (``docs/gateways.md``).
+
+`_claims` decides who has a name, `_routes` leads `_caddy` there, and `_sites` tries each name until it works.
+"""
+
+import logging
+import math
+import socket
+import ssl
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from ipaddress import IPv4Address, ip_network
+from pathlib import Path
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ..client import InProgress
+from ..drafts._publication import web_name
+from ..errors import InputError, Unavailable, in_words
+from ..rules import MAX_SITES, Route, is_below, is_host_name, proof_of, routes_in
+from ..rules._sites import RESERVED_PREFIX
+from ..schema import brief
+from ._caddy import Caddy, GatewayOptions, accepts
+from ._claims import Claim, Claims, Key
+from ._networks import NetworkManager
+from ._process import short_hash
+from ._proof import NoAnswer, find_proof
+from ._routes import Routes
+from ._workload import LocalWorkload
+
+logger = logging.getLogger(__name__)
+
+_LOOK_INTERVAL = 2.0  # seconds between two looks at the file ``blocked``, and two starts of a Caddy that fails
+_CERTIFICATE_TIMEOUT = 60.0  # seconds
+_CADDY_TIMEOUT = 10.0  # seconds that a Caddy which has ended may take to be back
+
+
+class Ordered(NamedTuple):
+    """The names of a network."""
+
+    routes: list[Route]  # checked: they become paths and rules
+    problems: list[str]  # of the others
+
+
+class Gateway:
+    """The names on this node. Thread-safe. Without options it serves none, but goes on noting who has which.
+
+    ``notify`` is called after `generation` has risen.
+    """
+
+    def __init__(
+        self,
+        node_id: str,
+        folder: Path,
+        options: GatewayOptions | None,
+        networks: NetworkManager,
+        notify: Callable[[], None],
+    ) -> None:
+        names = Path("/run/workloadmanager", f"names-{short_hash(node_id)}")
+        self._options, self._domain, self._notify = options, options.domain if options else "", notify
+        self._caddy, self._routes = Caddy(folder, names), Routes(names, networks)
+        self._claims, self._lock = Claims(folder / "claims.json", self._domain), threading.Lock()
+        self._blocked_file, self._blocked = folder / "blocked", frozenset[str]()
+        self._unclear: set[str] = set()  # the words in that file which the farmer was warned of
+        self._decided: dict[str, float] = {}  # when the latest lookup that counted began, by own domain
+        self._is_down = False
+        self.generation = 0  # rises when `obstacle_of` can have other answers
+
+    def start(self, closed: threading.Event) -> None:
+        """Start Caddy, and look after it until an event is set; or end it, if the node is no gateway any more."""
+        if self._options is None:
+            self._caddy.stop()
+            self._routes.close()
+            return
+        self._caddy.configure(self._options)
+        self._routes.open()
+        with self._changing():
+            self._blocked = self._read_blocked()
+        threading.Thread(target=self._keep, args=(closed,), name="gateway", daemon=True).start()
+
+    def claim(self, workload: LocalWorkload) -> None:
+        """Take a version of a network. The names that it no longer has stop at once, whatever becomes of the others."""
+        with self._changing():
+            self._claims.set_routes(workload, self.read(workload).routes)
+
+    def release(self, workload: LocalWorkload) -> None:
+        """Take all names from a network. An earlier order of its customer with the same name gets the visitors back."""
+        with self._changing():
+            self._claims.set_routes(workload, ())
+            self._decided = {name: at for name, at in self._decided.items() if self._is_claimed(name)}
+
+    def sync(self) -> None:
+        """Lead the names to their networks, after one was set up."""
+        with self._changing():
+            pass
+
+    def read(self, workload: LocalWorkload) -> Ordered:
+        """Return the names of a network. The server has checked them, but the node does not rely on that."""
+        try:
+            routes = routes_in(workload.spec)
+        except ValueError as error:
+            return Ordered([], [f"its names cannot be read: {brief(str(error))}"])
+        if len(routes) > MAX_SITES:
+            return Ordered([], [f"it has {len(routes)} names; the most is {MAX_SITES}"])
+        problems = {each: self._problem_of(each, workload.spec["iprange"]) for each in routes}
+        return Ordered([each for each in problems if not problems[each]], list(filter(None, problems.values())))
+
+    def obstacle_of(self, key: Key) -> tuple[str, bool]:
+        """Return why a claim cannot be served whatever its customer does, and whether it has lost its name."""
+        name, claim = key[1], self._claims.get(key)
+        is_lost = claim is None or claim.state == "lost"
+        if self._options is None:
+            return "this node is no gateway any more; order the names at another one", is_lost
+        if self._is_blocked(name):
+            return f"the gateway's farmer has taken {name} down", is_lost
+        if not self._caddy.hosts.isdisjoint((name, f"*.{name.partition('.')[2]}")):
+            return f"{name} is a site of the gateway's farmer; choose another name", is_lost
+        return "the gateway's web server does not run; its farmer has to repair it" * self._is_down, is_lost
+
+    def serve(self, key: Key) -> None:
+        """Do all that a claim needs, and return when its name has a certificate. This can take a minute.
+
+        Raises:
+            InProgress: it waits for its container.
+            RuntimeError: it has failed. The message is for its customer.
+        """
+        name, (obstacle, is_lost) = key[1], self.obstacle_of(key)
+        if obstacle or (claim := self._claims.get(key)) is None:
+            raise RuntimeError(obstacle or f"{name} is not published")
+        if is_lost and is_below(name, self._domain):
+            raise RuntimeError(f"{name} has gone to another customer; choose another name")
+        leads_here = is_below(name, self._domain) or self._prove(claim)
+        if not self._routes.address_of(claim):
+            self.sync()
+        if not (address := self._routes.address_of(claim)):
+            raise RuntimeError(f"the gateway cannot lead {name} into its network")
+        if claim.state != "granted":
+            self._grant(replace(claim, state="waiting"), address)
+        if not leads_here and not self._caddy.has_certificate(name):  # authorities limit the attempts that fail
+            raise RuntimeError(f"{name} leads elsewhere; give it the address of {self._proof_for(claim)}")
+        self._visit(name)
+
+    def _problem_of(self, route: Route, iprange: str) -> str:
+        name, label = route.name, route.name.removesuffix(f".{self._domain}")
+        if not is_host_name(name):
+            return f"{brief(name, 80)!r} is not a host name"
+        if is_below(name, self._domain) and ("." in label or label.startswith(RESERVED_PREFIX)):
+            return f"{name} cannot be published below {self._domain}; choose another name"
+        with suppress(ValueError):
+            if IPv4Address(route.address) in ip_network(iprange, strict=False) and 0 < route.port < 2**16:
+                return ""
+        return f"{name} leads to no port of an IPv4 address in its network"
+
+    def _prove(self, claim: Claim) -> bool:
+        """Raise unless an own domain is that of a claim's customer. Return whether it leads to this gateway."""
+        name, begun = claim.route.name, time.monotonic()
+        try:
+            proof = find_proof(name, self._domain)
+        except NoAnswer:
+            if claim.state == "granted":
+                return True
+            raise
+        with self._changing():
+            if begun > self._decided.get(name, -math.inf):
+                self._decided[name] = begun
+                self._claims.set_owner(name, proof.customer)
+        if proof.customer != claim.customer:
+            record = f"make {name} or _owner.{name} a CNAME of {self._proof_for(claim)}"
+            reason = "names another customer in DNS" if proof.customer else "needs a DNS record"
+            raise RuntimeError(f"{name} {reason}: {record}")
+        return proof.leads_here
+
+    def _grant(self, claim: Claim, address: str) -> None:
+        if self._claims.would_replace(claim.key) and not accepts(address, claim.port):
+            name, port = claim.route.name, claim.route.port
+            raise InProgress(f"{name} stays with the earlier reservation until port {port} of this one answers")
+        with self._changing():
+            if self._claims.get(claim.key) != claim:  # what was found out is about an earlier state
+                raise InProgress(f"publishing {claim.route.name}")
+            self._claims.grant(claim)
+
+    def _visit(self, name: str) -> None:
+        """Be a visitor, for whom Caddy gets or renews the certificate."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # it is the machine's own Caddy
+        address = (self._options and self._options.listen) or "127.0.0.1", 443
+        deadline = time.monotonic() + _CADDY_TIMEOUT
+        while True:
+            try:
+                with socket.create_connection(address, _CERTIFICATE_TIMEOUT) as connection:
+                    context.wrap_socket(connection, server_hostname=name).close()
+            except OSError as error:
+                if not isinstance(error, ConnectionError | ssl.SSLEOFError) or time.monotonic() > deadline:
+                    advice = "the gateway tries again, and its farmer finds the reason in Caddy's log"
+                    raise RuntimeError(f"{name} has no certificate yet: {advice}") from error
+                time.sleep(0.2)
+            else:
+                return
+
+    def _proof_for(self, claim: Claim) -> str:
+        return proof_of(int(claim.customer), self._domain)
+
+    def _is_claimed(self, name: str) -> bool:
+        return any(each.route.name == name for each in self._claims)
+
+    def _is_blocked(self, name: str) -> bool:
+        return any(is_below(name, each) for each in self._blocked)
+
+    @contextmanager
+    def _changing(self) -> Iterator[None]:
+        """Change claims or what is blocked, and then let the routes follow."""
+        with self._lock:
+            try:
+                yield
+            finally:
+                self.generation += 1
+            if self._options:
+                closed = {each.port for each in self._claims if each.state == "lost" or self._is_blocked(each.key[1])}
+                winners = {name: each for name, each in self._claims.winners().items() if each.port not in closed}
+                self._routes.sync(self._claims, winners, closed)
+        self._notify()
+
+    def _read_blocked(self) -> frozenset[str]:
+        try:
+            lines = self._blocked_file.read_text("utf-8-sig", "replace").splitlines()
+        except FileNotFoundError:
+            return frozenset()
+        words = {word for line in lines for word in line.partition("#")[0].split()}
+        return frozenset(filter(None, map(self._whole_name, words)))
+
+    def _whole_name(self, text: str) -> str:
+        """Return the host name in a label, a name or a URL."""
+        try:
+            name = web_name(text.rpartition("://")[2].partition("/")[0].removeprefix("*."))
+        except InputError as error:
+            if text not in self._unclear:
+                logger.warning("%s: %s", self._blocked_file, error)
+            self._unclear.add(text)
+            return ""
+        return name if "." in name else f"{name}.{self._domain}" * bool(name)
+
+    def _keep(self, closed: threading.Event) -> None:
+        """Start Caddy again when it ends, and take down what the farmer blocks."""
+        told = ""
+        while not closed.is_set():
+            try:
+                if (blocked := self._read_blocked()) != self._blocked:
+                    with self._changing():
+                        self._blocked = blocked
+                self._revive()
+                told = ""
+            except Exception as error:  # noqa: BLE001 - nothing may end this thread
+                if told != (told := in_words(error)):
+                    logger.warning("%s", told)
+            self._caddy.wait(_LOOK_INTERVAL)
+
+    def _revive(self) -> None:
+        was_down = self._is_down
+        try:
+            self._caddy.revive()
+            self._is_down = False
+        except Unavailable:
+            self._is_down = True
+            raise
+        finally:
+            if self._is_down != was_down:
+                self.sync()
