@@ -122,7 +122,7 @@ from ._signatures import (
     verify_result,
 )
 from ._site_status import SiteStatus, site_statuses
-from ._sites import MAX_SITES, Route, is_below, is_host_name, proof_of, read_sites, routes_in, sites_of
+from ._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in, sites_of
 from ._sites import SITES_PATH as SITES_PATH
 from ._states import TABLE, Row, Trigger, next_deadline, next_due
 from ._status import (
@@ -183,7 +183,16 @@ __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
 __all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]
 # Published names:
-__all__ += ["MAX_SITES", "Route", "Site", "SiteStatus", "is_about_workloads", "is_below", "is_host_name"]
+__all__ += [
+    "MAX_SITES",
+    "RESERVED_PREFIX",
+    "Route",
+    "Site",
+    "SiteStatus",
+    "is_about_workloads",
+    "is_below",
+    "is_host_name",
+]
 __all__ += ["names_by_node", "proof_of", "read_sites", "routes_in", "site_statuses", "sites_of"]
 # Nodes:
 __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Room", "check_room"]

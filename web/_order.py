@@ -133,14 +133,21 @@ def _calls(visit: Visit) -> Any:  # noqa: ANN401 - what drafts need of a workloa
 
 
 def _nodes_find(
-    visit: Visit, *, farm_id: int = 0, country: str = "", millicores: int = 0, containers: int = 0, **room: int
+    visit: Visit,
+    *,
+    farm_id: int = 0,
+    country: str = "",
+    millicores: int = 0,
+    containers: int = 0,
+    gateways: bool = False,
+    **room: int,
 ) -> SimpleNamespace:
     """Do what the call of this name does, in a tenth of its time: of several farms, with a few nodes of each."""
     nodes, numbers = [], Counter[int]()
     wanted = Room(**room)._replace(cpu=cores_of(millicores)) if millicores else Room(**room)
     for node in nodes_with_room(visit.site.context, wanted, farm_id, country=country, containers=containers):
         numbers[node.farm_id] += 1
-        if farm_id or numbers[node.farm_id] <= _MOST:
+        if node.availability.gateway or (not gateways and (farm_id or numbers[node.farm_id] <= _MOST)):
             offer, free = node.availability, Room._make(max(amount, 0) for amount in node.total.minus(node.reserved))
             facts = asdict(offer) | {"approved": not offer.waits, "seen": node.seen}
             facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "location": node.location}
