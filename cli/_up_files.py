@@ -88,7 +88,7 @@ def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[s
 
 def note_text(note: Problem) -> str:
     """Return a note on a Compose file, with the command that gets round it."""
-    return f"{note}; for visitors, use {note.next_step}" if note.next_step else str(note)
+    return f"{note}; if it is a website, use {note.next_step}" if note.next_step else str(note)
 
 
 def check_file(session: Session, file: File, choices: drafts.Choices) -> None:

@@ -7,6 +7,7 @@ from functools import cache, cached_property, partial
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..models.documents import NodeEntry
 from ..rules import is_below
+from ..schema import near_miss
 from ._names import node_of
 from ._network import gateway_hosts, is_behind_nat, sealed
 from ._nodes import FoundNode, Manager, is_online, is_silent
@@ -120,7 +121,8 @@ class Gateways:
             node = self._all.get(node_of(self._manager, text.strip()))
         except NotFound as error:
             if node is None:
-                raise InputError(error.message, next_step="node list") from error
+                advice = near_miss(text, self._manager.directory.names_of([*self._all]).values())
+                raise InputError(f'there is no gateway "{printable(text)}"{advice}', next_step="node list") from error
         if node is None:
             raise InputError(f"{printable(text)} is not a gateway", next_step="node list")
         if refusal := self._refusal(node):

@@ -34,8 +34,7 @@ def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Col
 
 def _entries(reader: Reader, listed: Part, given: Sequence[str]) -> Iterator[tuple[Part, str]]:
     """Yield each name as ``SERVICE[:PORT][=NAME]``. A mapping has ``SERVICE[:PORT]`` with one name or several."""
-    tables = listed.items() if isinstance(listed.content, list) else [listed]
-    for table in tables:
+    for table in [listed] if isinstance(listed.content, dict) else listed.items():
         with reader.at(table):
             if isinstance(table.content, dict):
                 for key, names in table.content.items():

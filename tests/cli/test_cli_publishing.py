@@ -91,7 +91,7 @@ def test_the_file_alone_says_it_and_programs_get_the_names(shop):
 
 @pytest.mark.slow
 def test_later_runs_keep_add_change_and_remove_names(shop):
-    assert "for visitors, use up --publish web" in shop.up().out
+    assert "use up --publish web" in shop.up().out
     shop.up("--publish web=choir --publish admin")
     out = shop.up().out
     assert ("Nothing differs" in out, "nothing becomes public" in out) == (True, False)

@@ -99,7 +99,7 @@ def test_an_order_file_has_short_and_long_forms(home, written):
         ("{name: b, prot: 80}", "[1].prot", "port"),
         ("{name: b}", "[1]", "as in port: 80"),
         ("{name: b, port: 80, gateway: north}", "[1]", "north is not a gateway"),
-        ("{name: b, port: 80, gateway: harbor}", "[1]", "harbor"),
+        ("{name: b, port: 80, gateway: harbor}", "[1]", "harbour"),
         ("a:81", "[1]", "published twice"),
         ("customer-2:80", "[1]", "must not begin with customer-"),
         ("a.b.gw.example:80", "[1]", "must have one label"),
