@@ -48,8 +48,8 @@ LIMIT = "Offer at most this; by default all that the machine has, except for a r
 ADDRESS = "Where other nodes and customers reach this machine; by default its address on the way to the internet."
 PUBLIC = "Give containers that ask for it a public address of this IPv6 range, as 2001:db8:1::/64."
 PRIVATE = (
-    "Warning: {} is a private address, so only customers in this LAN reach their containers. For others, forward UDP "
-    "2000 to 8999 to this machine, and give the router's public address with --address."
+    "Warning: {} is a private address, so customers outside this LAN reach their containers only through a gateway. "
+    "For a direct way, forward UDP 2000 to 8999 to this machine, and give the router's public address with --address."
 )
 PRIVATE_GATEWAY = (
     "Warning: {} is a private address, so only nodes in this LAN reach this gateway. For others, forward TCP 80 and "

@@ -1,5 +1,6 @@
 """The Caddy of a gateway: one unprivileged process for all names, which outlives the agent."""
 
+import errno
 import json
 import os
 import select
@@ -34,7 +35,7 @@ _START_TIMEOUT, _STOP_TIMEOUT = 30.0, 10.0  # seconds
 _INHERITED = ("SSL_CERT_FILE", "SSL_CERT_DIR")
 
 # A reload would close all WebSockets, so this knows no names: each request looks for the file NAME/ADDRESS:PORT.
-# The second pattern serves a Host with capitals, and a file that was renamed during the first lookup.
+# Regular expressions and nested routes would cost a visitor more than that lookup does.
 _CADDYFILE = Template(r"""
 {
     admin off
@@ -89,32 +90,29 @@ https:// {
     tls {
         on_demand
     }
+    # The name becomes a path. It equals Host, and Caddy cannot list the folder, so only a slash could do harm.
+    @path header Host */*
+    error @path 404
     @published file {
-        root $names
-        try_files /{host}/* /{http.request.tls.server_name}/*
+        root $names/{http.request.tls.server_name}
+        # Twice, as the file can be renamed during a lookup.
+        try_files /* /* =404
     }
-    route @published {
-        @target vars_regexp target {file_match.relative} /([0-9.]+:[0-9]+)$$
-        reverse_proxy @target {re.target.1} {
-            header_up X-Real-IP {remote_host}
-            header_up -Forwarded
-            # Some servers read _ as -.
-            header_up -X_Forwarded*
-            header_up -X-Forwarded_*
-            header_up -X_Real*
-            header_up -X-Real_*
-            transport http {
-                dial_timeout 3s
-                compression off
-            }
+    reverse_proxy @published tcp{file_match.relative} {
+        header_up X-Real-IP {remote_host}
+        header_up -Forwarded
+        # Some servers read X_Real_IP as X-Real-IP.
+        header_up -*_*
+        transport http {
+            dial_timeout 3s
+            compression off
         }
     }
-    respond "Nothing is published under this name." 404
     handle_errors {
-        @misdirected vars {http.error.status_code} 421
-        respond @misdirected "This connection is for another name." 421
-        header Retry-After 10
-        respond "This site does not answer at the moment. Please try again soon." 503
+        @down expression {http.error.status_code} >= 500
+        header @down Retry-After 10
+        respond @down "This site does not answer at the moment. Please try again soon." 503
+        respond "Nothing is published under this name." {http.error.status_code}
     }
 }
 
@@ -172,9 +170,8 @@ def port_problem(address: str, port: int) -> str:
         family = socket.AF_INET6 if is_dual else socket.AF_INET
         socket.create_server((address, port), family=family, dualstack_ipv6=is_dual).close()
     except OSError as error:
-        if address and not is_own_address(address):
-            return f"{address} is no address of this machine"
-        return f"another program has TCP port {port}" if not isinstance(error, PermissionError) else str(error)
+        is_taken = error.errno == errno.EADDRINUSE
+        return f"another program has TCP port {port}" if is_taken else f"TCP port {port} cannot be opened: {error}"
     return ""
 
 
@@ -208,6 +205,8 @@ class Caddy:
         """
         if not (program := which("caddy")):
             raise _refusal("caddy is not installed", INSTALL)
+        if options.listen and not is_own_address(options.listen):
+            raise _refusal(f"{options.listen} is no address of this machine", "correct --gateway-listen")
         make_passable(self._folder)
         (self._folder / "sites").mkdir(exist_ok=True)
         sites = [(path.name, path.read_bytes()) for path in sorted(self._folder.glob("sites/*.caddy"))]
@@ -230,7 +229,7 @@ class Caddy:
             self._child.wait(_STOP_TIMEOUT)  # its ports are free only when its last thread has ended
         for port in PORTS:
             if problem := port_problem(setup.options.listen, port):
-                raise _refusal(problem, FREE_PORTS if "port" in problem else "correct --gateway-listen")
+                raise _refusal(problem, FREE_PORTS)
         child = self._child = self._spawn()
         deadline, address = time.monotonic() + _START_TIMEOUT, setup.options.listen or "127.0.0.1"
         while not (accepts("127.0.0.1", setup.ask_port) and all(accepts(address, port) for port in PORTS)):

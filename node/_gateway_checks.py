@@ -39,8 +39,8 @@ def examine_gateway(node_folder: Path, options: GatewayOptions | None = None) ->
     if caddy.state == OK and any(folder.glob("sites/*.caddy")):
         yield _sites(folder, options)
     own = setup.options.listen if setup and find_caddy(folder) else None
-    yield _ports(options.listen, own)
-    if setup and own is None:
+    yield (ports := _ports(options.listen, own))
+    if setup and own is None and ports.state == OK:
         yield Check("gateway", WARNING, "the gateway's Caddy does not run", "start the node, which starts Caddy")
     yield _dns(options)
 

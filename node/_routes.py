@@ -60,7 +60,7 @@ class Routes:
 
     def open(self) -> None:
         ip(f"route replace {_UNUSED}")
-        make_passable(self._folder)
+        make_passable(self._folder).chmod(0o711)
 
     def close(self) -> None:
         """Remove what a gateway has left, if this node was one."""
