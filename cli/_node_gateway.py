@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Option
 
 from ..amounts import address_in, money_in
-from ..drafts._publication import web_name
 from ..errors import InputError, NotFound, Unavailable, printable
 from ._lazy import drafts, host, rules
 
@@ -66,7 +65,7 @@ def gateway_warnings(manager: host.WorkloadManager, farm: str, node_id: str, nam
 
 def _domain(text: str) -> str:
     try:
-        domain = web_name(re.sub(r"^\s*\*\.", "", text))
+        domain = drafts.web_name(re.sub(r"^\s*\*\.", "", text))
     except InputError:
         domain = ""
     if not rules.is_host_name(domain) or len(domain) > _MAX_DOMAIN:

@@ -18,10 +18,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ..client import InProgress
-from ..drafts._publication import web_name
+from ..drafts import web_name
 from ..errors import InputError, Unavailable, in_words
-from ..rules import MAX_SITES, Route, is_below, is_host_name, proof_of, routes_in
-from ..rules._sites import RESERVED_PREFIX
+from ..rules import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, routes_in
 from ..schema import brief
 from ._caddy import Caddy, GatewayOptions, accepts
 from ._claims import Claim, Claims, Key

@@ -4,8 +4,7 @@ import re
 import socket
 from typing import NamedTuple
 
-from ..rules import proof_of
-from ..rules._sites import RESERVED_PREFIX
+from ..rules import RESERVED_PREFIX, proof_of
 
 _NO_RECORD = (socket.EAI_NONAME, socket.EAI_NODATA)
 
