@@ -124,6 +124,11 @@ def guestbook(version=1):
     )
 
 
+def echo(version=1):
+    """A web application for WebSockets and uploads. ``files/echo`` says what it does."""
+    return guestbook(version).but({"/app/echo": (FILES / "echo").read_text()}, Entrypoint=["/app/echo"], Healthcheck={})
+
+
 def debian():
     """Debian alone, with ``id-as-root``: a copy of ``id`` that is setuid root, and has the second name ``id-too``."""
     layer = _installed(after="cd /usr/local/bin; install -m 4755 /usr/bin/id id-as-root; ln id-as-root id-too")

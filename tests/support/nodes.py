@@ -203,5 +203,5 @@ class RealNode(PodmanHost):
         found += [line for line in self.run("ip", "-br", "link").splitlines() if not re.match("lo|eth0", line)]
         found += self.mounts(self.folder) + self.disks()
         found += [str(path) for path in self.folder.glob("*/*")]
-        own = r"sh -ec |cat$|ps |busybox httpd |.* node run "
+        own = r"sh -ec |cat$|ps |busybox httpd |.* node run |.* workloadmanager\.node\.ssh\._listener "
         return found + [line for line in self.run("ps", "-e", "-o", "args=").splitlines() if not re.match(own, line)]

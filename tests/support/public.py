@@ -7,20 +7,25 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import shutil
 import socket
 import ssl
 import struct
 import threading
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from http.client import HTTPSConnection
 from ipaddress import ip_address
+
+from playwright.sync_api import sync_playwright
 
 from .hosts import FAR, HOME, NAMESERVER, TIMEOUT, Host, Internet, run, until
 from .nodes import RealNode
 
 PROGRAMS = ("caddy", "pebble", "openssl", "certutil")
 DOMAIN = "gw.example"
+LIFETIME = 90 * 86400
+"""The seconds for which certificates are valid, unless a test says otherwise."""
 _A, _CNAME, _AAAA = 1, 5, 28
 
 
@@ -102,7 +107,7 @@ class Authority(Host):
         bundle: the file that a gateway has to trust: that root, and the certificate of `url`.
     """
 
-    def __init__(self, internet, lifetime):
+    def __init__(self, internet, lifetime=LIFETIME):
         super().__init__(internet, 14, FAR)
         self.url, self.log = f"https://{self.address}:14000/dir", self.home / "pebble.log"
         self.root, self.bundle, own = self.home / "root.pem", self.home / "bundle.pem", self.home / "own.pem"
@@ -156,6 +161,18 @@ class Visitor(Host):
         with closing(self.connect(name)) as connection:
             return connection.sock.getpeercert()
 
+    @contextmanager
+    def browser(self):
+        """Run Chromium on this computer for a block."""
+        program = self.home / "chromium"
+        program.write_text(f'#!/bin/sh\nexec {shlex.join(self.command("chromium"))} "$@"\n')
+        program.chmod(0o755)
+        with (
+            sync_playwright() as playwright,
+            closing(playwright.chromium.launch(executable_path=program, env=self.environment)) as started,
+        ):
+            yield started
+
 
 class HomeRouter(Host):
     """Masquerades the computers of a home, and lets nobody in. It is their `Internet`."""
@@ -195,7 +212,7 @@ class Public:
         dns: the records of the `NameServer`, which a test can change at any time.
     """
 
-    def __init__(self, grid, lifetime=90 * 86400):
+    def __init__(self, grid, lifetime=LIFETIME):
         self.grid, self.dns = grid, NameServer(grid.internet).records
         self.authority = Authority(grid.internet, lifetime)
         self.visitor = Visitor(grid.internet, 80, self.authority)
