@@ -1,7 +1,7 @@
 """Benchmarks of the workload manager and a plain service with the same functions (`peer/`), in turns in one run.
 
     python bench/run.py                    everything
-    python bench/run.py --only calls       one part: calls, growth, start, server, waiting, postgres, node, up or people
+    python bench/run.py --only calls       one part; the option lists them
     python bench/run.py --docs             write the tables of what it measures into docs/performance.md
 
 The exit status is 1 if a result misses its limit.
@@ -27,7 +27,8 @@ from typing import Any
 REPOSITORY = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
-from measuring import Make, Row, Side, by_turns, compared, limited  # noqa: E402 - found by the line above
+from gateway import gateway  # noqa: E402 - found by the line above
+from measuring import Make, Row, Side, by_turns, compared, limited  # noqa: E402
 from peer.manager import Manager  # noqa: E402
 from peer.models import State  # noqa: E402
 from peer.tables import farms, nodes, users  # noqa: E402
@@ -225,7 +226,7 @@ def _printed(*command: str) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
-PARTS = {part.__name__: part for part in (calls, growth, start, server, waiting, postgres, node, up, people)}
+PARTS = {part.__name__: part for part in (calls, growth, start, server, waiting, postgres, node, up, gateway, people)}
 HEAD = "| | workload manager | beside | ratio | spread | bar | |\n|---|---:|---:|---:|---:|---:|---|"
 
 
