@@ -35,7 +35,7 @@ _START_TIMEOUT, _STOP_TIMEOUT = 30.0, 10.0  # seconds
 _INHERITED = ("SSL_CERT_FILE", "SSL_CERT_DIR")
 
 # A reload would close all WebSockets, so this knows no names: each request looks for the file NAME/ADDRESS:PORT.
-# Regular expressions and nested routes would cost a visitor more than that lookup does.
+# The name of that file is dialled as it is, which saves each request a regular expression and a nested route.
 _CADDYFILE = Template(r"""
 {
     admin off

@@ -58,6 +58,7 @@ class Machine:
     The work runs in threads. Until it is done, `deploy`, `change` and `delete` raise `InProgress`. Call them from one
     thread, and again when `news` is set.
     ``hosts_of`` returns the addresses of another node, which may then be a WireGuard peer in the farmer's LAN.
+    With options for a gateway, call ``gateway.start`` first.
     """
 
     def __init__(

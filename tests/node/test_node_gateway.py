@@ -1,6 +1,7 @@
 """A real gateway: who gets a name, what containers learn of visitors, and what its farmer can do."""
 
 import json
+import socket
 import threading
 import time
 from contextlib import closing, contextmanager, suppress
@@ -126,6 +127,14 @@ def test_a_name_gets_a_certificate_and_its_container_learns_who_the_visitor_is(l
     assert lab.public.authority.issued == issued
     for host in ("nobody.gw.example", "127.0.0.1:2020", "*"):
         assert lab.visitor.status("https://choir.gw.example", f"-HHost: {host}") == 421
+    with closing(lab.visitor.connect("choir.gw.example")) as first, lab.visitor.network():
+        first.request("GET", "/")
+        first.getresponse().read()
+        first.sock.context.check_hostname = False
+        resumed = {"server_hostname": "ch*", "session": first.sock.session}  # then nobody looks for a certificate
+        with first.sock.context.wrap_socket(socket.create_connection((lab.node.address, 443)), **resumed) as second:
+            second.sendall(b"GET / HTTP/1.0\r\nHost: ch*\r\n\r\n")
+            assert second.recv(12) == b"HTTP/1.0 404"
     lab.grid.delete(reservation)
     assert lab.visitor.status("https://choir.gw.example") == 404
 
@@ -313,6 +322,15 @@ def test_caddy_follows_the_options_of_the_node_and_doctor_says_what_is_in_the_wa
     assert (lab.page("choir.gw.example"), lab.public.authority.issued) == ("choir", 1)
     assert lab.visitor.status("https://choir.gw.example", "-HHost: other.gw.example") == 421
     assert f"{second}:443" not in node.run("ss", "-ltn")
+
+    with node.agent_paused():
+        node.kill_caddy()
+        until(lambda: ":80 " not in node.run("ss", "-ltn", "src", "198.51.100.78"), "the end of Caddy")
+        other = node.start("busybox", "httpd", "-f", "-p", "198.51.100.78:80")
+        until(lambda: ":80 " in node.run("ss", "-ltn", "src", "198.51.100.78"), "the other program")
+    lab.says(reservation, "web server does not run")
+    other.terminate()
+    lab.grid.wait(reservation)
 
     del node.options[node.options.index("--gateway-domain") :]
     lab.restart()
