@@ -61,13 +61,21 @@ REGISTRY = "Let customers pull from this registry on this machine or in its LAN.
 NEW_KEY = "The new key, as the customer told it; then nothing is asked. By default the one that the node has refused."
 TRIAL = "How long a changed container has to run before its earlier version is given up."
 ZDB = "Offer 0-db, with this image."
+SSH = "The TCP port at which customers get logs, a shell and their data; 0 turns that off."
+SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]
+SSH_PORT = 2222
 
 
 @command(
     "node doctor", "", "--gateway-domain gw.example", "--connect tcp://grid.example.org:8901 --json", shared=NO_SETTINGS
 )
 def diagnose(
-    session: Session, *, folder: NodeFolder = NODE_FOLDER, gateway_domain: Domain = "", gateway_listen: Listen = ""
+    session: Session,
+    *,
+    folder: NodeFolder = NODE_FOLDER,
+    gateway_domain: Domain = "",
+    gateway_listen: Listen = "",
+    ssh_port: SshPort = SSH_PORT,
 ) -> None:
     """Find what this machine lacks to be a node, and how to get it.
 
@@ -80,7 +88,9 @@ def diagnose(
     gateway = gateway_options(gateway_domain, gateway_listen)
     use_files_of_caller(session)
     manager = [check for check in look_at_manager(session) if check.name in CONNECTION]
-    report(session, [*examine(folder, as_root=as_root()), *examine_gateway(folder, gateway), *manager])
+    report(
+        session, [*examine(folder, as_root=as_root(), ssh_port=ssh_port), *examine_gateway(folder, gateway), *manager]
+    )
 
 
 def as_root() -> str:
@@ -133,6 +143,7 @@ def run(
     gateway_listen: Listen = "",
     acme: Acme = "",
     name_price: NamePrice = "",
+    ssh_port: SshPort = SSH_PORT,
     folder: NodeFolder = NODE_FOLDER,
     every: Every = 5,
     once: Annotated[bool, Option("--once", help="Poll once, wait until all is done, and exit.")] = False,
@@ -152,7 +163,9 @@ def run(
     registries, folder = tuple(map(_registry, allow_registry or ())), _folder(folder)
     root = root or default_root_size(folder)
     resolver, public = _resolver(nameserver), _range(public_ip6)
-    options = Options(folder, root, zdb_image, resolver, public, images, registries, trial_time, gateway=gateway)
+    options = Options(
+        folder, root, zdb_image, resolver, public, images, registries, trial_time, gateway, 0 if once else ssh_port
+    )
     offered = _offered(options, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
     key = _key_in(options.folder)
     session.with_resource(server.logging_to())

@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING
 
+from . import _ssh_protocol
 from ._agent_parts import InProgress, Round, Workload
 from ._connect import connect
 from ._node_agent import NodeAgent
@@ -9,12 +10,19 @@ from ._node_api import read_logs as read_logs  # for the command line alone
 
 if TYPE_CHECKING:
     from ._client import Client
+    from ._ssh import SshConnection as SshConnection  # as above
 
 __all__ = ["Client", "InProgress", "NodeAgent", "Round", "Workload", "connect"]
 
+ssh_protocol = _ssh_protocol  # for the command line and the node alone
+
 
 def __getattr__(name: str) -> object:
-    """Import the client when it is first used: it needs redis-py, and `connect` says how to install that."""
+    """Import a client when it is first used: `Client` needs redis-py, and asyncssh is slow to load."""
+    if name == "SshConnection":
+        from ._ssh import SshConnection
+
+        return SshConnection
     if name != "Client":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from ._client import Client

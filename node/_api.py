@@ -7,12 +7,12 @@ import asyncio
 import re
 import socket
 import threading
-from contextlib import ExitStack, suppress
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from urllib.parse import parse_qsl
 
-from ._logs import Logs, read_text, seek_last_lines
+from ._logs import FOLLOW_INTERVAL, Logs, follow
 from ._networks import Namespace
 from ._process import enter_netns
 
@@ -20,7 +20,6 @@ _PORT = 80
 _MAX_READERS = 32  # at a time, in each network; twice as many are told so, and further ones are cut off
 _BACKLOG = 16  # asyncio accepts this many connections in each of the turns that it needs to cut one off
 _REQUEST_TIMEOUT = 10.0  # seconds
-_FOLLOW_INTERVAL = 0.3  # seconds between two looks for new lines
 _REQUEST = re.compile(r"GET /([0-9]+-[0-9]+)/log(?:\?(\S*))? HTTP/1")
 _HEAD = (
     b"HTTP/1.1 %s\r\nContent-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"
@@ -95,20 +94,10 @@ async def _answer(
 
 async def _send(path: Path, lines: int, follower: asyncio.StreamReader | None, writer: asyncio.StreamWriter) -> None:
     """Send the logs in a file, or only the last lines, and what comes later until the follower leaves."""
-    with ExitStack() as files:
-        file = files.enter_context(path.open("rb"))
-        if lines:
-            await asyncio.to_thread(seek_last_lines, file, lines)
-        while True:
-            is_current = path.samefile(f"/proc/self/fd/{file.fileno()}")  # before the end is read
-            while text := read_text(file):
-                writer.write(text)
-                await writer.drain()
-                await asyncio.sleep(0)  # a fast reader must not hold up the other networks
-            if not is_current:  # podman began a new file
-                files.close()
-                file = files.enter_context(path.open("rb"))
-            elif follower is None or follower.at_eof() or writer.is_closing():
-                return
-            else:
-                await asyncio.sleep(_FOLLOW_INTERVAL)
+    with closing(follow(path, lines)) as pieces:
+        piece = await asyncio.to_thread(next, pieces)  # looking for the last lines takes a moment
+        while piece or not (follower is None or follower.at_eof() or writer.is_closing()):
+            writer.write(piece)
+            await writer.drain()
+            await asyncio.sleep(0 if piece else FOLLOW_INTERVAL)  # a fast reader must not hold up the other networks
+            piece = next(pieces)

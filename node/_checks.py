@@ -20,6 +20,7 @@ from ._disks import GIB, bytes_in
 from ._self_test import start_a_container
 from ._storage import MACHINE_SHARE, default_image_space, machine_settings, usable_disk
 from ._workload import FIRST_UID
+from .ssh import check_port
 
 OK, WARNING, WRONG = State
 
@@ -70,13 +71,14 @@ def problems(*, as_root: str, system: Path = Path("/")) -> list[Check]:
     return [check for check in _quick_checks(as_root, system) if check.state == WRONG]
 
 
-def examine(folder: Path, *, as_root: str, system: Path = Path("/")) -> Iterator[Check]:
+def examine(folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: int = 0) -> Iterator[Check]:
     """Check what `problems` does and more, such as the node's folder. This starts a container, and removes it."""
     found = list(_quick_checks(as_root, system))
     yield from found
     if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
         yield _container(Path(mkdtemp(prefix="workloadmanager-", dir="/var/tmp")).resolve())
         yield _firewall()
+        yield from [check_port(ssh_port)] if ssh_port else ()
     yield from _users(system)
     yield from _folder(folder)
     yield _space(folder)

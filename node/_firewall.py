@@ -22,6 +22,7 @@ from ._lan import HOST_VETH_PREFIX, Lan, nft_list, own_resolver
 from ._process import CURRENT_NETNS, enter_netns, ip, run
 
 HOST_GATEWAY = "169.254.0.1"  # the host end of every egress veth, and the DNS server of every container
+SSH_MARK = 0x776D0022  # of the sockets that the listener for SSH gets; none of them may begin a connection
 
 _SYSCTLS = Path("/proc/sys/net")
 _FORWARDING, _FORWARDING_6 = "ipv4/ip_forward", "ipv6/conf/all/forwarding"
@@ -57,6 +58,7 @@ table inet workloadmanager {{
     ct status dnat accept
     $others
   }}
+  chain ssh {{ type filter hook output priority filter; meta mark {SSH_MARK} tcp flags & (syn | ack) == syn drop; }}
   chain host {{ type filter hook input priority filter;
     iifname != "wmh*" accept
     ct state established,related accept
@@ -92,6 +94,7 @@ table inet workloadmanager {{
     iifname "out" oifname != "p*" ct state != {{ established, related }} drop
   }}
   chain output {{ type filter hook output priority filter;
+    meta mark {SSH_MARK} tcp flags & (syn | ack) == syn drop
     icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
     oifname "out" goto egress
   }}

@@ -1,11 +1,12 @@
 """The log files of containers, in podman's format ``k8s-file``. Each has 10 MB at most."""
 
 import os
-from collections.abc import Iterable
+from collections.abc import Generator, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
+FOLLOW_INTERVAL = 0.3  # seconds between two looks for new lines
 _QUOTED_LINES, _QUOTED_CHARACTERS = 5, 600  # in the message about a container that ended
 
 
@@ -27,11 +28,15 @@ class Logs:
                 (path := self.folder_of(netns_name) / gwid).touch(mode=0o600)
                 return path
 
+    def file_of(self, gwid: str) -> Path | None:
+        """Return the log file of a container, if it has one; the latest if it has changed its network."""
+        return max(self._folder.glob(f"*/{gwid}"), key=lambda path: path.stat().st_mtime, default=None)
+
     def last_lines(self, gwid: str, offset: int = 0) -> str:
         """Return the last lines of a container as one, but none from before an offset in its file."""
         for path in self._folder.glob(f"*/{gwid}"):
             with path.open("rb") as file:
-                seek_last_lines(file, _QUOTED_LINES)
+                _seek_last_lines(file, _QUOTED_LINES)
                 if file.tell() < offset <= path.stat().st_size:  # else podman has begun a new file
                     file.seek(offset)
                 lines = map(str.strip, _text_of(file).decode(errors="replace").splitlines())
@@ -46,12 +51,22 @@ class Logs:
                 path.parent.rmdir()
 
 
-def read_text(file: IO[bytes]) -> bytes:
-    """Read the next piece of the logs in a file; empty at its end."""
-    return _text_of(_whole_lines(file))
+def follow(path: Path, lines: int) -> Generator[bytes, None, None]:
+    """Yield the logs in a file, or only the last lines, and all that comes later. An empty piece is the end for now."""
+    while True:
+        with path.open("rb") as file:
+            if lines:
+                _seek_last_lines(file, lines)
+            is_current, lines = True, 0
+            while is_current:  # until podman begins a new file
+                is_current = path.samefile(f"/proc/self/fd/{file.fileno()}")  # before the end is read
+                while whole := _whole_lines(file):
+                    yield from filter(None, [_text_of(whole)])
+                if is_current:
+                    yield b""
 
 
-def seek_last_lines(file: IO[bytes], lines: int) -> None:
+def _seek_last_lines(file: IO[bytes], lines: int) -> None:
     """Go to the beginning of the last lines that the container wrote."""
     text = file.read()
     start = len(text)

@@ -33,6 +33,7 @@ from ._versions import Versions
 from ._volume_tasks import VolumeTasks
 from ._wireguard import NodeHosts
 from ._workload import LocalWorkload, since_in
+from .ssh import Inside, Ports
 
 _RESTART_PAUSE = 10.0  # seconds after which a container that ended is started again while its next image is pulled
 
@@ -50,6 +51,7 @@ class Options:
     registries: tuple[str, ...] = ()  # on this machine or in its LAN, which customers can name: HOST or HOST:PORT
     trial_time: float = 10.0  # seconds that a new version has to run; it has six times as long to become healthy
     gateway: GatewayOptions | None = None  # if the node publishes containers
+    ssh_port: int = 0  # where customers reach the inside of their containers; 0 for nowhere
 
 
 class Machine:
@@ -92,6 +94,7 @@ class Machine:
             root_size=bytes_in(options.root_size),
         )
         self._volumes = VolumeTasks(self._tasks, self._supervisor)
+        self.inside, self.ssh_ports = Inside(self._tasks, self._supervisor, self.news), Ports(options.ssh_port)
 
     @property
     def is_busy(self) -> bool:
@@ -144,8 +147,9 @@ class Machine:
         task = self._tasks.get(self._name(workload))
         if task is None or task.deletes or task.workload.since != since_in(workload.content):
             return "it is starting"
+        task, is_restart = self.inside.start_restart(task)
         if task.state == "pending":
-            if task.paused_for and not task.is_reported:
+            if (task.paused_for or is_restart) and not task.is_reported:
                 raise InProgress
             return "it is starting"
         self._release_others(task.workload)
@@ -249,6 +253,7 @@ class Machine:
         self._outcome(task)
         self._tasks.forget(task)
         self._untidy.discard(local.name)
+        self.inside.forget(local)
         if chore := self._chores.get(local.name):
             self._chores.forget(chore)
 
@@ -269,6 +274,7 @@ class Machine:
         workload = task.workload
         netns, resource = self.networks.setup(workload), self.networks.resource_of(workload)
         self._api.listen(netns)
+        self.ssh_ports.listen(netns)
         self.gateway.sync()
         peers, sites = (
             Peers(workload, resource, netns, self._hosts_of),
@@ -288,7 +294,8 @@ class Machine:
     def _delete_network(self, task: Task) -> None:
         self.gateway.release(task.workload)
         self._wait_for_containers(task)
-        self._api.close(self.networks.teardown(task.workload))
+        self._api.close(netns_name := self.networks.teardown(task.workload))
+        self.ssh_ports.close(netns_name)
 
     def _delete_volume(self, task: Task) -> None:
         self._unmount(task)

@@ -13,13 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from .. import signing
-from ..client import NodeAgent, Round, Workload
+from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, in_words
 from ._disks import GIB, bytes_in
 from ._firewall import ChangeMonitor
 from ._images import ARCHITECTURE
 from ._machine import Machine, Options
 from ._trust import Trust
+from .ssh import SshServer
 
 logger = logging.getLogger(__name__)
 
@@ -48,7 +49,9 @@ class Node(NodeAgent):
         self._capacity, self._options = capacity, options
         self._reported, self._ports, self._closed = -math.inf, list[int](), threading.Event()
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
+        self._ssh = SshServer(manager, key, options.folder, machine.ssh_ports, machine.inside)
         with ExitStack() as undo:
+            undo.callback(self._ssh.close)
             self._trust = undo.enter_context(closing(Trust(manager, key.node_id, options.folder)))
             super().__init__(
                 manager,
@@ -72,6 +75,8 @@ class Node(NodeAgent):
             resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
             machine.gateway.start(self._closed)
             undo.pop_all()
+        if machine.ssh_ports.problem:
+            logger.warning("%s", machine.ssh_ports.problem)
         threading.Thread(target=self._keep_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
 
     @property
@@ -84,7 +89,10 @@ class Node(NodeAgent):
         try:
             self.report()
         finally:  # the workloads need care, also while the server is away
-            done = super().run_once()
+            try:
+                done = super().run_once()
+            finally:
+                self._ssh.start()
         return done
 
     def report(self) -> None:
@@ -101,6 +109,7 @@ class Node(NodeAgent):
     def close(self) -> None:
         """Release the journal for another agent. Workloads go on."""
         self._closed.set()
+        self._ssh.close()
         self._trust.close()
         super().close()
 
@@ -113,7 +122,8 @@ class Node(NodeAgent):
             kinds=["container", "volume", "network", *["zdb"] * bool(options.zdb_image)],
             images=["docker"],
             public_ip6=options.public_ip6 is not None,
-            features=list(FEATURES),
+            features=[*FEATURES, *[ssh_protocol.FEATURE] * bool(self._machine.ssh_ports.port)],
+            ssh_port=self._machine.ssh_ports.port,
             root_size=math.ceil(root) if root >= 1 else 0,
             architecture=ARCHITECTURE,
             registries=list(options.registries),

@@ -77,7 +77,7 @@ class Supervisor:
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
         with self._process(state) as pidfd:
-            watcher = Watcher(task, record, self._podman_of(record), state.pid, addresses, self._checks)
+            watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks)
             try:
                 watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
             except Unhealthy as error:
@@ -118,8 +118,8 @@ class Supervisor:
             if not record.is_inherited:
                 self.images.hold_storage(workload)
             with self._stops.take(workload.customer, task):
-                self._remove(workload, record, self._podman_of(record).state(workload.name))
-                remove_secrets(self._podman_of(record), workload.name)
+                self._remove(workload, record, self.podman_of(record).state(workload.name))
+                remove_secrets(self.podman_of(record), workload.name)
                 if len(records) > 1 and not record.is_inherited:
                     self.containers.end_rehearsal(workload)
 
@@ -143,7 +143,7 @@ class Supervisor:
             record = self.versions.record_of(workload)
             if not record.is_inherited:
                 self.images.hold_storage(workload)
-            return record, self._podman_of(record).state(workload.name)
+            return record, self.podman_of(record).state(workload.name)
 
     def _start(
         self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions
@@ -187,7 +187,7 @@ class Supervisor:
     def _remove(
         self, workload: LocalWorkload, record: Record, state: ContainerState, *, is_replaced: bool = False
     ) -> None:
-        remove_container(self._podman_of(record), workload.name, state, is_replaced=is_replaced)
+        remove_container(self.podman_of(record), workload.name, state, is_replaced=is_replaced)
         if record.is_inherited:
             remove_secrets(self.farmers_podman, workload.name)
 
@@ -221,13 +221,13 @@ class Supervisor:
         return f"{reason}; its last output: {lines}" if lines else reason
 
     def _state_after_end(self, workload: LocalWorkload, record: Record) -> ContainerState:
-        podman = self._podman_of(record)
+        podman = self.podman_of(record)
         if (state := podman.state(workload.name)).is_running:  # conmon has not told podman yet
             podman.slowly("wait", "--interval", "50ms", workload.name)
             return podman.state(workload.name)
         return state
 
-    def _podman_of(self, record: Record) -> Podman:
+    def podman_of(self, record: Record) -> Podman:
         return self.farmers_podman if record.is_inherited else self.containers.podman
 
     @staticmethod

@@ -250,11 +250,22 @@ def _successors(customer: Customer, told: Any) -> Iterator[tuple[str, int]]:  # 
             yield key, counter
 
 
+def latest_key(customer: Customer, told: Any) -> Customer:  # noqa: ANN401 - the reply of `reservation_keys`
+    """Return a customer with the last of the keys that her known one has signed, directly or by way of others."""
+    *_, (key, counter) = _successors(customer, told)
+    return customer._replace(key=key, counter=counter)
+
+
+def data_in(registry: Registry, text: Text) -> Any:  # noqa: ANN401 - an object of a model
+    """Return what a verified text orders."""
+    model = registry.get("tfgrid.workloads.reservation.data.1")
+    return model.convert(json.loads(text.json), unknown="ignore", relative_dates=False, parsed=True)
+
+
 @lru_cache(maxsize=1)  # a poll has the workloads of a reservation together
 def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
     """Return a running reservation that has nothing but a verified text."""
-    model = registry.get("tfgrid.workloads.reservation.data.1")
-    data: Any = model.convert(json.loads(text.json), unknown="ignore", relative_dates=False, parsed=True)
+    data = data_in(registry, text)
     reservation: Any = registry.get("tfgrid.workloads.reservation.1").convert({"next_action": "deploy"})
     about = {"id": origin.reservation_id, "customer_tid": origin.tid, "epoch": origin.created}
     reservation = with_fields(reservation, data_reservation=data, **about)

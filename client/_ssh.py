@@ -1,0 +1,282 @@
+"""The SSH connection of a customer to the node of a workload (``docs/tools.md``).
+
+The connection runs in a thread of its own. So it stays alive while its caller waits for a slow pipe.
+"""
+
+import asyncio
+import base64
+import os
+import threading
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
+from contextlib import suppress
+from typing import Any, Self, TypeVar
+
+import asyncssh
+import msgspec
+
+from .. import rules, signing
+from ..errors import InputError, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
+from ._ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
+
+T = TypeVar("T")
+
+LOOPBACK = "127.0.0.1"
+_LOGIN_TIMEOUT = 15.0  # seconds for each hop
+_HEAD_START = 1.0  # seconds until the next way is tried, too
+_KEEPALIVE = 15.0  # seconds between two questions to a silent node; the third without an answer ends the connection
+_CHUNK = 2**18  # bytes
+_PKCS8 = bytes.fromhex("302e020100300506032b657004220420")  # what precedes the seed of an ed25519 key
+_NOTHING_OF_OPENSSH = {"config": None, "agent_path": None, "gss_host": None, "x509_trusted_certs": None}
+
+
+class SshConnection:
+    """A login as a workload, over the first of some ways that leads to its node. Each node has to prove its id.
+
+    Raises:
+        PermissionDenied: the node refuses the key.
+        Overloaded: the customer has too many connections to it.
+        Unavailable: no way leads there; the message has the reason for each.
+    """
+
+    def __init__(self, key: signing.Key, ways: Sequence[Sequence[Hop]]) -> None:
+        self._key, self.gwid = asyncssh.import_private_key(_PKCS8 + bytes.fromhex(key.seed_hex())), ways[0][-1].user
+        self._opened: list[asyncssh.SSHClientConnection | asyncio.Server] = []
+        self._loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self._loop.run_forever, name="ssh", daemon=True)
+        self._thread.start()
+        try:
+            self._connection = self._call(self._connect(ways))
+        except BaseException:
+            self.close()
+            raise
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """End the connection, and with it all that runs over it."""
+        self._call(self._close())
+        self._loop.call_soon_threadsafe(self._loop.stop)
+        self._thread.join()
+        self._loop.close()
+
+    def run(
+        self,
+        request: Request,
+        write: Callable[[bytes], object],
+        write_error: Callable[[bytes], object],
+        *,
+        stdin: Iterable[bytes] = (),
+        terminal: str = "",
+        size: Callable[[], tuple[int, int]] = lambda: (0, 0),
+    ) -> int:
+        """Run a tool, hand its output to two functions, and return its exit status.
+
+        A thread reads ``stdin``; if that raises an error of this package, the tool is ended and the error raised here.
+        ``terminal`` is the type of a terminal for the tool, and ``size`` returns its columns and lines.
+        """
+        if len(command := msgspec.json.encode(request)) > MAX_REQUEST:
+            raise InputError("the command is too long; give long texts to its stdin")
+        output = asyncio.Queue[tuple[Callable[[bytes], object], bytes] | WorkloadManagerError | None](4)
+        self._process = process = self._call(self._start(command.decode(), terminal, size()))
+        collecting = asyncio.run_coroutine_threadsafe(_collect(process, write, write_error, output), self._loop)
+        threading.Thread(target=self._feed, args=(process, iter(stdin), output), name="stdin", daemon=True).start()
+        while (item := self._call(output.get())) is not None:
+            if isinstance(item, WorkloadManagerError):
+                raise item
+            item[0](item[1])
+        collecting.result()
+        if process.exit_signal:
+            raise error_of(process.exit_signal[0], process.exit_signal[2])
+        if process.exit_status is None:
+            raise self._ended()
+        return process.exit_status
+
+    def resize(self, columns: int, lines: int) -> None:
+        """Change the size of the terminal of the tool that runs. A signal handler can call this."""
+        with suppress(AttributeError, RuntimeError):  # none runs yet, or any more
+            self._loop.call_soon_threadsafe(self._process.change_terminal_size, columns, lines)
+
+    def forward(self, local_port: int, port: int, complain: Callable[[str], object]) -> int:
+        """Listen on this computer's loopback for a port of the container, and return the local port; 0 chooses one.
+
+        ``complain`` gets the reason for each connection that the node refuses.
+        """
+
+        async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            try:
+                far_reader, far_writer = await self._connection.open_connection("localhost", port)
+                try:
+                    await asyncio.gather(_copy(reader, far_writer), _copy(far_reader, writer))
+                finally:
+                    far_writer.close()
+            except asyncssh.ChannelOpenError as error:
+                complain(error.reason)
+            except (OSError, asyncssh.Error, asyncio.CancelledError):  # one side has gone
+                pass
+            finally:
+                writer.close()
+
+        async def listen() -> int:
+            server = await asyncio.start_server(relay, LOOPBACK, local_port)
+            self._opened.append(server)
+            return int(server.sockets[0].getsockname()[1])
+
+        try:
+            return self._call(listen())
+        except OSError as error:
+            raise Unavailable(f"port {local_port} of this computer cannot be used: {_reason(error)}") from error
+
+    def wait(self) -> None:
+        """Raise `Unavailable` when the node has ended the connection."""
+        self._call(self._connection.wait_closed())
+        raise self._ended()
+
+    def _ended(self) -> Unavailable:
+        reason = self._connection.get_extra_info("reason")
+        return Unavailable(f"the connection to the node of {self.gwid} has ended{f': {reason}' if reason else ''}")
+
+    def _call(self, work: Coroutine[Any, Any, T]) -> T:
+        return asyncio.run_coroutine_threadsafe(work, self._loop).result()
+
+    async def _connect(self, ways: Sequence[Sequence[Hop]]) -> asyncssh.SSHClientConnection:
+        """Try the ways in their order. One that is slow gets a head start, and then the next one joins it."""
+        waiting, reasons = list(ways), list[str]()
+        trying = set[asyncio.Task[asyncssh.SSHClientConnection | str]]()
+        try:
+            while waiting or trying:
+                trying |= {asyncio.create_task(self._follow(waiting.pop(0)))} if waiting else set()
+                timeout = _HEAD_START if waiting else None
+                done, trying = await asyncio.wait(trying, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+                for outcome in await asyncio.gather(*done):
+                    if not isinstance(outcome, str):
+                        return outcome
+                    reasons.append(outcome)
+        finally:
+            for each in trying:
+                each.cancel()
+        raise Unavailable(f"the node of {self.gwid} cannot be reached: {'; '.join(reasons)}")
+
+    async def _follow(self, way: Sequence[Hop]) -> asyncssh.SSHClientConnection | str:
+        """Return the connection at the end of a way, or why there is none. What the node itself refuses is raised."""
+        hub, hop = None, way[0]
+        try:
+            if way[1:]:
+                hub, hop = await self._log_in(hop, None), way[1]
+            return await self._log_in(hop, hub)
+        except (OSError, asyncssh.Error) as error:
+            if hop is way[-1] and isinstance(error, asyncssh.PermissionDenied):
+                raise PermissionDenied(f"the node refuses this key for {self.gwid}", path="--key") from error
+            if hop is way[-1] and getattr(error, "code", 0) == asyncssh.DISC_TOO_MANY_CONNECTIONS:
+                raise Overloaded(_reason(error)) from error
+            place = f"{way[0].host} port {way[0].port}"
+            return f"{'through its hub at' if hub else 'its hub at' if way[1:] else 'at'} {place}: {_reason(error)}"
+
+    async def _log_in(self, hop: Hop, hub: asyncssh.SSHClientConnection | None) -> asyncssh.SSHClientConnection:
+        host_key = b"ssh-ed25519 " + base64.b64encode(key_data(rules.node_key(hop.node_id) or bytes(32)))
+        connection = await asyncssh.connect(
+            hop.host,
+            hop.port,
+            tunnel=hub,
+            client_factory=_Client,
+            username=hop.user,
+            client_keys=[self._key],
+            known_hosts=([asyncssh.import_public_key(host_key)], [], []),
+            preferred_auth="publickey",
+            connect_timeout=_LOGIN_TIMEOUT,
+            keepalive_interval=_KEEPALIVE,
+            **ALGORITHMS,
+            **_NOTHING_OF_OPENSSH,
+        )
+        self._opened.append(connection)
+        return connection
+
+    async def _start(self, command: str, terminal: str, size: tuple[int, int]) -> asyncssh.SSHClientProcess[bytes]:
+        try:
+            return await self._connection.create_process(
+                command, encoding=None, term_type=terminal or None, term_size=size
+            )
+        except (OSError, asyncssh.Error) as error:
+            raise self._ended() from error
+
+    def _feed(
+        self, process: asyncssh.SSHClientProcess[bytes], stdin: Iterator[bytes], output: asyncio.Queue[Any]
+    ) -> None:
+        async def send(data: bytes) -> None:
+            if data:
+                process.stdin.write(data)
+                await process.stdin.drain()
+            else:
+                process.stdin.write_eof()
+
+        with suppress(Exception):  # the tool or the connection has ended, which `run` reports
+            try:
+                for data in filter(None, stdin):
+                    self._call(send(data))
+                self._call(send(b""))
+            except WorkloadManagerError as error:
+                self._call(output.put(error))
+
+    async def _close(self) -> None:
+        for each in reversed(self._opened):
+            each.close()
+        await asyncio.sleep(0)  # for the last packets
+        others = asyncio.all_tasks() - {asyncio.current_task()}
+        for task in others:
+            task.cancel()
+        await asyncio.gather(*others, return_exceptions=True)
+        await asyncio.sleep(0)  # for the sockets to close
+
+
+class _Client(asyncssh.SSHClient):
+    """Notes why a connection has ended."""
+
+    def connection_made(self, conn: asyncssh.SSHClientConnection) -> None:
+        self._connection = conn
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if exc and not isinstance(exc, asyncssh.ConnectionLost):
+            self._connection.set_extra_info(reason=_reason(exc))
+
+
+async def _collect(
+    process: asyncssh.SSHClientProcess[bytes],
+    write: Callable[[bytes], object],
+    write_error: Callable[[bytes], object],
+    output: asyncio.Queue[Any],
+) -> None:
+    """Put the pieces of a tool's output into a queue, each with its function, and None after the tool's end."""
+
+    async def pump(stream: asyncssh.SSHReader[bytes], function: Callable[[bytes], object]) -> None:
+        with suppress(OSError, asyncssh.Error):  # then there is no exit status
+            while data := await stream.read(_CHUNK):
+                await output.put((function, data))
+
+    await asyncio.gather(pump(process.stdout, write), pump(process.stderr, write_error))
+    await process.wait_closed()
+    await output.put(None)
+
+
+async def _copy(
+    reader: asyncio.StreamReader | asyncssh.SSHReader[bytes], writer: asyncio.StreamWriter | asyncssh.SSHWriter[bytes]
+) -> None:
+    while data := await reader.read(_CHUNK):
+        writer.write(data)
+        await writer.drain()
+    writer.write_eof()
+
+
+def _reason(error: Exception) -> str:
+    if isinstance(error, asyncssh.HostKeyNotVerifiable | asyncssh.KeyExchangeFailed):
+        return "another machine answers there, which does not have the node's key"
+    if isinstance(error, asyncssh.PermissionDenied):
+        return "it refuses the key"
+    if isinstance(error, asyncssh.Error):
+        return error.reason
+    if isinstance(error, TimeoutError):
+        return "no answer"
+    number = getattr(error, "errno", None) or 0
+    return os.strerror(number) if number > 0 else str(getattr(error, "strerror", None) or error)

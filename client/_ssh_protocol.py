@@ -1,0 +1,98 @@
+"""What the tools ask of a node over SSH (``docs/tools.md``). A request is the command of a session, as JSON.
+
+A node that cannot do it ends the session with a signal that is named after the ``kind`` of its error, and has the
+message. So its refusals never mix with the output and the exit status of a customer's command.
+"""
+
+from typing import Annotated, NamedTuple
+
+import msgspec
+
+from ..errors import Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
+
+FEATURE = "ssh"
+NETWORK_PORT = 2222
+"""Where a node listens at its address in each network, whatever its public port is."""
+USER = r"\w[\w.-]{0,63}(:\w[\w.-]{0,63})?"  # with a group, by names or numbers
+MAX_REQUEST = 100_000  # bytes
+ALGORITHMS = {"kex_algs": "*25519-sha256", "encryption_algs": "aes256-gcm@openssh.com", "compression_algs": "none"}
+
+_ERRORS = {each.kind: each for each in (Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable)}
+_SSH_KEY = b"\0\0\0\x0bssh-ed25519\0\0\0\x20"
+
+
+class _Request(msgspec.Struct, frozen=True, tag=str.lower, forbid_unknown_fields=True, omit_defaults=True):
+    """A field that a node does not know is refused, never ignored."""
+
+
+class Exec(_Request, frozen=True):
+    """Runs a command; without one, a shell."""
+
+    argv: tuple[bytes, ...] = ()
+    user: Annotated[str, msgspec.Meta(pattern=rf"\A({USER})?\Z")] = ""
+
+
+class Logs(_Request, frozen=True):
+    """Writes the logs: all, or the last lines."""
+
+    lines: Annotated[int, msgspec.Meta(ge=0)] = 0
+    follow: bool = False
+
+
+class Restart(_Request, frozen=True):
+    """Stops the container, and ends when it runs again."""
+
+
+class Export(_Request, frozen=True):
+    """Writes the content of a folder as tar."""
+
+    path: bytes
+    pause: bool = False
+
+
+class Import(_Request, frozen=True):
+    """Unpacks its input into a folder."""
+
+    path: bytes
+
+
+class Usage(_Request, frozen=True):
+    """Writes a `UsageReport`, as JSON."""
+
+
+Request = Exec | Logs | Restart | Export | Import | Usage
+
+
+class Amount(msgspec.Struct, frozen=True):
+    """How much of something is used: in cores, or in bytes."""
+
+    used: int | float
+    limit: int | float
+
+
+class UsageReport(msgspec.Struct, frozen=True):
+    """What a container uses."""
+
+    running: bool
+    cores: Amount
+    memory: Amount
+    disks: dict[str, Amount]  # by mount point; / is its root file system
+
+
+class Hop(NamedTuple):
+    """A login at a node. A way to a node is one of them, or two: the first one is then at a hub."""
+
+    host: str
+    port: int
+    node_id: str
+    user: str  # the global id of a workload on that node
+
+
+def error_of(kind: str, message: str) -> WorkloadManagerError:
+    """Return the error that a node has named."""
+    return _ERRORS.get(kind, Unavailable)(message)
+
+
+def key_data(public_key: bytes) -> bytes:
+    """Return an ed25519 key, as users and nodes have them, in the form of SSH."""
+    return _SSH_KEY + public_key

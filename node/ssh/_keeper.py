@@ -1,0 +1,139 @@
+"""A program that runs one command for a customer, and tidies up after it, also if the agent dies meanwhile.
+
+It needs nothing but Python, and starts in milliseconds. Its argument is a `Job` as JSON. When the pipe ``lifeline``
+closes, it ends the command, which killing ``podman exec`` would not do. It always thaws what it has frozen.
+"""
+
+import ctypes
+import fcntl
+import json
+import os
+import select
+import signal
+import subprocess
+import sys
+import termios
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+NOT_FROZEN = 125  # the exit status if the container cannot be paused
+
+_LIBC = ctypes.CDLL(None, use_errno=True)
+_CLONE_NEWUSER, _PR_SET_CHILD_SUBREAPER = 0x10000000, 36
+_GRACE, _GIVE_UP, _INTERVAL = 3.0, 10.0, 0.1  # seconds
+_THAW_ATTEMPTS = 3
+
+
+class Job(NamedTuple):
+    """What the keeper does."""
+
+    lifeline: int
+    argv: list[str]
+    folder: int = -1  # if it is open, the command runs there, and not as root of the machine:
+    users: str = ""  # it is root of a user namespace with this map
+    frozen: str = ""  # the container that is paused meanwhile
+
+
+def keep(job: Job) -> int:
+    """Run a job, and return the exit status of its command."""
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda *_: None)  # unlike an ignored signal, the command does not inherit this
+    _LIBC.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # podman's conmon, the parent of the command, stays a descendant
+    if os.isatty(0):
+        fcntl.ioctl(0, termios.TIOCSCTTY, 0)  # so that podman hears of new window sizes
+    if job.frozen and not _podman("pause", job.frozen):
+        return NOT_FROZEN
+    try:
+        return _run(job)
+    finally:
+        for _ in range(_THAW_ATTEMPTS if job.frozen else 0):
+            if _podman("unpause", job.frozen):
+                break
+            time.sleep(1)
+
+
+def _podman(*argv: str) -> bool:
+    null = subprocess.DEVNULL
+    return not subprocess.call(["podman", *argv], stdin=null, stdout=null, stderr=null)  # noqa: S603, S607
+
+
+def _run(job: Job) -> int:
+    prepare = _as_customer(job) if job.folder >= 0 else None
+    child = subprocess.Popen(job.argv, preexec_fn=prepare, env={"PATH": os.environ["PATH"]} if prepare else None)  # noqa: S603
+    poll = select.poll()
+    for descriptor in (job.lifeline, os.pidfd_open(child.pid)):
+        poll.register(descriptor, select.POLLIN)
+    poll.poll()
+    if prepare:
+        child.kill()
+    _hang_up(child)
+    child.kill()
+    status = child.wait()
+    return status if status >= 0 else 128 - status
+
+
+def _as_customer(job: Job) -> Callable[[], None]:
+    """Return what makes a process root among the users of a customer, with no right to anything else."""
+    unshare = lambda: _check(_LIBC.unshare(_CLONE_NEWUSER))  # noqa: E731
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=unshare) as holder:  # noqa: S607
+        for name in ("uid_map", "gid_map"):
+            Path(f"/proc/{holder.pid}/{name}").write_text(job.users, "ascii")
+        namespace = os.open(f"/proc/{holder.pid}/ns/user", os.O_RDONLY)
+
+    def enter() -> None:
+        os.fchdir(job.folder)
+        os.setgroups([])
+        _check(_LIBC.setns(namespace, _CLONE_NEWUSER))
+        os.setgid(0)
+        os.setuid(0)
+
+    return enter
+
+
+def _check(result: int) -> None:
+    if result:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+def _hang_up(child: subprocess.Popen[bytes]) -> None:
+    """Send SIGHUP to the session of a command that still runs in its container, and later SIGKILL."""
+    begun, sessions, told = time.monotonic(), set[int](), set[int]()
+    while (age := time.monotonic() - begun) < _GIVE_UP:
+        has_ended = child.poll() is not None  # before the look: until then, podman can still start the command
+        parents, inside = _processes()
+        sessions |= {session for pid, session in inside.items() if _descends(pid, parents)}
+        left = {pid for pid, session in inside.items() if session in sessions}
+        if has_ended and not left:
+            return
+        for pid in left if age > _GRACE else left - told:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL if age > _GRACE else signal.SIGHUP)
+        told |= left
+        time.sleep(_INTERVAL)
+
+
+def _processes() -> tuple[dict[int, int], dict[int, int]]:
+    """Return the parents of all processes, and the sessions of those in containers."""
+    parents, inside, own = {}, {}, Path("/proc/self/ns/pid").readlink()
+    for folder in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError, ValueError):  # it has ended
+            state, parent, _, session, *_ = (folder / "stat").read_bytes().rpartition(b")")[2].split()
+            parents[int(folder.name)] = int(parent)
+            if state != b"Z" and (folder / "ns/pid").readlink() != own:
+                inside[int(folder.name)] = int(session)
+    return parents, inside
+
+
+def _descends(pid: int, parents: dict[int, int]) -> bool:
+    seen = set[int]()
+    while pid in parents and pid not in seen:
+        seen.add(pid)
+        pid = parents[pid]
+    return os.getpid() in seen
+
+
+if __name__ == "__main__":
+    sys.exit(keep(Job(*json.loads(sys.argv[1]))))

@@ -1,0 +1,92 @@
+"""Who can log in as a workload, and what its signed text allows."""
+
+import logging
+import socket
+import threading
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from ... import rules
+from ...errors import WorkloadManagerError, in_words
+from .._trust import data_in, latest_key
+from .._trust_store import Customer, Origin, TrustStore
+
+logger = logging.getLogger(__name__)
+
+_PAUSE = 0.1  # seconds between two questions to the server, which strangers can cause
+_MAX_WAITING = 512  # logins
+
+
+class Keys:
+    """A customer logs in with the key that the node has pinned, or with the last one of those that it has signed.
+
+    Thread-safe. A thread of its own asks the server, so no login waits long for one that does not answer.
+    """
+
+    def __init__(self, manager: Any, folder: Path) -> None:  # noqa: ANN401 - `Client` or `WorkloadManager`
+        self._manager, self._store, self._lock = manager, TrustStore(folder), threading.Lock()
+        self._followed: dict[int, tuple[str, Customer]] = {}  # by threebot id: a pinned key, and where it has led
+        self._wanted: dict[int, tuple[Origin, list[socket.socket]]] = {}  # with the lines of those who wait
+        self._changed, self._is_closed = threading.Condition(), False
+        threading.Thread(target=self._follow_all, name="ssh keys", daemon=True).start()
+
+    def close(self) -> None:
+        with self._changed:
+            self._is_closed = True
+            self._changed.notify()
+        with self._lock:
+            self._store.close()
+
+    def owner_of(self, gwid: str) -> tuple[Origin, str] | None:
+        """Return the reservation of a workload on this node, and its customer's key; None if either is unknown."""
+        with self._lock, self._store.transaction():
+            origin = self._store.origin_of_workload(gwid)
+        key = self._customer(origin.tid)[1].key if origin else ""
+        return (origin, key) if origin and key else None
+
+    def is_open(self, gwid: str, origin: Origin) -> bool:
+        """Return whether the customer may change what is in a container without those who sign its changes."""
+        with self._lock, self._store.transaction():
+            text = self._store.text(origin)
+        if text is None or not text.json:
+            return False
+        data, number = data_in(self._manager.registry, text), rules.parse_gwid(gwid).workload_id
+        requests = (each for each in (data.signing_request_provision, data.signing_request_delete) if each.signers)
+        is_alone = all(each.quorum_min <= (origin.tid in each.signers) for each in requests)
+        return is_alone or any(each.interactive for each in data.containers if each.workload_id == number)
+
+    def look_up(self, origin: Origin, line: socket.socket | None = None) -> None:
+        """Ask the server soon whether a customer has changed her key, and then close a line."""
+        with self._changed:
+            is_full = sum(len(lines) for _, lines in self._wanted.values()) >= _MAX_WAITING
+            self._wanted.setdefault(origin.tid, (origin, []))[1].extend([line] if line and not is_full else [])
+            self._changed.notify()
+        if line and is_full:
+            line.close()
+
+    def _customer(self, tid: int) -> tuple[str, Customer]:
+        """Return the pinned key, and the customer with her latest one."""
+        with self._lock, self._store.transaction():
+            pinned = self._store.customer(tid)
+        followed = self._followed.get(tid)
+        return followed if followed and followed[0] == pinned.key else (pinned.key, pinned)
+
+    def _follow_all(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._wanted or self._is_closed)
+                if self._is_closed:
+                    return
+                origin, lines = self._wanted.pop(next(iter(self._wanted)))
+            try:
+                with suppress(WorkloadManagerError):  # the server is away, or older: the known key counts
+                    told = self._manager.reservation_keys(reservation_id=origin.reservation_id)
+                    pinned, customer = self._customer(origin.tid)
+                    self._followed[origin.tid] = pinned, latest_key(customer, told)
+            except Exception as error:  # noqa: BLE001 - whatever the server says, this thread goes on
+                logger.warning("the keys of threebot %s cannot be read: %s", origin.tid, in_words(error))
+            for line in lines:
+                line.close()
+            time.sleep(_PAUSE)

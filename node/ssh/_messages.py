@@ -1,0 +1,110 @@
+"""All that the listener and the agent say to each other. The agent believes none of it, and takes no descriptors.
+
+The listener asks on one socket, and gets an `Answer` at once. What takes longer gets a socket of its own, the *line*:
+the outcome arrives there, and the work ends when either side closes it. On another socket, the agent sends events.
+"""
+
+import socket
+from collections.abc import Sequence
+from typing import Annotated, Any
+
+import msgspec
+
+from ...client import ssh_protocol
+
+_MAX_MESSAGE = ssh_protocol.MAX_REQUEST + 1000  # bytes
+_MAX_DESCRIPTORS = 4
+
+Gwid = Annotated[str, msgspec.Meta(pattern=r"\A[0-9]{1,10}-[0-9]{1,10}\Z")]
+
+
+class _Message(msgspec.Struct, frozen=True, tag=True, forbid_unknown_fields=True):
+    pass
+
+
+class Sign(_Message, frozen=True):
+    """Asks for the node's signature of a key exchange. The listener never has the node's key."""
+
+    digest: Annotated[bytes, msgspec.Meta(min_length=32, max_length=32)]
+
+
+class LookUp(_Message, frozen=True):
+    """Asks to look for a new key of a workload's customer. The line closes when that is done."""
+
+    user: Gwid
+
+
+class LogIn(_Message, frozen=True):
+    """Hands over what a client has signed in order to log in. The answer has the number of the login."""
+
+    user: Gwid
+    data: Annotated[bytes, msgspec.Meta(max_length=1000)]
+    signature: Annotated[bytes, msgspec.Meta(min_length=64, max_length=64)]
+
+
+class LogOut(_Message, frozen=True):
+    login: int
+
+
+class Run(_Message, frozen=True):
+    """Asks for a tool. The answer has a line, and a terminal or the pipes for stdin, stdout and stderr."""
+
+    login: int
+    request: str
+    terminal: Annotated[str, msgspec.Meta(pattern=r"\A[\w.+-]{0,64}\Z")]
+
+
+class Connect(_Message, frozen=True):
+    """Asks for a TCP connection. The answer has a line, and the outcome there has the socket."""
+
+    login: int
+    host: Annotated[str, msgspec.Meta(max_length=64)]
+    port: Annotated[int, msgspec.Meta(ge=1, le=65_535)]
+
+
+Question = Sign | LookUp | LogIn | LogOut | Run | Connect
+
+
+class Answer(_Message, frozen=True):
+    """The answer to a question, or the outcome on a line."""
+
+    number: int = 0  # a login, or an exit status
+    signature: bytes = b""
+    kind: str = ""  # of an error
+    message: str = ""
+
+
+class Listen(_Message, frozen=True):
+    """Comes with a listening socket, which replaces any other of this name. Without one, that is closed."""
+
+    name: str
+
+
+class Revoke(_Message, frozen=True):
+    """Says that a login has ended."""
+
+    login: int
+    reason: str
+
+
+Event = Listen | Revoke
+
+
+def pair() -> tuple[socket.socket, socket.socket]:
+    return socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+
+
+def send(channel: socket.socket, message: _Message, descriptors: Sequence[int] = ()) -> None:
+    socket.send_fds(channel, [msgspec.msgpack.encode(message)], descriptors)
+
+
+def receive(channel: socket.socket, kind: Any) -> tuple[Any, list[int]]:  # noqa: ANN401 - a class of messages, or some
+    """Return a message of the agent with its descriptors; None if it has closed the socket."""
+    data, descriptors, _, _ = socket.recv_fds(channel, _MAX_MESSAGE, _MAX_DESCRIPTORS)
+    return msgspec.msgpack.decode(data, type=kind) if data else None, descriptors
+
+
+def receive_question(channel: socket.socket) -> Question | None:
+    """Return a message of the listener; None if it has ended. Raises `msgspec.DecodeError` for any other bytes."""
+    data = channel.recv(_MAX_MESSAGE)
+    return msgspec.msgpack.decode(data, type=Question) if data else None

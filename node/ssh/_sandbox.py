@@ -1,0 +1,41 @@
+"""Takes from the listener all that it does not need, before it reads a byte of anybody."""
+
+import ctypes
+import os
+import resource
+import signal
+from pathlib import Path
+from tempfile import mkdtemp
+
+from .._process import LIBC
+from .._workload import FIRST_UID
+
+USER = FIRST_UID - 1
+"""Nobody else has this id: not `nobody`, whom services share, and no container."""
+
+_CLONE_NEWNET = 0x40000000
+_PR_SET_PDEATHSIG, _PR_SET_NO_NEW_PRIVS = 1, 38
+_LIMITS = {resource.RLIMIT_DATA: 2**30, resource.RLIMIT_NPROC: 256, resource.RLIMIT_CORE: 0}
+
+
+def confine() -> None:
+    """Leave this process no user, no files, and no network but the sockets that it is given. It can import no more."""
+    Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
+    for name, most in _LIMITS.items():
+        if not 0 <= resource.getrlimit(name)[1] < most:
+            resource.setrlimit(name, (most, most))
+    _check(LIBC.unshare(_CLONE_NEWNET))
+    os.chdir(empty := mkdtemp(dir="/run"))
+    Path(empty).rmdir()  # nobody can create anything in it now
+    os.chroot(".")
+    os.environ.update(HOME="/", LOGNAME="listener")  # asyncssh asks for them, and there is no /etc/passwd
+    os.setgroups([])
+    os.setgid(USER)
+    os.setuid(USER)
+    _check(LIBC.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+    _check(LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0))
+
+
+def _check(result: int) -> None:
+    if result:
+        raise OSError(ctypes.get_errno(), f"cannot confine the listener: {os.strerror(ctypes.get_errno())}")

@@ -1,0 +1,146 @@
+"""The agent's side of SSH. It starts the listener when somebody connects, and so again after that has died."""
+
+import logging
+import os
+import select
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Iterable
+from contextlib import ExitStack, closing, suppress
+from functools import partial
+from pathlib import Path
+from typing import IO, Any
+
+import msgspec
+
+from ... import signing
+from ...errors import in_words, printable
+from . import _messages as messages
+from ._inside import Inside
+from ._keys import Keys
+from ._logins import Logins
+from ._ports import Ports
+
+logger = logging.getLogger(__name__)
+
+_CHECK_INTERVAL = 0.5  # seconds between two looks for logins that have to end
+_RESTART_PAUSE = 1.0  # seconds
+_SEND_TIMEOUT = 60.0  # seconds after which a listener that takes no messages is replaced
+_MAX_LINES, _MAX_LINE = 200, 500  # what one listener can write into the node's log
+
+
+class SshServer:
+    """Serves SSH at the sockets of `Ports`, from `start` until `close`."""
+
+    def __init__(self, manager: Any, key: signing.Key, folder: Path, ports: Ports, inside: Inside) -> None:  # noqa: ANN401 - a client
+        self._key, self._ports, self._inside, self._open_keys = key, ports, inside, partial(Keys, manager, folder)
+        self._closed, self._thread = threading.Event(), threading.Thread(target=self._serve, name="ssh", daemon=True)
+
+    def start(self) -> None:
+        """Begin to answer, once the agent knows its workloads. Idempotent."""
+        if self._ports.port and self._thread.ident is None:
+            self._keys = self._open_keys()
+            self._thread.start()
+
+    def close(self) -> None:
+        """End the listener, and all that customers run through it."""
+        self._closed.set()
+        os.eventfd_write(self._ports.changed, 1)
+        if self._thread.is_alive():
+            self._thread.join()
+        self._ports.close_all()
+
+    def _serve(self) -> None:
+        with closing(self._keys):
+            while (sockets := self._ports.current()) and not self._closed.is_set():
+                if _ready([self._ports.changed, *(each.fileno() for each in sockets.values())]) != {
+                    self._ports.changed
+                }:
+                    try:
+                        ending = f"has ended with status {self._run_listener()}"
+                    except (OSError, RuntimeError) as error:
+                        ending = f"has failed: {in_words(error)}"
+                    if not self._closed.is_set():
+                        logger.warning("the listener for SSH %s; the next connection starts it again", ending)
+                    self._closed.wait(_RESTART_PAUSE)
+
+    def _run_listener(self) -> int:
+        """Start a listener, and look after it until it ends. Return its exit status."""
+        logins = Logins(self._key, self._inside, self._keys)
+        with ExitStack() as stack:
+            questions, their_questions, events, their_events = map(
+                stack.enter_context, (*messages.pair(), *messages.pair())
+            )
+            listener = _spawn(self._key, their_questions.fileno(), their_events.fileno())
+            stack.callback(logins.end_all)
+            stack.callback(listener.wait)
+            stack.callback(listener.kill)
+            their_questions.close()
+            their_events.close()
+            threading.Thread(target=_log, args=(listener.stdout,), name="ssh log", daemon=True).start()
+            answering = threading.Thread(target=_answer, args=(questions, logins), name="ssh answers", daemon=True)
+            answering.start()
+            stack.callback(answering.join)
+            stack.callback(questions.shutdown, socket.SHUT_RDWR)
+            with suppress(ConnectionError):  # it has died
+                self._keep_informed(events, logins, answering)
+        return listener.returncode
+
+    def _keep_informed(self, events: socket.socket, logins: Logins, answering: threading.Thread) -> None:
+        """Tell the listener where to listen, and which logins have ended."""
+        events.settimeout(_SEND_TIMEOUT)
+        told = dict[str, socket.socket]()
+        while (sockets := self._ports.current()) and answering.is_alive() and not self._closed.is_set():
+            for name in told.keys() | sockets.keys():
+                if told.get(name) is not sockets.get(name):
+                    messages.send(events, messages.Listen(name), [sockets[name].fileno()] if name in sockets else [])
+            told = sockets
+            for ended in logins.end_outdated():
+                messages.send(events, ended)
+            _ready([self._ports.changed], _CHECK_INTERVAL)
+
+
+def _spawn(key: signing.Key, *descriptors: int) -> subprocess.Popen[bytes]:
+    """Start the listener. It gets no terminal, and of the environment, which can have secrets, only Python's part."""
+    return subprocess.Popen(  # noqa: S603 - no shell
+        [sys.executable, "-P", "-m", f"{__package__}._listener", key.public_key, *map(str, descriptors)],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        pass_fds=descriptors,
+        start_new_session=True,
+        env={name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_LIBRARY_PATH"))},
+    )
+
+
+def _answer(questions: socket.socket, logins: Logins) -> None:
+    """Answer the listener, until it ends."""
+    with suppress(OSError):
+        while True:
+            try:
+                if (question := messages.receive_question(questions)) is None:
+                    return
+                answer, descriptors = logins.answer(question)
+            except (msgspec.DecodeError, UnicodeError):  # it passes on what strangers send, such as the name of a user
+                answer, descriptors = messages.Answer(kind="input", message="the node does not take this request"), []
+            try:
+                messages.send(questions, answer, descriptors)
+            finally:
+                for descriptor in descriptors:
+                    os.close(descriptor)
+
+
+def _log(output: IO[bytes]) -> None:
+    with output:
+        for number, line in enumerate(iter(partial(output.readline, _MAX_LINE), b"")):
+            if number < _MAX_LINES:
+                logger.warning("the listener for SSH says: %s", printable(line.decode(errors="replace").rstrip()))
+
+
+def _ready(descriptors: Iterable[int], seconds: float | None = None) -> set[int]:
+    poll = select.poll()
+    for descriptor in descriptors:
+        poll.register(descriptor, select.POLLIN)
+    return set(dict(poll.poll(None if seconds is None else seconds * 1000)))

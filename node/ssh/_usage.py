@@ -1,0 +1,57 @@
+"""What a container uses, from its control groups (version 1 or 2) and its disks."""
+
+import os
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+from ...client import ssh_protocol as protocol
+from ...rules import container_room
+from .._tasks import Task
+from ._inside import runs
+
+_GROUPS = Path("/sys/fs/cgroup")
+_SAMPLE = 0.5  # seconds over which the use of the cores is measured
+
+
+def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], object]) -> protocol.UsageReport:
+    """Measure a container, which can have ended. ``volumes`` are by mount point."""
+    room, cores, memory = container_room(task.workload.spec["capacity"]), 0.0, 0
+    if is_running := runs(task):
+        lines = (line.split(":", 2) for line in Path(f"/proc/{task.pid}/cgroup").read_text("utf-8").splitlines())
+        groups = {name: _GROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
+        begun, before = time.monotonic(), _processor_seconds(groups)
+        wait(_SAMPLE)
+        cores, memory = (_processor_seconds(groups) - before) / (time.monotonic() - begun), _memory(groups)
+    disks = {"/": task.workload.folder / "disk", **volumes}
+    return protocol.UsageReport(
+        is_running,
+        protocol.Amount(round(cores, 3), room.cpu),
+        protocol.Amount(memory, room.memory * 2**20),
+        {mountpoint: _disk(path) for mountpoint, path in disks.items() if path.is_mount()},
+    )
+
+
+def _processor_seconds(groups: Mapping[str, Path]) -> float:
+    if "cpuacct" in groups:
+        return int((groups["cpuacct"] / "cpuacct.usage").read_bytes()) / 1e9
+    return _figure(groups[""] / "cpu.stat", "usage_usec") / 1e6
+
+
+def _memory(groups: Mapping[str, Path]) -> int:
+    """Return the bytes in use, without the cache that the kernel can drop, as ``docker stats`` does."""
+    if "memory" in groups:
+        group, file, cache = groups["memory"], "memory.usage_in_bytes", "total_inactive_file"
+    else:
+        group, file, cache = groups[""], "memory.current", "inactive_file"
+    return max(int((group / file).read_bytes()) - _figure(group / "memory.stat", cache), 0)
+
+
+def _figure(file: Path, name: str) -> int:
+    return int(dict(map(str.split, file.read_text("ascii").splitlines()))[name])
+
+
+def _disk(path: Path) -> protocol.Amount:
+    status = os.statvfs(path)
+    used = status.f_blocks - status.f_bfree
+    return protocol.Amount(used * status.f_frsize, (used + status.f_bavail) * status.f_frsize)

@@ -1,0 +1,103 @@
+"""One thing that the agent does for a customer: its streams, its line to the listener, and its command."""
+
+import json
+import os
+import select
+import socket
+import subprocess
+import sys
+import tty
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack, suppress
+
+from ...errors import Unavailable
+from . import _keeper, _messages
+
+_WATCH_INTERVAL = 0.05  # seconds
+
+
+class Work:
+    """``theirs`` are the descriptors for the listener: the line, and a terminal or three pipes if it has streams."""
+
+    def __init__(self, *, has_streams: bool, terminal: str = "") -> None:
+        self.terminal, self._streams, self.theirs = terminal, list[int](), list[int]()
+        self._line, other = _messages.pair()
+        self._line.setblocking(False)  # noqa: FBT003 - its only argument
+        self.theirs.append(other.detach())
+        try:
+            if terminal:
+                self._add(*os.openpty())
+                tty.setraw(self._streams[0])  # the terminal in the container echoes, and makes signals of keys
+            elif has_streams:
+                self._add(*reversed(os.pipe()))
+                self._add(*os.pipe())
+                self._add(*os.pipe())
+        except OSError:
+            for descriptor in self.theirs:
+                os.close(descriptor)
+            self.close()
+            raise
+
+    def _add(self, theirs: int, own: int) -> None:
+        self.theirs.append(theirs)
+        self._streams.append(own)
+
+    def end(self) -> None:
+        """End it from another thread, as if the customer had gone."""
+        with suppress(OSError):
+            self._line.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        while self._streams:
+            os.close(self._streams.pop())
+        self._line.close()
+
+    def report(self, outcome: _messages.Answer, *descriptors: int) -> None:
+        with suppress(OSError):  # the customer has gone
+            _messages.send(self._line, outcome, descriptors)
+
+    def wait(self, seconds: float | None, descriptor: int | None = None, event: int = select.POLLIN) -> bool:
+        """Wait for some seconds or a descriptor, and return whether that is ready. Raises if the work has ended."""
+        poll = select.poll()
+        poll.register(self._line, select.POLLIN)
+        if descriptor is not None:
+            poll.register(descriptor, event)
+        ready = dict(poll.poll(None if seconds is None else seconds * 1000))
+        if self._line.fileno() in ready:
+            raise Unavailable("the connection has ended")
+        return bool(ready)
+
+    def write(self, data: bytes) -> None:
+        """Write to its stdout."""
+        stdout, rest = self._streams[1], memoryview(data)
+        os.set_blocking(stdout, False)
+        while rest:
+            self.wait(None, stdout, select.POLLOUT)
+            rest = rest[os.write(stdout, rest) :]
+
+    def run(
+        self, job: _keeper.Job, env: Mapping[str, str] | None, watch: Callable[[], None] | None = None, *, reads: bool
+    ) -> int:
+        """Let a keeper run a command with the streams, and return its exit status. ``watch`` can raise to end it."""
+        stdin, stdout, stderr = self._streams * 3 if self.terminal else self._streams
+        with ExitStack() as stack:
+            lifeline, held = (stack.enter_context(each) for each in socket.socketpair())
+            job = job._replace(lifeline=lifeline.fileno())
+            keeper = subprocess.Popen(  # noqa: S603 - no shell
+                [sys.executable, "-I", "-S", _keeper.__file__, json.dumps(job)],
+                stdin=stdin if reads else subprocess.DEVNULL,
+                stdout=stdout,
+                stderr=stderr,
+                pass_fds=[each for each in (job.lifeline, job.folder) if each >= 0],
+                start_new_session=True,
+                cwd="/proc",
+                env=env,
+                umask=0o022,
+            )
+            stack.callback(keeper.wait)
+            stack.callback(held.close)
+            stack.callback(os.close, pidfd := os.pidfd_open(keeper.pid))
+            while not self.wait(_WATCH_INTERVAL if watch else None, pidfd):
+                if watch:
+                    watch()
+        return keeper.returncode
