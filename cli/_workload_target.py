@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from ipaddress import ip_address
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument
 
@@ -19,6 +19,9 @@ from ._entries import as_it_is
 from ._lazy import client, drafts, rules
 from ._session import Session
 from ._text import Record, is_in
+
+if TYPE_CHECKING:
+    Way = tuple[client.ssh_protocol.Hop, ...]
 
 NAMED = "The workload, by its global id or by names: 12-3, 12/db, or choir/db for your reservation choir."
 Gwid = Annotated[str, Argument(metavar="GWID", help=NAMED)]
@@ -126,14 +129,15 @@ class Target:
             raise NotFound(message, next_step="reservation list")
         return ids[name.lower()]
 
-    def _ways(self) -> list[tuple[client.ssh_protocol.Hop, ...]]:
+    def _ways(self) -> list[Way]:
         """Return the ways to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""
         hop, node_id = client.ssh_protocol.Hop, self.status.node_id
         direct = self._public_hops(node_id, self.gwid)
         if direct is None:
             reason = "it is simulated or older, its farmer has turned SSH off, or the server is older"
             raise Unavailable(f"the node of {self.gwid} offers no tools: {reason}")
-        tunnels, hubs = [], []
+        tunnels: list[Way] = []
+        hubs: list[Way] = []
         for reservation, network in self.networks:
             own = _resource(network, node_id)
             inner = hop(rules.node_address(own.iprange), client.ssh_protocol.NETWORK_PORT, node_id, self.gwid)
@@ -166,7 +170,7 @@ class Target:
             return next((getattr(each, "ssh_port", 0) for each in nodes if each.node_id == node_id), 0)
         return 0
 
-    def _advice(self, ways: list[tuple[client.ssh_protocol.Hop, ...]]) -> str:
+    def _advice(self, ways: list[Way]) -> str:
         """Return what to do if none of the ways leads to the node."""
         data = [each.data_reservation for each, _ in self.networks[:1]]
         tunnel = next((way_into(self.session, each) for each in data if not is_connected(each)), "")

@@ -26,7 +26,7 @@ _HEAD_START = 1.0  # seconds until the next way is tried, too
 _KEEPALIVE = 15.0  # seconds between two questions to a silent node; the third without an answer ends the connection
 _CHUNK = 2**18  # bytes
 _PKCS8 = bytes.fromhex("302e020100300506032b657004220420")  # what precedes the seed of an ed25519 key
-_NOTHING_OF_OPENSSH = {"config": None, "agent_path": None, "gss_host": None, "x509_trusted_certs": None}
+_NOTHING_OF_OPENSSH: dict[str, Any] = {"config": None, "agent_path": None, "gss_host": None, "x509_trusted_certs": None}
 
 
 class SshConnection:

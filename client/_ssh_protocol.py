@@ -4,7 +4,7 @@ A node that cannot do it ends the session with a signal that is named after the 
 message. So its refusals never mix with the output and the exit status of a customer's command.
 """
 
-from typing import Annotated, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
@@ -15,7 +15,11 @@ NETWORK_PORT = 2222
 """Where a node listens at its address in each network, whatever its public port is."""
 USER = r"\w[\w.-]{0,63}(:\w[\w.-]{0,63})?"  # with a group, by names or numbers
 MAX_REQUEST = 100_000  # bytes
-ALGORITHMS = {"kex_algs": "*25519-sha256", "encryption_algs": "aes256-gcm@openssh.com", "compression_algs": "none"}
+ALGORITHMS: dict[str, Any] = {
+    "kex_algs": "*25519-sha256",
+    "encryption_algs": "aes256-gcm@openssh.com",
+    "compression_algs": "none",
+}
 
 _ERRORS = {each.kind: each for each in (Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable)}
 _SSH_KEY = b"\0\0\0\x0bssh-ed25519\0\0\0\x20"
