@@ -183,17 +183,8 @@ __all__ += ["SEALABLE", "ContainerReport", "File", "Healthcheck", "RegistryLogin
 __all__ += ["MAX_FILES_BYTES", "are_options", "options_of", "read_options", "unseal_options"]
 __all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]
 # Published names:
-__all__ += [
-    "MAX_SITES",
-    "RESERVED_PREFIX",
-    "Route",
-    "Site",
-    "SiteStatus",
-    "is_about_workloads",
-    "is_below",
-    "is_host_name",
-]
-__all__ += ["names_by_node", "proof_of", "read_sites", "routes_in", "site_statuses", "sites_of"]
+__all__ += ["MAX_SITES", "RESERVED_PREFIX", "Route", "Site", "SiteStatus", "is_about_workloads", "is_below"]
+__all__ += ["is_host_name", "names_by_node", "proof_of", "read_sites", "routes_in", "site_statuses", "sites_of"]
 # Nodes:
 __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Room", "check_room"]
 __all__ += ["container_room", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]

@@ -43,6 +43,21 @@ def report_of(result: Result | None) -> ContainerReport:
     )
 
 
+class _Served(msgspec.Struct):
+    urls: frozenset[str] | None = None
+
+
+_decode_served = msgspec.json.Decoder(_Served).decode
+
+
+def urls_of(result: Result | None) -> frozenset[str] | None:
+    """Return the names that a gateway serves, from its result of a network; None unless that is up and has names."""
+    try:
+        return _decode_served(result.data_json or "{}").urls if result else None
+    except (ValueError, RecursionError):
+        return None
+
+
 class _Echo(msgspec.Struct):
     since: int = 0
 

@@ -10,7 +10,7 @@ from ._case import Case, Placement, Step
 from ._enums import WorkloadKind
 from ._formats import format_gwid
 from ._refusals import refusal
-from ._reports import report_of
+from ._reports import report_of, urls_of
 
 
 def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
@@ -19,6 +19,8 @@ def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
     failed = _failed(case, event.workload_id)
     if not failed:
         raise refusal(case, f"has no failed workload {gwid} that can be tried again")
+    if any(urls_of(result) is not None for each, result in case.reports() if each in failed):
+        raise refusal(case, f"has names in network {gwid}, which its gateway tries again by itself")
     if not event.delete_data and (loss := _loss(case, failed)):
         advice = "wait for its node to mend it, or confirm that the data can go"
         message = f"{loss}, and trying it again deletes them: {advice}"

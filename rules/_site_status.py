@@ -4,10 +4,10 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from ..models.documents import Result
 from ._case import Case
 from ._formats import format_gwid
 from ._offers import AVAILABLE, Availability
+from ._reports import urls_of
 from ._sites import is_below, proof_of, target_of
 from ._status import WorkloadStatus
 
@@ -25,13 +25,6 @@ class SiteStatus(msgspec.Struct, frozen=True):
     cname: str  # what the DNS of an own domain has to name; empty for a name below the gateway's domain
 
 
-class _Served(msgspec.Struct):
-    urls: frozenset[str] = frozenset()
-
-
-_decode = msgspec.json.Decoder(_Served).decode
-
-
 def site_statuses(
     case: Case, workloads: Sequence[WorkloadStatus], nodes: Mapping[str, Availability]
 ) -> list[SiteStatus]:
@@ -44,7 +37,7 @@ def site_statuses(
         network, url, domain = networks[place], f"https://{site.name}", nodes.get(site.node_id, AVAILABLE).gateway
         status, message = network.status, network.message
         if status in ("ok", "error", "pending") and not case.is_ending(site.node_id, number):
-            if url in _urls_in(results.get(place)):
+            if url in (urls_of(results.get(place)) or ()):
                 status, message = "ok", ""
             elif status == "ok":
                 status, message = "error", message or "its gateway does not serve it"
@@ -52,10 +45,3 @@ def site_statuses(
         gwid = format_gwid(reservation.id, site.workload_id) if reservation.id else str(site.workload_id)
         found.append(SiteStatus(site.name, url, site.port, gwid, site.node_id, status, message, cname))
     return found
-
-
-def _urls_in(result: Result | None) -> frozenset[str]:
-    try:
-        return _decode(result.data_json or "{}").urls if result else frozenset()
-    except (ValueError, RecursionError):
-        return frozenset()

@@ -178,7 +178,7 @@ def _container(found: Found, options: WorkloadOptions, disks: dict[str, str]) ->
     yield "volumes", "mounts", mounts
     addresses = [each.ipaddress + ", and a public one" * each.public_ip6 for each in container.network_connection]
     yield "network_connection", "address", addresses
-    yield "interactive", "terminal", ["one in the browser, if its node offers that"] * container.interactive
+    yield "interactive", "shell", ["its customer can open one alone"] * container.interactive
     yield "stats_aggregator", "statistics to", [f"{each.addr}:{each.port}" for each in container.stats_aggregator]
     for name, value in container.environment.items():
         yield f"environment.{name}", "setting", [f"{name}={value if isinstance(value, str) else json.dumps(value)}"]

@@ -182,6 +182,12 @@ def test_the_status_says_which_names_are_served(world):
     assert names(app) == {"choir": "pending", "band": "pending"}
 
 
+def test_a_name_that_fails_is_no_reason_to_make_its_network_anew(world):
+    app = Website(world, site(world))
+    app.serve("error", "choir.gw.example has no certificate yet", [])
+    assert world.refused("workload_retry", gwid=f"{app.id}-1").kind == "conflict"
+
+
 def test_another_name_touches_only_the_gateway_and_needs_no_farmer(world):
     app = Website(world, site(world))
     (step,) = app.change(app.publishing(site(world, "band"))).plan
