@@ -41,6 +41,7 @@ class SshConnection:
     def __init__(self, key: signing.Key, ways: Sequence[Sequence[Hop]]) -> None:
         self._key, self.gwid = asyncssh.import_private_key(_PKCS8 + bytes.fromhex(key.seed_hex())), ways[0][-1].user
         self._opened: list[asyncssh.SSHClientConnection | asyncio.Server] = []
+        os.environ.setdefault("LOGNAME", str(os.getuid()))  # asyncssh needs a name, which users of containers can lack
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="ssh", daemon=True)
         self._thread.start()

@@ -7,6 +7,7 @@ import os
 import random
 import re
 import select
+import shutil
 import signal
 import socket
 import struct
@@ -320,6 +321,11 @@ def test_the_listener_has_no_rights_comes_back_and_keeps_strangers_from_locking_
     status = node.run("cat", f"/proc/{(first := listener(here))}/status")
     assert re.findall(r"(?m)^(?:Uid|CapEff|NoNewPrivs):\s+(\w+)", status) == ["2147483647", "0" * 16, "1"]
     assert node.run("ls", "-A", f"/proc/{first}/root/") == ""
+    mark = int(re.search("fwmark:(0x[0-9a-f]+)", node.run("ss", "-Hlte", "sport = :2222"))[1], 16)
+    with node.network(), socket.socket() as like_its_own:
+        like_its_own.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, mark)
+        like_its_own.settimeout(0.5)
+        assert like_its_own.connect_ex((node.address, 2222)), "a socket of the listener could connect anew"
     node.run("busybox", "kill", "-KILL", first)
     until(lambda: lets_in(here), "a new listener")
 
@@ -345,8 +351,8 @@ def test_a_node_whose_port_is_taken_says_so_and_runs_its_workloads(here):
         return "ssh" in found.features, found.ssh_port
 
     def doctor(*options):
-        checks = json.loads(node.run(*COMMAND, "node", "doctor", "--json", *options, check=False))["checks"]
-        return next(each["state"] for each in checks if each["name"] == "ssh")
+        checks = json.loads(node.run(*COMMAND, "node", "doctor", "--json", *options, check=False))["findings"]
+        return next(each["severity"] for each in checks if each["about"] == "ssh")
 
     node.serve("another program")
     assert (offered(), doctor(), doctor("--ssh-port", "80")) == ((True, 2222), "ok", "warning")
@@ -377,3 +383,19 @@ def test_a_new_key_counts_if_the_old_one_signed_it_or_the_farmer_trusts_it(here)
     assert [lets_in(here, gwid, key) for key in (new, found)] == [True, False]
     node.run(*COMMAND, "node", "trust", world.carol.tid, "--folder", node.folder, "--public-key", found.public_key)
     assert [lets_in(here, gwid, key) for key in (old, new, found)] == [False, False, True]
+
+
+def test_an_id_that_a_restored_server_gives_out_again_lets_only_its_new_customer_in(here):
+    world, volumes = here.world, [{"node_id": here.nodes[0].node_id, "size": 1}]
+    with here.manager_away() as store:
+        shutil.copytree(store, here.folder / "backup")
+    gwid = f"{here.wait(here.order(volumes=volumes)).id}-1"
+    with log_in(here, gwid) as before:
+        with here.manager_away() as store:
+            shutil.rmtree(store)
+            (here.folder / "backup").rename(store)
+        assert f"{here.order(world.bob, volumes=volumes).id}-1" == gwid
+        with pytest.raises(Unavailable, match="is deleted"):
+            before.wait()
+    until(lambda: lets_in(here, gwid, world.bob.key), "the login of the new customer")
+    assert not lets_in(here, gwid)
