@@ -203,6 +203,12 @@ FAULTS = {
             "        if customer.key:",
             "test_a_text_with_another_image_is_refused",
         ),
+        "a name is free as soon as its reservation is deleted": Fault(
+            "actors/_names.py",
+            "return holder.until > now",
+            "return False",
+            "test_a_name_stays_with_its_customer_for_thirty_days_after_it_ran",
+        ),
     },
     "Availability": {
         "a full inbox accepts more messages": Fault(
