@@ -161,11 +161,9 @@ def run(
     use_files_of_caller(session)
     root, images = _gibibytes(root_size, "--root-size"), _gibibytes(image_space, "--image-space")
     registries, folder = tuple(map(_registry, allow_registry or ())), _folder(folder)
-    root = root or default_root_size(folder)
+    root, ssh = root or default_root_size(folder), 0 if once else ssh_port
     resolver, public = _resolver(nameserver), _range(public_ip6)
-    options = Options(
-        folder, root, zdb_image, resolver, public, images, registries, trial_time, gateway, 0 if once else ssh_port
-    )
+    options = Options(folder, root, zdb_image, resolver, public, images, registries, trial_time, gateway, ssh)
     offered = _offered(options, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
     key = _key_in(options.folder)
     session.with_resource(server.logging_to())

@@ -88,7 +88,7 @@ def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
 @command(
     "workload exec",
     "choir/web",
-    "7-2 -- ls -l /data",
+    "7-2 -- ls /data",
     "choir/db --user postgres -- pg_dump shop > shop.sql",
     shared=NO_JSON,
 )
