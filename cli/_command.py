@@ -29,7 +29,7 @@ NOUNS = {
     "farm": "Farms and their farmers.",
     "node": "Nodes: add, find, edit, simulate.",
     "reservation": "Reservations: write, register, sign, watch, roll back, delete.",
-    "workload": "Workloads: what nodes have to run, what they report, and logs.",
+    "workload": "Workloads: logs, a shell and the data of containers; what nodes run and report.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",

@@ -74,7 +74,7 @@ IN_FILES = {
     },
     "containers.volumes": {"help": "the volumes that are mounted into it, as data:/var/lib/data"},
     "containers.network_connection": {"help": "the networks it is connected to; by default the only one, or a new one"},
-    "containers.interactive": {"help": "asks for a terminal in the browser, which only nodes for flists have"},
+    "containers.interactive": {"help": "lets the customer use exec and import although others sign changes"},
     "containers.capacity.cpu": {"type": "number", "help": "virtual cores; 0.25 reserves and pays a quarter of one"},
     "containers.volumes.volume_id": {"help": "the volume by its name, as data or 7/data, or by its id, as -2 or 7-2"},
 }

@@ -32,6 +32,8 @@ FREE_PORTS = (
 _UID = 2**30 - 1  # of no user of the machine, and below those of customers
 _ASK_PORTS = range(2020, 2120)  # at one of them, Caddy asks itself whether a name may get a certificate
 _START_TIMEOUT, _STOP_TIMEOUT = 30.0, 10.0  # seconds
+_TUNING = {"GOGC": "400", "GOMEMLIMIT": "512MiB"}
+"""Caddy's heap is small, so by default it spends much of its time collecting what each request leaves."""
 _INHERITED = ("SSL_CERT_FILE", "SSL_CERT_DIR")
 
 # A reload would close all WebSockets, so this knows no names: each request looks for the file NAME/ADDRESS:PORT.
@@ -289,7 +291,7 @@ class Caddy:
 
 def _inherited() -> dict[str, str]:
     """Return the variables that Caddy gets. The others can have the node's secrets."""
-    return {name: os.environ[name] for name in _INHERITED if name in os.environ}
+    return _TUNING | {name: os.environ[name] for name in _INHERITED if name in os.environ}
 
 
 def _has_ended(pid: int, timeout: float, number: int = 0) -> bool:
