@@ -70,6 +70,8 @@ class Configuration:
     proxies: Annotated[Texts, Option("web", "texts")] = ()
     legacy: Annotated[bool, Option("web", "flag")] = False
     title: Annotated[str, Option("web", "text")] = "Workload manager"
+    operator: Annotated[str, Option("web", "text")] = ""
+    contact: Annotated[str, Option("web", "text")] = ""
     url: Annotated[
         str, Option("web", "text", "Where people find the dashboard, as https://grid.example or with a path")
     ] = ""

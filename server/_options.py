@@ -151,6 +151,8 @@ class Http:
         proxies: the IP addresses or networks of proxies whose ``X-Forwarded-…`` headers count.
         legacy: whether the paths of the successor system are served too.
         title: the name of the grid, which the dashboard shows.
+        operator: who runs the grid, as plain text for the dashboard.
+        contact: how to reach them, as plain text, such as a mail address.
         url: where people find the dashboard, as ``https://grid.example/grid``. Another web server may pass on its path.
         notify: the services that send notifications by name, each with its URL (``docs/notifications.md``). Never in
             ``repr``.
@@ -166,6 +168,8 @@ class Http:
     proxies: str | Iterable[str] = ()
     legacy: bool = False
     title: str = "Workload manager"
+    operator: str = ""
+    contact: str = ""
     url: str = ""
     notify: Mapping[str, str] = field(default_factory=dict, repr=False)
     addresses: tuple[Address, ...] = field(init=False, repr=False, compare=False)
@@ -178,7 +182,7 @@ class Http:
         reader.parse("origins", _matching(r"https?://[^/@?#\s]+", "is not an origin such as https://shop.example"))
         reader.parse("proxies", _read_network)
         reader.check("must be true or false", bool, "legacy")
-        reader.check("must be a text", str, "title", "url")
+        reader.check("must be a text", str, "title", "operator", "contact", "url")
         found = _URL.fullmatch(str(self.url))
         if self.url and not found:
             reader.refuse(f"must be an address such as https://grid.example, not {shown(self.url)}", "url")

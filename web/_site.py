@@ -46,6 +46,8 @@ class Site:
         log_out: ends the session, and removes the cookie.
         health: returns the health of the server.
         command_address: returns the address for the command line, and whether it has to log in there.
+        operator: who runs the grid, as plain text; may be empty.
+        contact: how to reach the operator, as plain text; may be empty.
     """
 
     title: str
@@ -56,6 +58,8 @@ class Site:
     log_out: Callable[[HttpRequest, Response], Response]
     health: Callable[[], Health]
     command_address: Callable[[HttpRequest], tuple[str, bool]]
+    operator: str = ""
+    contact: str = ""
 
 
 def sign_path(reservation_id: int, purpose: str, tid: int | str, revision: int = 0) -> str:

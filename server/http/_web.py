@@ -174,6 +174,8 @@ def http_app(front: Front) -> Starlette:
     monitoring = _monitoring(front, lambda request: caller_of(request, front))
     site = Site(  # the dashboard uses the same actors and logins
         title=front.http.title,
+        operator=front.http.operator,
+        contact=front.http.contact,
         context=front.context,
         ask=front.calls.ask,
         who=lambda request: caller_of(request, front),
