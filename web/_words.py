@@ -3,7 +3,18 @@
 from collections import Counter
 from unicodedata import bidirectional
 
-from ..rules import Case, Found, Site, describe_options, label_of, without_workloads, workloads_of
+from ..rules import (
+    Case,
+    Found,
+    Site,
+    WorkloadKind,
+    WorkloadStatus,
+    describe_options,
+    label_of,
+    parse_gwid,
+    without_workloads,
+    workloads_of,
+)
 from ..words import count
 
 _LONG_ID = 14
@@ -18,7 +29,7 @@ ACTS = {
 }
 """What happens in each state before a reservation ends, in order."""
 STATES = tuple(ACTS)
-_NOUNS = {"volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
+_NOUNS = {"container": "service", "volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
 
 
 def noun_of(kind: str) -> str:
@@ -26,9 +37,16 @@ def noun_of(kind: str) -> str:
     return _NOUNS.get(kind, kind)
 
 
+def part_name(case: Case, status: WorkloadStatus) -> str:
+    """Return the name of a service or another part of an app, or else its kind and id, as ``disk 7-2``."""
+    number = parse_gwid(status.workload_id).workload_id
+    kind = next(WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
+    return status.name or f"{noun_of(kind.name)} {status.workload_id}"
+
+
 def short(node_id: str) -> str:
-    """Return the first and last letters of a long node id."""
-    return f"{node_id[:5]}…{node_id[-4:]}" if len(node_id) > _LONG_ID else node_id
+    """Return the first and last letters of a long node id. Commands take the first six."""
+    return f"{node_id[:6]}…{node_id[-4:]}" if len(node_id) > _LONG_ID else node_id
 
 
 def in_a_line(text: str, most: int) -> str:
@@ -43,15 +61,27 @@ def present(case: Case) -> Case:
 
 
 def kinds_of(case: Case) -> str:
-    """Return the workloads, such as ``1 disk, 2 containers``. Networks are named only if there is nothing else."""
+    """Return the workloads, such as ``1 disk, 2 services``. Networks are named only if there is nothing else."""
     counted = Counter(each.kind.name for each in workloads_of(present(case).reservation.data_reservation))
     others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
     return ", ".join(others) or count(counted["network"], "network")
 
 
 def image_of(found: Found) -> str:
-    """Return the image of a container, as short as people write it."""
-    return str(found.workload.flist.removeprefix("docker://docker.io/library/"))
+    """Return the image of a container, as people write it."""
+    return as_typed(found.workload.flist)
+
+
+def as_typed(image: str) -> str:
+    """Return an image as short as people write it: ``nginx:1.27``, ``example/book:1``, ``ghcr.io/example/book:1``."""
+    if not image.startswith("docker://"):
+        return image
+    whole = image.removeprefix("docker://")
+    name = whole.removeprefix("docker.io/")
+    first, slash, rest = name.partition("/")
+    if name == whole or (slash and ("." in first or ":" in first or first == "localhost")):
+        return whole  # without the hub's name, it would read as one of another registry
+    return rest if first == "library" and slash and "/" not in rest else name
 
 
 def variables_of(found: Found) -> list[str]:
@@ -76,9 +106,9 @@ def isolated(name: str) -> str:
 
 
 def title_of(case: Case) -> str:
-    """Return the description of a reservation, or else its name, or its workloads."""
+    """Return the name of an app, or else its description, or its parts."""
     description = case.reservation.data_reservation.description.strip()
-    return description or case.terms.name or f"{kinds_of(case)} without a description"
+    return case.terms.name or description or f"{kinds_of(case)} without a name"
 
 
 def line_of(case: Case) -> str:
@@ -87,5 +117,5 @@ def line_of(case: Case) -> str:
 
 
 def site_in_words(case: Case, site: Site) -> str:
-    """Return what a name publishes, as ``https://choir.gw.example: port 80 of container 7-4 (web)``."""
-    return f"https://{site.name}: port {site.port} of container {label_of(case, site.workload_id)}"
+    """Return what a name publishes, as ``https://choir.gw.example: port 80 of service 7-4 (web)``."""
+    return f"https://{site.name}: port {site.port} of service {label_of(case, site.workload_id)}"
