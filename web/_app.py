@@ -27,6 +27,7 @@ from ..schema import brief
 from ..words import date, span
 from ._decide import delete_page, retry_page, returned_page
 from ._health import health_page
+from ._menu import menu_of, plain_menu
 from ._nodes import node_page, nodes_page
 from ._notifications import confirm_page, notify_page
 from ._now import now_page, people_page
@@ -35,7 +36,7 @@ from ._person import home_page, person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import extend_page, remind_page, sign_page
-from ._site import Facts, Redirect, Site, Visit, path_of
+from ._site import Download, Facts, Redirect, Site, Visit, path_of
 from ._words import noun_of
 
 _SLASH = "\0"
@@ -81,18 +82,18 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}", "reservation", reservation_page),
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
-        pages.route("/reservations/{id}/delete", "decide", delete_page),
-        pages.route("/reservations/{id}/retry", "decide", retry_page),
-        pages.route("/reservations/{id}/returned", "decide", returned_page),
+        pages.route("/reservations/{id}/delete", "decide", delete_page, post=True),
+        pages.route("/reservations/{id}/retry", "decide", retry_page, post=True),
+        pages.route("/reservations/{id}/returned", "decide", returned_page, post=True),
         pages.route("/remind", "remind", remind_page),
         pages.route("/nodes", "nodes", nodes_page),
         pages.route("/nodes/{id}", "node", node_page),
         pages.route("/people", "people", people_page),
         pages.route("/people/{id}", "person", person_page),
-        pages.route("/order", "order", order_page),
+        pages.route("/order", "order", order_page, post=True),
         pages.route("/health-checks", "health", health_page),
         pages.route("/account", "account", lambda _visit: {}),
-        pages.route("/notifications", "notify", notify_page),
+        pages.route("/notifications", "notify", notify_page, post=True),
         Route("/notifications/confirm", pages.confirm, methods=["GET", "POST"]),
         Route("/login", pages.log_in, methods=["GET", "POST"]),
         Route("/logout", lambda request: site.log_out(request, RedirectResponse("/", 303, _HEADERS)), methods=["POST"]),
@@ -136,10 +137,9 @@ class _Pages:
         self._environment.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
         self._environment.globals |= {"static": f"/static/{_digest()}", "grid": site.title}
 
-    def route(self, path: str, template: str, make: _Page) -> Route:
-        """Return the route of a page."""
-        methods = ["GET", "POST"] if template in ("decide", "notify", "order") else ["GET"]
-        return NameRoute(path, self.handler(template, make), methods=methods)
+    def route(self, path: str, template: str, make: _Page, *, post: bool = False) -> Route:
+        """Return the route of a page. With ``post``, it takes a form, too."""
+        return NameRoute(path, self.handler(template, make), methods=["GET", "POST"] if post else ["GET"])
 
     def handler(self, template: str, make: _Page) -> Callable[[Request], Awaitable[Response]]:
         """Return the handler of a page. ``make`` returns the data for the template."""
@@ -190,15 +190,23 @@ class _Pages:
             return _to_login(request)
         status = 200
         try:
-            facts = {"look": visit.attention.urgent, **make(visit)}
+            facts = dict(make(visit))
+            facts["menu"] = menu_of(visit)
+        except Download as file:
+            disposition = f"attachment; filename*=UTF-8''{quote(file.name, safe='')}"
+            return Response(file.text, 200, {**_HEADERS, "content-disposition": disposition}, file.media_type)
         except Redirect as redirect:
             return RedirectResponse(str(redirect), 303, _HEADERS)
         except WorkloadManagerError as error:
-            template, facts, status = "refused", {"error": error, "look": 0}, _STATUS.get(error.kind, 503)
+            template, facts, status = (
+                "refused",
+                {"error": error, "menu": plain_menu(visit)},
+                _STATUS.get(error.kind, 503),
+            )
         except Exception:
             logger.exception("a page could not be rendered")
             fault = Internal("This is a bug, not your mistake. The server's log has the details.")
-            template, facts, status = "refused", {"error": fault, "look": 0}, 500
+            template, facts, status = "refused", {"error": fault, "menu": plain_menu(visit)}, 500
         # Browsers keep what was typed into a form only if they may store its page.
         storing = {"cache-control": "private, no-cache"} if facts.pop("may_store", False) else {}
         headers = {**_HEADERS, **storing}

@@ -87,6 +87,15 @@ class Redirect(Exception):
     """Redirects the browser to the path in it."""
 
 
+@dataclass
+class Download(Exception):
+    """Sends a file, which the browser saves, instead of a page."""
+
+    name: str
+    text: str
+    media_type: str = "text/csv"
+
+
 class Place(NamedTuple):
     """The farm, town and farmer's threebot id of a node. Unknown is empty or 0."""
 
@@ -112,6 +121,17 @@ class Visit:
     def attention(self) -> Any:  # noqa: ANN401 - the reply is the call's own
         """Who has to act next."""
         return self.call("reservations_attention")
+
+    @cached_property
+    def tasks(self) -> Sequence[Any]:
+        """What waits for the user herself, an entry for each kind of task."""
+        return self.call("reservations_attention", who=str(self.caller.tid)).actors if self.caller.tid else ()
+
+    @cached_property
+    def is_farmer(self) -> bool:
+        """Whether the user has a farm."""
+        tid = self.caller.tid
+        return bool(tid) and any(farm.threebot_id == tid for farm in self.call("farms_list").farms)
 
     @cached_property
     def urgent(self) -> frozenset[int]:

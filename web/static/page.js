@@ -106,7 +106,7 @@ addEventListener("click", async event => {
 
 addEventListener("keydown", event => {
   if (event.target.matches("input, textarea, select") || event.ctrlKey || event.metaKey || event.altKey || $("dialog[open]")) return;
-  const places = $$("nav.main a"), rows = $$("a.res"), at = rows.indexOf(document.activeElement);
+  const places = $$("nav.main a, nav.grid a"), rows = $$("a.res"), at = rows.indexOf(document.activeElement);
   if (event.key === "/") { event.preventDefault(); $("#search") ? $("#search").focus() : location.assign(`${root}reservations#search`); }
   if (event.key === "?") $("#help").showModal();
   if (places[event.key - 1]) places[event.key - 1].click();
