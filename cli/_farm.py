@@ -35,6 +35,8 @@ disk, of SSD). What you leave out is free. Orders cost the first price."
 WALLET = "Where to pay, as customers should read it; they see the first one."
 Prices: TypeAlias = Annotated[list[str] | None, Option(metavar="PRICE", help=PRICE)]
 Wallets: TypeAlias = Annotated[list[str] | None, Option("--wallet", metavar="TEXT", help=WALLET)]
+CONTACT = "How customers reach you, such as a mail address or a phone number."
+Contact: TypeAlias = Annotated[str | None, Option(metavar="TEXT", help=CONTACT)]
 Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
 Name = Annotated[str, Argument(metavar="NAME", help="The farm's name.")]
 Farmer = Annotated[str, Option(metavar="TID|NAME", help="The user who owns the farm; by default, you as logged in.")]
@@ -45,7 +47,7 @@ By = StrEnum("By", ["month", "payment"])
 @command(
     "farm add",
     "green-valley --farmer bob",
-    'green-valley --price EUR:cru=3,mru=2,hru=0.05,sru=0.1 --wallet "BE68 …"',
+    'green-valley --price EUR:cru=3,mru=2,hru=0.05,sru=0.1 --wallet "BE68 …" --contact bob@example.org',
     "club --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
 )
 def add_farm(
@@ -55,6 +57,7 @@ def add_farm(
     farmer: Farmer = "",
     price: Prices = None,
     wallet: Wallets = None,
+    contact: Contact = None,
     accept: Accept = None,
     max_cpu: MaxCpu = "",
     max_memory: MaxMemory = "",
@@ -62,7 +65,7 @@ def add_farm(
     max_time: MaxTime = "",
 ) -> None:
     """Add a farm. Adding the same one again changes nothing but what the options set."""
-    fields, limits = _money(price, wallet), limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    fields, limits = _fields(price, wallet, contact), limit_arguments(max_cpu, max_memory, max_disk, max_time)
     farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
     known = 0
     if accept:
@@ -92,7 +95,7 @@ def list_farms(session: Session) -> None:
 
 @command("farm show", "green-valley")
 def show_farm(session: Session, farm: Farm) -> None:
-    """Show a farm, its prices, and whose orders start without a confirmation."""
+    """Show a farm, its prices, its contact, and whose orders start without a confirmation."""
     _show(session, session.manager.directory.get_farm(drafts.farm_of(session.manager, farm)))
 
 
@@ -112,6 +115,7 @@ def edit_farm(
     farmer: Annotated[str, Option(metavar="TID|NAME", help="The new farmer; only the operator can change it.")] = "",
     price: Prices = None,
     wallet: Wallets = None,
+    contact: Contact = None,
     accept: Accept = None,
     no_accept: NoAccept = None,
     max_cpu: MaxCpu = "",
@@ -119,12 +123,12 @@ def edit_farm(
     max_disk: MaxDisk = "",
     max_time: MaxTime = "",
 ) -> None:
-    """Rename a farm, give it to another farmer, or set its prices, its accounts and whose orders it accepts.
+    """Rename a farm, give it to another farmer, or set its prices, accounts and contact, and whose orders it accepts.
 
-    New prices and accounts replace the old ones; an empty text ("") removes them. Existing orders keep their prices.
+    Prices, accounts and contact replace the old ones; an empty text ("") removes them. Orders keep their prices.
     Accepted customers are added to those that the farm has, and their waiting orders start, too.
     """
-    fields, limits = _money(price, wallet), limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    fields, limits = _fields(price, wallet, contact), limit_arguments(max_cpu, max_memory, max_disk, max_time)
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
     fields |= {"name": name} if name else {}
@@ -169,10 +173,10 @@ def remove_farm(session: Session, farm: Farm) -> None:
     session.said(removed, f"Farm {removed.id} ({removed.name}) is removed.")
 
 
-def _money(prices: list[str] | None, wallets: list[str] | None) -> dict[str, Any]:
-    """Return the arguments of `farms_edit` for the prices and accounts that are given."""
+def _fields(prices: list[str] | None, wallets: list[str] | None, contact: str | None) -> dict[str, Any]:
+    """Return the arguments of `farms_edit` for the prices, the accounts and the contact that are given."""
     accounts = {} if wallets is None else {"wallet_addresses": [text for text in wallets if text.strip()]}
-    return price_arguments(prices) | accounts
+    return price_arguments(prices) | accounts | ({} if contact is None else {"contact": contact})
 
 
 def _change(session: Session, farm_id: int, fields: dict[str, Any], rule: dict[str, Any]) -> None:
@@ -213,6 +217,7 @@ def _show(session: Session, farm: Record, **more: object) -> Record:
         if terms is not None and terms.currency:
             prices[:1] = [price_words(terms, terms.digits)]
         about = {"price for 30 days": prices[0] if prices else "none: it is agreed outside", "other prices": prices[1:]}
+        about["contact"] = getattr(terms, "contact", "")  # older servers have none
         about["orders that start by rule"] = "none" if terms is None else rule_words(session, terms)
         parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
         return "\n".join((describe(replace(farm, resource_prices=[])) or "", *parts))

@@ -10,7 +10,7 @@ from msgspec.structs import asdict
 from ..actors import Page, Role, accept_waiting, check_numbers
 from ..bcdb import Transaction
 from ..errors import Conflict, InputError, NotFound
-from ..models.documents import FarmEntry, Price
+from ..models.documents import FarmEntry, Location, Price
 from ..rules import AcceptRule, with_fields
 from ..schema import schema_of, to_dict
 from ._calls import EntryCall, first_few, is_located
@@ -34,7 +34,8 @@ cru = (F)          # the price of a core for 30 days
 mru = (F)          # of a GiB of memory
 hru = (F)          # of a GiB of hard disk
 sru = (F)          # of a GiB of solid-state disk
-account = (S)      # where to pay, in the farmer's words; can be empty"""
+account = (S)      # where to pay, in the farmer's words; can be empty
+contact = (S)      # how customers reach the farmer, in her words; can be empty"""
 
 
 class FarmsRegister(EntryCall):
@@ -111,9 +112,10 @@ class FarmsList(EntryCall):
 
 
 class FarmsEdit(EntryCall):
-    """Change the name, the farmer, the prices or the accounts of a farm.
+    """Change the name, the farmer, the place, the prices, the accounts or the contact of a farm.
 
-    Existing reservations keep their farmers and prices. A new farmer begins without a rule of `farms_accept`.
+    Existing reservations keep their farmers and prices. A new farmer begins without a contact, and without a rule of
+    `farms_accept`.
 
     The entry of a farm can name only EUR, USD, TFT, AED and GBP. In any other ``currency``, a farm has one price, which
     `farms_terms` returns, and its entry has none.
@@ -130,6 +132,8 @@ class FarmsEdit(EntryCall):
     resource_prices = (LO) !tfgrid.directory.node.resource.price.1
     wallet_addresses = (LS)   # all its accounts, in the farmer's words; customers pay to the first one
     currency = (S)            # the ISO 4217 code for the only one of resource_prices, as CHF, instead of its own
+    contact = (S)             # how customers reach the farmer, as plain text, which `farms_terms` returns; "" for none
+    location = (O) !tfgrid.directory.location.1   # where it is
     ```
 
     ```out
@@ -139,6 +143,8 @@ class FarmsEdit(EntryCall):
 
     def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
         """Take a currency that the model cannot name out of the price, where people write it."""
+        if message.get("contact") == "":  # an empty text would count as left out
+            message = {**message, "contact": " "}
         match message:
             case {"resource_prices": [{"currency": str(code), **amounts}]} if not message.get("currency"):
                 if code.upper() not in MODEL_CURRENCIES and code.isalpha():
@@ -155,26 +161,32 @@ class FarmsEdit(EntryCall):
         resource_prices: list[Price] | None = None,
         wallet_addresses: list[str] | None = None,
         currency: str = "",
+        contact: str | None = None,
+        location: Location | None = None,
     ) -> Future[object]:
         self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id")
         if farmer_tid is not None:
             self._check_owner(farmer_tid, "farmer_tid")
             self._context.phonebook.get(farmer_tid)
         given = {"resource_prices": without_unset_values(resource_prices), "wallet_addresses": wallet_addresses}
-        lists = {field: value for field, value in given.items() if value is not None}
-        problems = (value_problems(field, value, field) for field, value in lists.items())
+        changed: dict[str, object] = {field: value for field, value in given.items() if value is not None}
+        changed |= {} if location is None else {"location": location}
+        contact = contact and " ".join(contact.split())
+        problems = (value_problems(field, value, field) for field, value in (changed | {"contact": contact}).items())
         refuse(chain(name_problems(name) if name else (), *problems))
         other, strict = None, not self._is_operator
         if currency:
-            lists["resource_prices"], other = self._in_currency(resource_prices or [], currency.strip().upper())
+            changed["resource_prices"], other = self._in_currency(resource_prices or [], currency.strip().upper())
 
         def change(transaction: Transaction) -> FarmEntry:
             farm = self._directory.farms.existing(transaction, farm_id)
             if farmer_tid not in (None, farm.threebot_id):
-                change_terms(transaction, farm_id, rule=NO_RULE)
+                change_terms(transaction, farm_id, rule=NO_RULE, contact="")
+            if contact is not None:
+                change_terms(transaction, farm_id, contact=contact)
             if resource_prices is not None:
                 change_terms(transaction, farm_id, price=other)
-            edited = with_fields(farm, name=name or farm.name, threebot_id=farmer_tid or farm.threebot_id, **lists)
+            edited = with_fields(farm, name=name or farm.name, threebot_id=farmer_tid or farm.threebot_id, **changed)
             if name:
                 check_farm_name(transaction, self._directory.farms, edited, "name", strict=strict)
             return self._directory.farms.put(transaction, farm_id, edited)
@@ -294,7 +306,7 @@ class FarmsAccept(EntryCall):
 
 
 class FarmsTerms(EntryCall):
-    """Return what orders cost at a farm, where to pay, and whose orders start without a confirmation.
+    """Return what orders cost at a farm, where to pay, its contact, and whose orders start without a confirmation.
 
     Only the farmer and the operator see all trusted customers; a user sees whether she is one of them.
 
@@ -317,7 +329,8 @@ class FarmsTerms(EntryCall):
         if tariff := tariff_of(farm, terms):
             price = {name: float(getattr(tariff, name)) for name in ("cru", "mru", "hru", "sru")}
             price |= {"currency": tariff.currency, "digits": tariff.digits}
-        return self._output.new(farm_id=farm_id, **rule, **price, account=next(iter(farm.wallet_addresses), ""))
+        account = next(iter(farm.wallet_addresses), "")
+        return self._output.new(farm_id=farm_id, **rule, **price, account=account, contact=terms.contact)
 
 
 def _rule_fields(rule: AcceptRule, customers: Iterable[int]) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""What is stored beside the entry of a farm: its accept rule, a price in another currency, and its former nodes."""
+"""What is stored beside the entry of a farm: accept rule, contact, a price in another currency, former nodes."""
 
 import hashlib
 from decimal import Decimal
@@ -30,6 +30,7 @@ class FarmTerms(msgspec.Struct, frozen=True, omit_defaults=True):
 
     rule: AcceptRule = NO_RULE
     price: OtherPrice | None = None
+    contact: str = ""  # how customers reach the farmer, in her words
 
 
 NO_TERMS = FarmTerms()

@@ -139,6 +139,14 @@ def test_a_node_is_made_free_to_use_and_back(cli):
 
 
 @pytest.mark.usefixtures("grid", "served")
+def test_a_farm_has_a_contact_until_an_empty_text_removes_it(cli):
+    cli("farm", "add", "green", "--farmer", "farmer", "--contact", "Bob, +32 9 123")
+    assert "contact Bob, +32 9 123" in words(cli("farm", "show", "green"))
+    assert terms(cli, "--wallet", "BE68")["contact"] == "Bob, +32 9 123"
+    assert terms(cli, "--contact", "")["contact"] == ""
+
+
+@pytest.mark.usefixtures("grid", "served")
 def test_a_server_without_terms_still_takes_and_shows_prices(cli, monkeypatch):
     call = workloadmanager.client.Client.call
 

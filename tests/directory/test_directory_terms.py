@@ -218,3 +218,19 @@ def test_other_prices_replace_a_price_in_another_currency_for_good(own):
 def test_a_wrong_currency_is_refused(world, given, path):
     error = world.refused("farms_edit", farm_id=1, **given)
     assert (error.kind, error.path) == ("input", path)
+
+
+def test_a_farm_has_a_contact_and_a_place_that_other_changes_keep(own):
+    own.call("farms_edit", farm_id=1, contact=" Франк,\u00a0+32 9 123\r\n", location={"city": "Ghent"})
+    own.call("farms_edit", farm_id=1, name="mill-loft", resource_prices=[{"cru": 3}], currency="CHF")
+    assert own.call("farms_terms", caller=GUEST, farm_id=1).contact == "Франк, +32 9 123"
+    assert own.call("farms_get", farm_id=1).location.city == "Ghent"
+    assert own.refused("farms_edit", farm_id=1, contact="x" * 256).path == "contact"
+    assert own.refused("farms_edit", farm_id=1, location={"latitude": 91}).path == "location.latitude"
+
+
+@pytest.mark.parametrize("change", [{"contact": ""}, {"farmer_tid": 1}])
+def test_the_contact_goes_with_an_empty_text_or_with_its_farmer(own, change):
+    own.call("farms_edit", farm_id=1, contact="frank@example.org")
+    own.call("farms_edit", farm_id=1, **change)
+    assert own.call("farms_terms", farm_id=1).contact == ""
