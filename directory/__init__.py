@@ -2,7 +2,16 @@
 
 from ..actors import calls_in
 from ..models.documents import FarmEntry, NodeEntry, Proof, UserEntry
-from . import _earnings_calls, _farm_calls, _farmer_calls, _find_calls, _node_calls, _notification_calls, _user_calls
+from . import (
+    _earnings_calls,
+    _farm_calls,
+    _farmer_calls,
+    _find_calls,
+    _node_calls,
+    _notification_calls,
+    _token_calls,
+    _user_calls,
+)
 from ._calls import Relay as Relay
 from ._checks import LONGEST_NAME as LONGEST_NAME  # "as" marks what is for the server alone
 from ._checks import LONGEST_NODE_ID as LONGEST_NODE_ID
@@ -16,6 +25,7 @@ from ._find_calls import ENTRY_SILENCE as ENTRY_SILENCE
 from ._find_calls import NodeRoom, rooms_of_nodes, rooms_together
 from ._find_calls import nodes_with_room as nodes_with_room
 from ._phonebook import Phonebook
+from ._token_calls import token_in as token_in
 from ._wishes import ADDRESS as ADDRESS
 from ._wishes import KINDS as KINDS
 from ._wishes import WISHES as WISHES
@@ -30,14 +40,21 @@ __all__ = ["CALLS", "DIRECTORY_CALLS", "PHONEBOOK_CALLS", "Directory", "FarmEntr
 __all__ += ["Phonebook", "Proof", "UserEntry", "errors_by_argument", "renamed", "rooms_of_nodes", "rooms_together"]
 __all__ += ["same_name"]
 
-DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls)
+DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls, _token_calls)
 """The actor of each call of the directory, by its name."""
 
 PHONEBOOK_CALLS = calls_in(_user_calls, _notification_calls)
 """The actor of each call of the phonebook, by its name."""
 
 CALLS = calls_in(
-    _node_calls, _farmer_calls, _farm_calls, _earnings_calls, _find_calls, _user_calls, _notification_calls
+    _node_calls,
+    _farmer_calls,
+    _farm_calls,
+    _earnings_calls,
+    _find_calls,
+    _token_calls,
+    _user_calls,
+    _notification_calls,
 )
 """The actors of all these calls."""
 

@@ -62,6 +62,7 @@ nodes_set_public_iface          yes yes -   -   -   yes -   -
 nodes_set_free_to_use           yes yes -   -   -   yes -   -
 nodes_offer                     yes yes yes -   -   -   -   -
 nodes_approve                   yes yes -   -   -   yes -   -
+nodes_join                      yes yes yes -   -   -   -   -
 nodes_pause                     yes -   -   -   -   yes -   -
 nodes_publish_wg_ports          yes yes yes -   -   -   -   -
 nodes_add_proof                 yes yes yes -   -   -   -   -
@@ -73,6 +74,8 @@ farms_remove                    yes -   -   -   -   yes -   -
 farms_terms                     yes yes yes yes yes yes yes -
 farms_accept                    yes -   -   -   -   yes -   -
 farms_earnings                  yes yes -   -   -   yes -   -
+farms_token                     yes -   -   -   -   yes -   -
+farms_joined                    yes -   -   -   -   yes -   -
 users_list                      yes yes yes yes yes yes yes -
 users_register                  yes yes yes yes yes yes yes yes
 users_get                       yes yes yes yes yes yes yes -
@@ -203,7 +206,7 @@ def arguments_of(name, world):
         "nodes_publish_wg_ports": {**node, "ports": [51820]},
         "nodes_add_proof": {**node, "proof": {}},
         "farms_register": {"farm": {"name": "north farm", "threebot_id": world.frank.tid}},
-        **{name: {"farm_id": 1} for name in ("farms_get", "farms_terms", "farms_earnings")},
+        **{name: {"farm_id": 1} for name in ("farms_get", "farms_terms", "farms_earnings", "farms_token")},
         "farms_accept": {"farm_id": 1, "everybody": False},
         "farms_edit": {"farm_id": 1, "name": "north farm"},
         "users_register": {"json": person, "signature": sign_user(Key(bytes(32)), person)},
@@ -281,6 +284,8 @@ ABOUT_RUNNING = {
     "sign_change_paid": lambda world: to_change(world, world.bob, world.carol, world.frank),
     "payment_returned": to_return,
     "workload_retry": to_retry,
+    "nodes_join": lambda world: {"node_id": world.north.node_id, "token": world.call("farms_token", farm_id=1).token},
+    "farms_joined": lambda world: {"farm_id": 1, "number": world.call("farms_token", farm_id=1).number},
 }
 
 
