@@ -1,8 +1,11 @@
-"""Reads text files in any Unicode encoding, with any line ends."""
+"""Reads text files in any Unicode encoding, with any line ends; and writes tables for spreadsheets."""
 
+import io
+import re
+from collections.abc import Iterable
 from json import detect_encoding
 
-from .errors import InputError, Problem
+from .errors import InputError, Problem, printable
 
 _UNSEEN = {
     "\xa0": "a no-break space, as in text copied from a web page",
@@ -10,6 +13,7 @@ _UNSEEN = {
     **dict.fromkeys("\u201c\u201d\u201e\u2018\u2019", "a curly quotation mark where a straight one may be meant"),
 }
 """Characters that are easy to overlook in a line with an error."""
+_FORMULA = re.compile(r"^(?=[=+@-])(?!-[0-9]+(?:\.[0-9]+)?\Z)")  # a negative number is none
 
 
 def text_of(data: bytes, source: str) -> str:
@@ -35,3 +39,16 @@ def unseen_near(text: str, line: int) -> str:
     before = next((each for each in reversed(lines[: max(line - 1, 0)]) if each.strip()), "")  # where some errors are
     near = "".join(lines[line - 1 : line]) + before
     return next((f"; there is {_UNSEEN[sign]}" for sign in near if sign in _UNSEEN), "")
+
+
+def csv_of(lines: Iterable[Iterable[str]], *, is_unicode: bool = True) -> str:
+    """Return lines of cells for spreadsheets. They run a text that begins with ``=``, so that gets an apostrophe.
+
+    If it ``is_unicode`` and not ASCII, it begins with a byte-order mark. Without that, Excel reads Latin-1.
+    """
+    import csv
+
+    cells = ([_FORMULA.sub("'", printable(cell)) for cell in line] for line in lines)
+    csv.writer(stream := io.StringIO(), lineterminator="\n").writerows(cells)
+    text = stream.getvalue()
+    return f"\ufeff{text}" if is_unicode and not text.isascii() else text

@@ -1,0 +1,66 @@
+"""The earnings of a farm as people read them, in a terminal, on a page or in a spreadsheet: tables and sums."""
+
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
+from decimal import MAX_PREC, Decimal, localcontext
+from operator import attrgetter
+from typing import Any, NamedTuple
+
+from ..schema import NOT_SET
+from ..words import date
+
+_SUMS = ("received", "returned", "earned", "owed", "credit")
+
+
+def _minute(seconds: int) -> str:
+    return date(seconds).removesuffix(" UTC") if 0 < seconds < NOT_SET else ""
+
+
+_MONTH: Mapping[str, Callable[[Any], str]] = {
+    "month": attrgetter("month"),
+    "payments": lambda month: str(month.payments),
+    **{name: attrgetter(name) for name in ("currency", *_SUMS)},
+}
+_PAYMENT: Mapping[str, Callable[[Any], str]] = {
+    "confirmed (UTC)": lambda payment: _minute(payment.confirmed),
+    "reference": attrgetter("reference"),
+    "customer": lambda payment: payment.customer or str(payment.customer_tid),
+    **{name: attrgetter(name) for name in ("state", "currency", "amount", "owed", "returned")},
+    **{name: attrgetter(name) for name in ("ran", "remaining", "forfeited")},
+    "begins (UTC)": lambda payment: _minute(payment.begins),
+    "ends (UTC)": lambda payment: _minute(payment.ends),
+}
+
+
+class Earnings(NamedTuple):
+    """What `farms_earnings` returns, from all its pages."""
+
+    months: Sequence[Any]
+    payments: Sequence[Any]  # in the order in which they count
+
+    @classmethod
+    def read(cls, call: Callable[..., Any], *, with_payments: bool, **asked: int) -> "Earnings":
+        """Read the months, and the payments if they are wanted. ``call`` is `farms_earnings` with these arguments."""
+        page = call(**asked, limit=0 if with_payments else 1)
+        months, payments = page.months, list[Any]()
+        while with_payments and page.payments:
+            payments += page.payments
+            page = call(**asked, cursor=payments[-1].reservation_id + 1)
+        return cls(months, sorted(payments, key=lambda payment: payment.confirmed or payment.begins))
+
+    def table(self, *, by_payment: bool) -> tuple[Mapping[str, Callable[[Any], str]], Sequence[Any]]:
+        """Return the columns by their titles, each a function from a row to its text; and the rows."""
+        return (_PAYMENT, self.payments) if by_payment else (_MONTH, self.months)
+
+    def sums(self, year: str = "") -> list[dict[str, Any]]:
+        """Return the sums of all months, or of those of a year: one for each currency."""
+        by_currency = defaultdict[str, list[Any]](list)
+        for month in self.months:
+            if month.month.startswith(year):
+                by_currency[month.currency].append(month)
+        with localcontext(prec=MAX_PREC):
+            return [
+                {"currency": currency, "payments": sum(month.payments for month in own)}
+                | {name: f"{sum(Decimal(getattr(month, name)) for month in own):f}" for name in _SUMS}
+                for currency, own in sorted(by_currency.items())
+            ]
