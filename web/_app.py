@@ -25,6 +25,7 @@ from ..directory import Phonebook
 from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
 from ..words import date, span
+from ._apps import apps_page, home_page
 from ._decide import delete_page, retry_page, returned_page
 from ._health import health_page
 from ._menu import menu_of, plain_menu
@@ -32,7 +33,7 @@ from ._nodes import node_page, nodes_page
 from ._notifications import confirm_page, notify_page
 from ._now import now_page, people_page
 from ._order import order_page
-from ._person import home_page, person_page
+from ._person import person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import extend_page, remind_page, sign_page
@@ -77,6 +78,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
     pages = _Pages(site)
     return [
         pages.route("/", "now", home_page),
+        pages.route("/apps", "apps", apps_page),
         pages.route("/now", "now", now_page),
         pages.route("/reservations", "reservations", reservations_page),
         pages.route("/reservations/{id}", "reservation", reservation_page),
