@@ -43,9 +43,9 @@ def retry_page(visit: Visit) -> Facts:
         raise Redirect(f"/reservations/{case.reservation.id}")
     parts = [each for each in items_of(visit, case) if each.id in deleted]
     items = [", ".join(filter(None, (f"{noun_of(each.kind)} {each.label}", each.what))) for each in parts]
-    after = ["Its node deletes what is left of it, and starts it again."]
+    after = ["Its machine deletes what is left of it, and starts it again."]
     if loses := _deleted(visit, Retried(number)) is None:
-        after.append("All data on it is lost. If you need it, wait: the node may still mend it.")
+        after.append("All data on it is lost. If you need it, wait: the machine may still mend it.")
     command = f"workload retry {gwid}{' --delete-data' if loses else ''}"
     return {
         **heading(visit, "Try this again?", [("What", items), ("Afterwards", after)]),

@@ -25,7 +25,7 @@ _DID = {
     "sign_extend_paid": "confirmed the payment of the later end",
     "workload_retry": "wanted a failed part to be tried again",
     "payment_returned": "has a payment back",
-    "nodes_remove": "gave up a node",
+    "nodes_remove": "gave up a machine",
     "workloads_list": "came back after it was given up",
     HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
     ASSUMED: "had a day to remove a part, and never reports that",
@@ -43,8 +43,8 @@ _PASSED = {
     "deleted": "passed, and it ended as planned",
 }
 """What a deadline did, by the state afterwards."""
-_TOGETHER = {"ok": ("runs", "run"), "deleted": ("removed", "removed"), "report": ("reported on", "reported on")}
-"""What one node did with several workloads, and what several did."""
+_TOGETHER = {"ok": ("runs", "part"), "deleted": ("removed", "part"), "report": ("sent", "report")}
+"""What a node did several times, and what that counts. Several reports can be about the same part."""
 
 
 class Line(NamedTuple):
@@ -102,12 +102,12 @@ def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
 def _about_revision(case: Case, entry: Any, revision: int) -> str:  # noqa: ANN401 - an object of a model
     """Return what somebody did about a revision."""
     if entry.call in ACCEPTED:
-        return f"accepted revision {revision} by a rule: {ACCEPTED[entry.call]}"
+        return f"accepted version {revision} by a rule: {ACCEPTED[entry.call]}"
     growths = case.terms.changes.growths if case.terms.changes else ()
     free = [str(tid) for each in growths if each.revision == revision for tid in each.free]
     if entry.call == "sign_change_paid" and entry.who in free:
-        return f"accepted revision {revision}, which is free"
-    return f"{_REVISED[entry.call]} revision {revision}"
+        return f"accepted version {revision}, which is free"
+    return f"{_REVISED[entry.call]} version {revision}"
 
 
 def _results(case: Case, entries: Sequence[Any]) -> dict[str, list[Result]]:
@@ -175,22 +175,25 @@ def _who(visit: Visit, entry: Any) -> str:  # noqa: ANN401 - an object of a mode
     if entry.call in ("deadline", HOLD_RELEASED):
         return "A deadline"
     if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
-        return f"node {visit.node(entry.who)}"
+        return f"machine {visit.node(entry.who)}"
     return visit.person(int(entry.who)) if entry.who.isdecimal() else f"the {entry.who or 'operator'}"
 
 
 def together(lines: Sequence[Line]) -> list[Line]:
-    """Merge consecutive lines that report the same about several workloads."""
+    """Merge consecutive lines that report the same, for each node: a network is one part, but on several nodes."""
     merged = list[Line]()
     for alike, group in groupby(lines, lambda line: line.alike):
-        run = list(group)
-        merged += [_one_line(run)] if alike and len(run) > 1 else run
+        runs = defaultdict[object, list[Line]](list)
+        for place, line in enumerate(group):
+            runs[line.who if alike else place].append(line)
+        lined = list(map(_one_line, runs.values()))
+        merged += sorted(lined, key=lambda line: (line.at, bool(line.to))) if alike else lined
     return merged
 
 
 def _one_line(lines: Sequence[Line]) -> Line:
-    nodes = dict.fromkeys(line.who for line in lines)
-    who = f"{len(nodes)} nodes" if len(nodes) > 1 else lines[0].who
-    does = _TOGETHER[lines[0].alike][len(nodes) > 1]
+    if len(lines) == 1:
+        return lines[0]
+    does, noun = _TOGETHER[lines[0].alike]
     moved = next((line.to for line in lines if line.to), "")
-    return Line(lines[-1].at, who, f"{does} {count(len(lines), 'part')}", moved)
+    return Line(lines[-1].at, lines[0].who, f"{does} {count(len(lines), noun)}", moved)

@@ -9,7 +9,7 @@ from ..actors import payments_for, with_accepted
 from ..rules import Case, Payment, PaymentState, Refund
 from ._site import Visit
 
-PAID_DAYS = "Paid days begin when it is deployed."
+PAID_DAYS = "Paid days begin when it starts."
 _PARTS = {
     "ran": "ran",
     "remaining": "is still to run",
@@ -96,7 +96,7 @@ def price_words(visit: Visit, payments: Sequence[Payment]) -> Iterator[tuple[str
 def _price_line(visit: Visit, payment: Payment) -> str:
     farmer = visit.person(payment.farmer_tid)
     if payment.state is PaymentState.free:
-        return f"free at the nodes of {farmer}"
+        return f"free on the machines of {farmer}"
     words = f"{amount_of(payment)} to {farmer}" if payment.amount else f"as agreed with {farmer}"
     credit, account = (
         "on credit" * (payment.state is PaymentState.credit),

@@ -29,8 +29,8 @@ QUESTIONS = {
     Purpose.customer: ("Order this?", "Sign the order"),
     Purpose.provision: ("Do you agree to this order?", "Agree"),
     Purpose.farmer: ("Were you paid for this?", "Confirm the payment"),
-    Purpose.delete: ("Delete this for everybody who uses it?", "Sign the deletion"),
-    Purpose.extend: ("Let this run longer?", "Sign the later end"),
+    Purpose.delete: ("Delete this app for everybody who uses it?", "Sign the deletion"),
+    Purpose.extend: ("Let this app run longer?", "Sign the later end"),
     Purpose.extend_paid: ("Were you paid for the added time?", "Confirm the payment"),
     Purpose.decline: ("Decline this?", "Decline"),
 }
@@ -69,7 +69,7 @@ def sign_page(visit: Visit) -> Facts:
     words += _terms(visit, after, purpose, tid, number)
     remarks = _replaced(visit, tid) if purpose in LATER and not is_new else []
     if is_new and case.proposal and not after.proposal:
-        remarks.append(f"This withdraws revision {case.proposal.number}, which waits for more room.")
+        remarks.append(f"This withdraws version {case.proposal.number}, which waits for more room.")
     words += keep_in_mind(reply.status.warnings, remarks)
     is_credit = purpose in PAYMENTS and _payments(visit, purpose, tid, number)[:1] == [PaymentState.credit]
     closing = (
@@ -197,7 +197,7 @@ def extend_page(visit: Visit) -> Facts:
     except (Conflict, InputError) as error:
         problem = f"{error.message}."
     words = [("Now", [f"it ends {date(case.ends)}, in {visit.left(case.ends)}"])]
-    return {**heading(visit, "How long should this run?", words), "days": days, "day": day, "problem": problem}
+    return {**heading(visit, "How long should this app run?", words), "days": days, "day": day, "problem": problem}
 
 
 def remind_page(visit: Visit) -> Facts:

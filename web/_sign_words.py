@@ -34,7 +34,7 @@ def words_of(visit: Visit, case: Case, farmer: int = 0, *, is_whole: bool = Fals
     items = items_of(visit, case)
     items = [each for each in items if case.owner_of(each.node_id) == farmer] or items
     yield "Ordered by", [visit.person(case.reservation.customer_tid)]
-    yield from [("Revision", [str(case.revision)])] * (case.revision > 1)
+    yield from [("Version", [str(case.revision)])] * (case.revision > 1)
     parts = sorted((each for each in items if each.kind != "network"), key=lambda each: each.kind) or items
     numbers = Counter(", ".join(filter(None, (each.title, each.what))) for each in parts)
     yield "What", [f"{what}, {number} times" if number > 1 else what for what, number in numbers.items()]
@@ -42,7 +42,10 @@ def words_of(visit: Visit, case: Case, farmer: int = 0, *, is_whole: bool = Fals
     yield from _contents(case, places) if is_whole else ()
     if sites := [each for each in case.terms.sites if each.node_id in places]:
         yield "Public at", [site_in_words(case, each) for each in sites]
-    yield "Where", [f"{' in '.join(filter(None, place[:2]))}, node {visit.node(id_)}" for id_, place in places.items()]
+    yield (
+        "Where",
+        [f"{' in '.join(filter(None, place[:2]))}, machine {visit.node(id_)}" for id_, place in places.items()],
+    )
 
 
 def terms_of_order(visit: Visit, case: Case) -> _Words:
@@ -100,7 +103,7 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
             continue
         if found.options or found.workload.entrypoint:
             lines = [f"{label}: {text}" for label, text in contents_of(found)]
-            yield f"Container {rules.label_of(case, found.workload.workload_id)}", lines
+            yield f"Service {rules.label_of(case, found.workload.workload_id)}", lines
         else:
             plain.append(found)
     variables = [line for each in plain for line in variables_of(each)]
@@ -147,10 +150,10 @@ def afterwards(visit: Visit, case: Case, purpose: Purpose, tid: int = 0) -> Iter
     if purpose in LATER:
         yield f"Then it runs until {date(case.terms.requests[-1].until)}."
     elif purpose is Purpose.decline and is_running:
-        yield f"What runs at your nodes ends {date(case.end_of(tid))}, as before."
+        yield f"What runs on your machines ends {date(case.end_of(tid))}, as before."
     elif purpose not in (Purpose.delete, Purpose.decline):
-        yield "Then its nodes run it."
+        yield "Then it starts."
     elif is_running:
-        yield "Its nodes remove all of it, with its data. This cannot be undone."
+        yield "Its machines remove all of it, with its data. This cannot be undone."
     else:
         yield "It never runs. This cannot be undone."

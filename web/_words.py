@@ -87,7 +87,7 @@ def as_typed(image: str) -> str:
 def variables_of(found: Found) -> list[str]:
     """Return the environment of a container, a line for each variable."""
     plain = [f"{name}={value}" for name, value in found.workload.environment.items()]
-    return plain + [f"{name}, which only its node can read" for name in found.workload.secret_environment]
+    return plain + [f"{name}, which only its machine can read" for name in found.workload.secret_environment]
 
 
 def contents_of(found: Found, digest: str = "") -> list[tuple[str, str]]:

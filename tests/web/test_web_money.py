@@ -100,7 +100,7 @@ def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(own, read
     own.call("farms_accept", farm_id=1, add=[own.alice.tid])
     review = form("review")
     assert "30.00 EUR to frank.3bot, on credit" in review
-    assert "Afterwards frank.3bot accepts it by a rule, and is paid afterwards. Then its nodes run it." in review
+    assert "Afterwards frank.3bot accepts it by a rule, and is paid afterwards. Then it starts." in review
     made = ordered(own)
     page = read("/reservations/1")
     assert "frank.3bot accepted the order by a rule: the farmer trusts this customer" in page
@@ -135,7 +135,7 @@ def test_paid_days_begin_when_it_is_deployed_and_all_pages_have_that_end(own, re
     made, end = ordered(own), "2027-02-24 08:00 UTC"
     own.clock.now += 10 * DAY
     page = read("/reservations/1")
-    assert ("Paid days begin when it is deployed." in page, "no longer holds room" in page) == (True, True)
+    assert ("Paid days begin when it starts." in page, "no longer holds room" in page) == (True, True)
     confirm = read("/reservations/1/sign", FRANK)
     assert f"How long 30 d, until {end} Price 30.00 EUR to frank.3bot, account BE68 5390 Reference order 1" in confirm
     own.sign(made, "farmer", own.frank)

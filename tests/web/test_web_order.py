@@ -81,8 +81,8 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, ask_
     page = look_alone("/order")
     assert "north farm Oslo, Norway 4.00 EUR south farm Rome, Italy 6.00 EUR" in page
     review = words(send())
-    assert "Ordered by alice.3bot What container, 2 cores, 4 GiB disk, 10 GiB" in review
-    assert "How long 30 d, until 2027-02-14 08:00 UTC or later Paid days begin when it is deployed." in review
+    assert "Ordered by alice.3bot What service, 2 cores, 4 GiB disk, 10 GiB" in review
+    assert "How long 30 d, until 2027-02-14 08:00 UTC or later Paid days begin when it starts." in review
     assert "Price 7.00 EUR to frank.3bot" in review
     made = kept(priced, send, ask_alone)
     (price,) = json.loads(made.json)["prices"]

@@ -130,7 +130,7 @@ def test_a_node_that_waits_for_approval_is_shown_to_its_farmer(own, look_alone):
     assert "It runs container (docker), volume." in look_alone(f"/nodes/{node_id}")
     own.call("nodes_approve", node_id=node_id, approved=False)
     page = look_alone("/nodes")
-    assert f"{node_id[:5]}…{node_id[-4:]} waits until grace.3bot approves it" in page
+    assert f"{node_id[:6]}…{node_id[-4:]} waits until grace.3bot approves it" in page
     assert f"workloadmanager node approve {node_id}" in look_alone(f"/nodes/{node_id}").response.text
     own.call("nodes_update_total_capacity", node_id=node_id, resource={"hru": 100})
     own.clock.now += 3600
@@ -408,7 +408,7 @@ def test_a_list_names_a_node_that_is_waited_for_also_if_there_are_several(own, l
     own.bring("deploy", own.every_kind())
     page = look_alone("/reservations")
     names = [
-        f"node {each.node_id[:5]}…{each.node_id[-4:]} and 1 other node to report" for each in (own.north, own.south)
+        f"node {each.node_id[:6]}…{each.node_id[-4:]} and 1 other node to report" for each in (own.north, own.south)
     ]
     assert any(name in page for name in names), page
 
@@ -502,7 +502,7 @@ def test_a_reminder_that_comes_too_late_does_not_ask_for_the_deletion(world, ask
     late = ask("GET", f"{path}/sign")
     assert (late.status_code, late.headers.get("location")) == (303, path)
     if state == "deploy":
-        assert "Delete this for everybody who uses it?" in look(f"{path}/sign?purpose=delete&as={world.bob.tid}")
+        assert "Delete this app for everybody who uses it?" in look(f"{path}/sign?purpose=delete&as={world.bob.tid}")
     else:  # there is nothing left to agree to
         assert ask("GET", f"{path}/sign?purpose=delete").headers.get("location") == path
 
@@ -610,8 +610,8 @@ def test_who_deletes_is_told_what_is_removed_from_which_nodes(world, look):
     paths = [f"/reservations/{world.bring(state).id}/delete" for state in ("deploy", "pay")]
     running, waiting = (look(path, secret=SECRET) for path in paths)
     for page in (running, waiting):
-        assert "Ordered by alice.3bot What disk, 10 GiB Where north farm, node CuN8V…w6yz" in page
-    assert "Its nodes remove all of it, with its data." in running
+        assert "Ordered by alice.3bot What disk, 10 GiB Where north farm, machine CuN8V5…w6yz" in page
+    assert "Its machines remove all of it, with its data." in running
     assert "It never runs." in waiting
 
 
@@ -687,17 +687,17 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
             "Price as agreed with frank.3bot, account GABC as agreed with grace.3bot Reference order 1"
             " Deleted by 2 of bob.3bot, carol.3bot, dave.3bot Afterwards 2 of bob.3bot,"
             " carol.3bot, dave.3bot must sign, too. You pay within 10 min."
-            " frank.3bot and grace.3bot must confirm the payment. Then its nodes run it.",
+            " frank.3bot and grace.3bot must confirm the payment. Then it starts.",
         ),
         (
             "sign",
             "provision",
             "account GABC as agreed with grace.3bot Reference order 1 Deleted by 2 of bob.3bot, carol.3bot, dave.3bot"
             " Afterwards 1 of carol.3bot, dave.3bot must sign, too."
-            " frank.3bot and grace.3bot must confirm the payment. Then its nodes run it.",
+            " frank.3bot and grace.3bot must confirm the payment. Then it starts.",
         ),
         ("pay", "farmer", "with frank.3bot, account GABC Reference order 1 Afterwards grace.3bot must confirm the"),
-        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its nodes remove all of it"),
+        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its machines remove all of it"),
     ],
 )
 def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(own, look_alone, state, purpose, said):
@@ -710,7 +710,7 @@ def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(own, look_
     end = "Otherwise it ends 2027-02-14 08:00 UTC" if purpose == "delete" else "How long 30 d, until 2027-02-14"
     assert end in page
     assert said in page
-    assert "Ordered by alice.3bot What container, 1 core, 1 GiB" in page
+    assert "Ordered by alice.3bot What service, 1 core, 1 GiB" in page
     assert "disk, 10 GiB" in page
     assert ("database, 5 GiB" in page) == (purpose != "farmer")
 

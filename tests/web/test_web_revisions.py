@@ -137,7 +137,7 @@ def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
     assert "Pay frank.3bot 2.00 EUR" in read("/")
     page = read(PAGE)
     assert "Pay 2.00 EUR to frank.3bot Account first bank. Write “order 1 revision 2”" in page
-    assert "bob.3bot agreed to revision 2" in page
+    assert "bob.3bot agreed to version 2" in page
 
 
 def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(own, app, read):
@@ -152,7 +152,7 @@ def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(own, app, read):
     arguments = {"reservation_id": 1, "tid": own.frank.tid, "revision": 2, "reason": "no disks left"}
     own.call("sign_decline", signature=own.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
     page = read(PAGE)
-    assert ("frank.3bot declined revision 2" in page, "later end" in page) == (True, False)
+    assert ("frank.3bot declined version 2" in page, "later end" in page) == (True, False)
     assert "declined change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
 
 
@@ -166,7 +166,7 @@ def test_the_link_to_a_replaced_revision_says_so(own, shared, read):
     assert "too late to count. Return the money to alice.3bot." in late
     shared.answer("change-paid", own.frank, number=2)
     assert "has to return 2.00 EUR to alice.3bot It was for “order 1 revision 2”" in read(PAGE)
-    assert "frank.3bot confirmed the payment of revision 2" in read(PAGE)
+    assert "frank.3bot confirmed the payment of version 2" in read(PAGE)
 
 
 def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(own, read):
@@ -175,7 +175,7 @@ def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(
     app = App(own)
     app.change(app.edited(2, size=30))
     page = read(PAGE, "frank")
-    assert "frank.3bot accepted revision 2 by a rule" in page
+    assert "frank.3bot accepted version 2 by a rule" in page
     order, room = (shown(read(each, "frank")) for each in page.links if "/sign?" in each)
     assert ("Price 1.00 EUR" in order, "2.00 EUR" in order) == (True, False)
     assert ("Price 2.00 EUR" in room, "1.00 EUR" in room, "no longer counts as credit" in room) == (True, False, True)
@@ -191,7 +191,7 @@ def test_free_room_does_not_make_a_paid_order_look_free(own, app, read):
 
 def test_a_later_end_and_a_revision_wait_side_by_side(own, shared, read):
     shared.change(shared.edited(2, size=30))
-    assert "This withdraws revision 2" in read(f"{PAGE}/extend?days=30")
+    assert "This withdraws version 2" in read(f"{PAGE}/extend?days=30")
     own.answer("extend", shared.reservation, own.alice, until=own.clock.now + 60 * DAY)
     for person in (own.bob, own.carol):
         own.answer("extend", shared.reservation, person, until=own.clock.now + 60 * DAY)

@@ -95,7 +95,7 @@ def test_a_farmer_declines_before_or_after_the_start(own, look_alone, running, p
     pay = f"{path}/sign?purpose=extend-paid&as={own.frank.tid}"
     decline = pay.replace("extend-paid", "decline")
     assert decline in look_alone(pay).links
-    assert f"What runs at your nodes ends {END}, as before." in look_alone(decline)
+    assert f"What runs on your machines ends {END}, as before." in look_alone(decline)
     own.answer("decline", running, own.frank, reason="sold")
     assert "frank.3bot declined the later end: sold" in look_alone(path)
     waiting = own.bring("pay")
@@ -110,7 +110,7 @@ def test_money_that_comes_too_late_is_not_said_to_count(own, look_alone):
     late = own.bring("invalid")
     page = look_alone(f"/reservations/{late.id}/sign?purpose=farmer&as={own.frank.tid}")
     assert "It comes too late to count. Return the money to alice.3bot." in page
-    assert "Then its nodes run it." not in page
+    assert "Then it starts." not in page
 
 
 def test_a_failed_disk_is_tried_again_after_a_word_about_its_data(own, look_alone, ask_alone, running, path):
@@ -167,10 +167,10 @@ def test_who_ordered_is_told_before_the_end(own, look_alone, running, path):
 
 def test_a_node_that_was_given_up_is_named(own, look_alone, running, path):
     own.call("nodes_remove", caller=user(own.grace), node_id=own.south.node_id, lost=True)
-    name = f"{own.south.node_id[:5]}…{own.south.node_id[-4:]}"
+    name = f"{own.south.node_id[:6]}…{own.south.node_id[-4:]}"
     page = look_alone(path)
     assert f"The node {name} was given up" in page
-    assert "grace.3bot gave up a node" in page
+    assert "grace.3bot gave up a machine" in page
     assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a node was given up." in page
     assert f"nothing: node {name} was given up" in look_alone("/reservations")
     back = look_alone(f"{path}/returned?from={own.grace.tid}", secret=SECRET)
