@@ -21,6 +21,7 @@ from ._checks import errors_by_argument, same_name
 from ._currencies import MODEL_CURRENCIES as MODEL_CURRENCIES
 from ._currencies import digits_of as digits_of
 from ._directory import Directory
+from ._earnings import Earnings as Earnings
 from ._find_calls import ENTRY_SILENCE as ENTRY_SILENCE
 from ._find_calls import NodeRoom, rooms_of_nodes, rooms_together
 from ._find_calls import nodes_with_room as nodes_with_room
