@@ -27,11 +27,13 @@ from ..schema import brief
 from ..words import date, span
 from ._apps import apps_page, home_page
 from ._decide import delete_page, retry_page, returned_page
+from ._farm_form import edit_page
 from ._health import health_page
 from ._menu import menu_of, plain_menu
 from ._nodes import node_page, nodes_page
 from ._notifications import confirm_page, notify_page
 from ._now import now_page, people_page
+from ._offer import offer_page
 from ._order import order_page
 from ._person import person_page
 from ._reservation import reservation_page
@@ -90,6 +92,8 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/remind", "remind", remind_page),
         pages.route("/nodes", "nodes", nodes_page),
         pages.route("/nodes/{id}", "node", node_page),
+        pages.route("/offer", "offer", offer_page, post=True),
+        pages.route("/farms/{id}/edit", "farm_edit", edit_page, post=True),
         pages.route("/people", "people", people_page),
         pages.route("/people/{id}", "person", person_page),
         pages.route("/order", "order", order_page, post=True),
