@@ -29,8 +29,14 @@ MAX_HUBS = 3
 
 
 def gwid_of(session: Session, text: str) -> str:
-    """Return the global id of a workload, also for ``choir/db``."""
-    return Target(session, text).gwid
+    """Return the global id of a workload, also for ``choir/db``, to a command that has no ``--key``."""
+    try:
+        return Target(session, text).gwid
+    except InputError as error:
+        if error.path != "--key":
+            raise
+        reason = f'you have the keys of several users, so it is not clear whose "{printable(text)}" is'
+        raise InputError(f"{reason}; give the id of its reservation; examples: 7-2, 7/db") from error
 
 
 @dataclass

@@ -1,7 +1,6 @@
 """What nodes offer, and which workloads they therefore refuse (``docs/directory.md``, "Which orders a node gets")."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from shlex import quote
 
 import msgspec
 
@@ -58,8 +57,7 @@ def check_availability(found: Found, nodes: Mapping[str, Availability]) -> Itera
     for place, node_id in enumerate(found.node_ids):
         node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(place), found.kind.name
         if node.waits:
-            advice = f"workloadmanager node approve {quote(node_id)}"
-            yield Problem(f"node {node_id!r} gets no orders until its farmer approves it: {advice}", path)
+            yield Problem(f"node {node_id!r} gets no orders until its farmer approves it; {_OTHERS}", path)
         elif node.paused:
             yield Problem(f"node {node_id!r} gets no new orders, as its farmer paused it; {_OTHERS}", path)
         if node.kinds and kind not in node.kinds:
@@ -91,7 +89,7 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
     if "options" not in node.features:
         return
     if form == "docker" and not may_pull_from(host := registry_of(container.flist), node.registries):
-        advice = f"its farmer can allow it with workloadmanager node run --allow-registry {quote(host)}"
+        advice = "ask its farmer to allow that registry"
         yield Problem(f"its node does not pull from {host}, which is a private address; {advice}", f"{path}.flist")
     for place, mount in enumerate(container.volumes):
         if ":" in mount.mountpoint or "," in mount.mountpoint:

@@ -99,7 +99,10 @@ def test_a_private_registry_needs_the_consent_of_the_farmer(own):
     offer(own, own.north, features=[])
     own.register(order(own, flist=image))
     offer(own, own.north)
-    assert "--allow-registry 10.0.0.5:5000" in mistakes(own, order(own, flist=image))[f"{FIRST}.flist"]
+    assert (
+        "10.0.0.5:5000, which is a private address; ask its farmer"
+        in mistakes(own, order(own, flist=image))[f"{FIRST}.flist"]
+    )
     own.register(order(own, flist="docker://localhost/app:1"))
     offer(own, own.north, registries=["10.0.0.5"])
     own.register(order(own, flist=image))

@@ -106,7 +106,7 @@ def test_a_found_node_says_what_it_offers_and_whether_it_gets_orders(world):
 def test_a_node_that_adds_itself_gets_orders_after_its_farmer_approves_it(world):
     node_id = join(world, None, approved=True)
     message = mistakes(world, volume(world, node_id))["volumes[0].node_id"]
-    assert message.endswith(f"until its farmer approves it: workloadmanager node approve {node_id}")
+    assert f"{node_id!r} gets no orders until its farmer approves it; workloadmanager node list" in message
     world.call("nodes_approve", caller=user(world.frank), node_id=node_id)
     assert world.register(volume(world, node_id)).id
     assert join(world, None) == node_id  # at its next start
