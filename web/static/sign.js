@@ -20,9 +20,11 @@ async function prepare() {
   $("#terminal").open = true;
 }
 
+const jsonIn = text => new TextDecoder().decode(bytes(text)).replace(/^.*\n/, "");  // a text to sign, without its first line
+
 // Register an order as it is shown, and put its number into the text to sign. If this is repeated, the server finds the first one.
 async function register({bytes: text, tid, token, key}) {
-  const shown = new TextDecoder().decode(bytes(text)), json = shown.slice(shown.indexOf("\n") + 1);
+  const shown = new TextDecoder().decode(bytes(text)), json = jsonIn(text);
   const order = () => send("POST", "reservations", {customer_tid: +tid, json}, "Nothing was ordered: ", {"idempotency-key": token});
   const {id} = await order().catch(async error => {
     if (error.status !== 401 && error.status !== 403) throw error;
@@ -58,8 +60,10 @@ async function sign() {
   const {id, purpose, tid, until, revision, key, bytes: text} = form.dataset;
   const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), bytes(text)));
   const inPath = revision && purpose !== "decline", about = +until ? {until: +until} : revision && !inPath ? {revision: +revision} : {};
-  await send("PUT", `reservations/${id}${inPath ? `/revisions/${revision}` : ""}/signatures/${purpose}/${tid}`, {signature, ...about, ...Object.fromEntries(new FormData(form))}, "Nothing was signed: ");
-  location.replace(`${root}reservations/${id}`);  // the back button does not lead here
+  const proposal = $("#proposal");  // the customer's own change is sent with its text
+  if (proposal) await send("POST", `reservations/${id}/revisions`, {json: jsonIn(text), signature}, "Nothing was signed: ");
+  else await send("PUT", `reservations/${id}${inPath ? `/revisions/${revision}` : ""}/signatures/${purpose}/${tid}`, {signature, ...about, ...Object.fromEntries(new FormData(form))}, "Nothing was signed: ");
+  location.replace(root + (proposal?.dataset.next ?? `reservations/${id}`));  // the back button does not lead here
   return new Promise(() => {});  // meanwhile, the button stays off
 }
 
@@ -68,7 +72,7 @@ async function save() {
   await store($("#seed").value.trim(), form.dataset.name, form.dataset.key);
   $("#add-key").reset();
   await prepare();
-  $(".said").focus();  // not the button, as Enter may be pressed twice
+  $(".said, #differs").focus();  // not the button, as Enter may be pressed twice
 }
 
 if (form) {
