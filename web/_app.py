@@ -21,13 +21,13 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from ..actors import Role
-from ..directory import Phonebook
 from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
 from ..words import date, span
-from ._apps import apps_page, home_page
+from ._apps import apps_page
 from ._decide import delete_page, retry_page, returned_page
 from ._farm_form import edit_page
+from ._front import Front, entrance_of
 from ._health import health_page
 from ._menu import menu_of, plain_menu
 from ._nodes import node_page, nodes_page
@@ -79,7 +79,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
     """Return the routes of all pages and static files."""
     pages = _Pages(site)
     return [
-        pages.route("/", "now", home_page),
+        pages.route("/", "front", Front(site).page),
         pages.route("/apps", "apps", apps_page),
         pages.route("/now", "now", now_page),
         pages.route("/reservations", "reservations", reservations_page),
@@ -165,7 +165,7 @@ class _Pages:
                 return self._site.log_in(request, secret, RedirectResponse(after, 303, _HEADERS))
             except WorkloadManagerError as error:
                 problem = error.message
-        return self._login_page(after, problem)
+        return self._login_page(after, problem, by_key=request.query_params.get("by") == "key")
 
     async def confirm(self, request: Request) -> Response:
         """Show the page on which an address agrees to messages, or confirm it."""
@@ -175,11 +175,11 @@ class _Pages:
         text = self._environment.get_template("confirm.html").render(facts)
         return HTMLResponse(text, 400 if facts["problem"] else 200, _HEADERS)
 
-    def _login_page(self, after: str, problem: str, typed: Sequence[tuple[str, str]] = ()) -> Response:
+    def _login_page(
+        self, after: str, problem: str, typed: Sequence[tuple[str, str]] = (), *, by_key: bool = False
+    ) -> Response:
         """Return the login page. After a login with a key, it sends the ``typed`` fields to the page ``after``."""
-        context = self._site.context
-        joins = context.settings.newcomers and isinstance(context.phonebook, Phonebook)
-        facts = {"problem": problem, "after": after, "joins": joins, "typed": typed}
+        facts = {"problem": problem, "after": after, "typed": typed, "by_key": by_key, **entrance_of(self._site)}
         return HTMLResponse(
             self._environment.get_template("login.html").render(facts), 403 if problem else 200, _HEADERS
         )
@@ -189,7 +189,7 @@ class _Pages:
             visit = Visit(self._site, request, form)
         except WorkloadManagerError:  # a wrong secret, or too many failed logins
             return _to_login(request)
-        if visit.caller.role is Role.stranger:
+        if visit.caller.role is Role.stranger and template != "front":
             if form and template == "order" and "hx-request" not in request.headers:
                 typed = [*(each for each in form.multi_items() if each[0] != "do"), ("do", "review")]
                 return self._login_page("/order", "You were logged out. Log in to go on with your order.", typed)
@@ -197,22 +197,20 @@ class _Pages:
         status = 200
         try:
             facts = dict(make(visit))
-            facts["menu"] = menu_of(visit)
+            if "menu" not in facts:
+                facts["menu"] = menu_of(visit)
         except Download as file:
             disposition = f"attachment; filename*=UTF-8''{quote(file.name, safe='')}"
             return Response(file.text, 200, {**_HEADERS, "content-disposition": disposition}, file.media_type)
         except Redirect as redirect:
             return RedirectResponse(str(redirect), 303, _HEADERS)
         except WorkloadManagerError as error:
-            template, facts, status = (
-                "refused",
-                {"error": error, "menu": plain_menu(visit)},
-                _STATUS.get(error.kind, 503),
-            )
+            template, facts, status = "refused", {"error": error}, _STATUS.get(error.kind, 503)
         except Exception:
             logger.exception("a page could not be rendered")
             fault = Internal("This is a bug, not your mistake. The server's log has the details.")
-            template, facts, status = "refused", {"error": fault, "menu": plain_menu(visit)}, 500
+            template, facts, status = "refused", {"error": fault}, 500
+        facts.setdefault("menu", plain_menu(visit))
         # Browsers keep what was typed into a form only if they may store its page.
         storing = {"cache-control": "private, no-cache"} if facts.pop("may_store", False) else {}
         headers = {**_HEADERS, **storing}

@@ -4,7 +4,6 @@ from itertools import islice
 
 from ..bcdb import Filter
 from ..rules import SIGNING, Case, NextAction, ends_soon
-from ._now import now_page
 from ._site import Facts, Redirect, Visit
 from ._state import CHANGING, RUNNING, app_state
 from ._waiting import waiting_for
@@ -16,15 +15,9 @@ _ENDED = tuple(map(int, (NextAction.delete, NextAction.deleted, NextAction.inval
 _PRESENT = tuple(map(int, (*SIGNING, NextAction.deploy)))
 
 
-def home_page(visit: Visit) -> Facts:
-    """Return the data of the page "Now".
-
-    Raises:
-        Redirect: where a user begins: at her apps, or at her farm if she has a farm and no apps.
-    """
-    if visit.caller.tid:
-        raise Redirect("/farm" if visit.is_farmer and not _ids(visit, _PRESENT, 1) else "/apps")
-    return now_page(visit)
+def start_of(visit: Visit) -> str:
+    """Return the path at which a user begins: her apps, or her farm if she has a farm and no apps."""
+    return "/farm" if visit.is_farmer and not _ids(visit, _PRESENT, 1) else "/apps"
 
 
 def apps_page(visit: Visit) -> Facts:

@@ -55,13 +55,15 @@ def now_page(visit: Visit) -> Facts:
     actors = [each for each in listed if each.urgent or each.nodes or each.does in _DOES]
     shown = actors[: _MOST_ROWS if is_all else _FEW]
     first = next((each for each in actors if each.until), None)
+    is_empty = not actors and not any(getattr(counts, state.name) for state in NextAction)
     return {
         "urgent": attention.urgent,
         "unsigned": counts.create + counts.sign + counts.pay,
         "first": first and _first(visit, first),
         "offline": sum(each.number for each in actors if each.nodes and each.urgent),
         "unapproved": sum(each.number for each in actors if each.nodes and not each.urgent),
-        "is_empty": not actors and not any(getattr(counts, state.name) for state in NextAction),
+        "is_empty": is_empty,
+        "has_machines": not is_empty or bool(visit.call("nodes_list", limit=1).nodes),
         "states": [_state(visit, name) for name in ACTS],
         "counts": counts,
         "actors": [_actor(visit, each) for each in shown],

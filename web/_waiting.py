@@ -108,7 +108,7 @@ def _failure(visit: Visit, case: Case) -> Thing:
     note = app_state(visit, case).reason
     if not case.failed():
         return Thing("container", f"A change of {name} failed", note, "View…", path)
-    if any(each.kind == WorkloadKind.container for each in case.placements) and not case.terms.lost:
+    if any(each.kind == WorkloadKind.container for each in case.failed()):
         return Thing("container", f"{name} does not run", note, "Change…", f"{path}/change")
     return Thing("container", f"{name} does not run", note, "View…", path)
 

@@ -43,7 +43,8 @@ def origin(visitor):
 
 def test_pages_lead_only_to_places_below_the_path(visitor):
     """Their links, forms, scripts and pictures are all there."""
-    assert visitor.get("/").headers["location"] == "/grid/login?next=/"
+    assert visitor.get("/now").headers["location"] == "/grid/login?next=/now"
+    assert 'href="/grid/login"' in visitor.get("/").text
     assert 'data-next="/grid/nodes"' in visitor.get("/login?next=/nodes").text  # after a login with a key
     assert log_in(visitor).headers["location"] == "/grid/nodes"
     places = set()

@@ -122,7 +122,9 @@ def download(page, link="Save the file"):
 
 
 def join(page, name):
-    """Join with a name, and return the content of the file with the new key."""
+    """Join with a name and save the new key, which logs in. Return the content of its file."""
     page.get_by_label("New here?").fill(name)
     page.get_by_role("button", name="Join").click()
-    return download(page)
+    file = download(page)
+    page.get_by_role("link", name="Continue").wait_for()
+    return file

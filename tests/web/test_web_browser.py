@@ -11,7 +11,7 @@ from .browsers import browser, expect, findings, open_page
 __all__ = ["browser", "open_page"]
 pytestmark = pytest.mark.slow
 
-PATHS = ("/", "/reservations", "/reservations/1", "/reservations/1/sign", "/remind?reservation=1", "/nodes")
+PATHS = ("/", "/now", "/reservations", "/reservations/1", "/reservations/1/sign", "/remind?reservation=1", "/nodes")
 PATHS += ("/reservations/4/extend?days=0x", "/reservations/7", "/reservations/7/retry?workload=1")
 PATHS += ("/reservations/1/sign?purpose=decline&as=5", "/nodes/node-1", "/people", "/account", "/health-checks")
 PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?again=1")
@@ -85,7 +85,7 @@ def test_long_names_stay_within_the_page(browser):
     failed = own.bring("deploy", own.order(**order))
     own.report(f"{failed.id}-1", own.north, "error", message="x" * 300)
     waiting = own.bring("pay", own.every_kind(**order))
-    paths = ["/", "/reservations", "/nodes", "/people", f"/nodes/{own.north.node_id}", f"/reservations/{failed.id}"]
+    paths = ["/now", "/reservations", "/nodes", "/people", f"/nodes/{own.north.node_id}", f"/reservations/{failed.id}"]
     page = browser.new_page(base_url=address)
     wide = []
     paths += [f"/reservations/{waiting.id}", f"/reservations/{waiting.id}/sign", f"/remind?reservation={waiting.id}"]
@@ -127,7 +127,7 @@ def test_many_windows_of_one_browser_follow_at_once(world, browser):
 
 def test_who_goes_back_after_signing_is_not_asked_to_sign_for_somebody_else(world, visit):
     reservation = world.bring("pay", world.every_kind())
-    page = visit("/")
+    page = visit("/now")
     page.goto(f"/reservations/{reservation.id}/sign")
     expect(page.get_by_text("Sign with the key of frank.3bot")).to_be_visible()
     page.goto("/people")
@@ -398,8 +398,8 @@ def test_a_button_that_names_a_signer_lets_this_one_sign(world, visit):
 
 
 def test_the_pages_are_used_by_keyboard_alone(visit):
-    page = visit("/")
-    page.keyboard.press("2")
+    page = visit("/now")
+    page.keyboard.press("4")  # after Order, Grid and Now
     page.wait_for_url("**/reservations")
     page.keyboard.press("j")
     page.keyboard.press("j")
@@ -415,7 +415,7 @@ def test_the_pages_are_used_by_keyboard_alone(visit):
 
 
 def test_the_theme_that_is_chosen_stays(visit):
-    page = visit("/")
+    page = visit("/now")
     page.get_by_role("button", name="Change between light and dark").click()
     page.reload()
     assert page.evaluate("getComputedStyle(document.body).backgroundColor") == "rgb(18, 20, 22)"
@@ -510,7 +510,7 @@ def test_without_scripts_all_can_be_read_filtered_and_ordered(world, browser):
     (address,) = world.manager.addresses
     context = browser.new_context(base_url=address, java_script_enabled=False)
     page = context.new_page()
-    page.goto("/")
+    page.goto("/now")
     page.get_by_role("link", name="Reservations").first.click()
     page.get_by_label("By state").get_by_role("link", name="pay").click()
     page.get_by_text("Photo archive").click()

@@ -32,7 +32,7 @@ def test_the_commands_for_a_node_log_in_as_its_farmer_or_as_the_operator(own, as
     assert "export WORKLOADMANAGER_SECRET=SECRET\n" in command
 
 
-@pytest.mark.parametrize("path", ["/now", "/nodes?farm=99", "/people?cursor=99"])
+@pytest.mark.parametrize("path", ["/nodes?farm=99"])
 def test_only_who_may_set_up_an_empty_grid_gets_the_commands_for_it(ask_alone, look_alone, path):
     ask_alone.front.bound += (CLOSED,)
     assert "WORKLOADMANAGER_SECRET=SECRET" in look_alone(path, secret=SECRET)

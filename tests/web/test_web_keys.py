@@ -14,7 +14,7 @@ from http_app import SECRET
 from nacl.public import PrivateKey
 from world import World
 
-from workloadmanager.server import Gedis
+from workloadmanager.server import Gedis, Http
 from workloadmanager.signing import Key
 
 from .browsers import READER, browser, download, expect, findings, join, open_page, read_code, script
@@ -54,7 +54,8 @@ STORE_AS_RELEASED = """async ([seed, name, of]) => {
 def world():
     """A grid where everybody has to log in."""
     closed = Gedis(listen=(), closed=True, secrets={"operator": SECRET})
-    with World(settings={"http": "127.0.0.1:0", "gedis": closed}) as shared:
+    http = Http(listen="127.0.0.1:0", contact="hello@club.example")
+    with World(settings={"http": http, "gedis": closed}) as shared:
         yield shared
 
 
@@ -75,7 +76,7 @@ def test_a_new_customer_joins_with_a_name_and_logs_out_and_in(world, device):
     page = device("/reservations")
     page.get_by_label("New here?").fill("alice.3bot")
     page.get_by_role("button", name="Join").click()
-    expect(page.locator("#problem")).to_have_text("Somebody has this name already. Choose another one.")
+    expect(page.locator("#problem")).to_contain_text("Somebody has this name already.")
     file = json.loads(join(page, NAME))
     assert Key.from_hex(file["seed"]).public_key == world.manager.phonebook.find(NAME).pubkey
     page.get_by_role("link", name="Continue").click()
@@ -84,13 +85,48 @@ def test_a_new_customer_joins_with_a_name_and_logs_out_and_in(world, device):
     expect(page.get_by_role("heading", name=f"You are {NAME}")).to_be_visible()
     page.get_by_role("button", name="Log out").click()
     page.get_by_role("button", name=f"Log in as {NAME}").click()
-    expect(page.get_by_role("heading", name="Nothing waits for you")).to_be_visible()
+    expect(page.get_by_role("heading", name="Your apps")).to_be_visible()
     assert not [each for each in page.sent if file["seed"] in each]
     page.get_by_role("link", name="account").click()
     page.get_by_role("button", name=f"Remove the key of {NAME}").click()
     expect(page.locator("#keys")).to_be_hidden()
     page.get_by_role("button", name="Log out").click()
     expect(page.get_by_role("button", name="Join")).to_be_visible()
+
+
+def test_joining_goes_on_only_when_the_key_was_saved(device):
+    """Also after a reload. The browser is asked to keep its storage."""
+    page = device("")
+    page.add_init_script("navigator.storage.persist = async () => { window.asked = true; }")
+    page.goto("/")
+    assert findings(page) == []
+    page.get_by_label("New here?").fill("Edith")
+    page.get_by_role("button", name="Join").click()
+    expect(page.get_by_text("Safari may delete it after a week")).to_be_visible()
+    expect(page.get_by_role("link", name="Continue")).to_be_hidden()
+    assert page.evaluate("window.asked")
+    page.goto("/apps")
+    page.get_by_role("button", name="Log in as Edith").click()
+    assert json.loads(download(page))["name"] == "Edith"
+    expect(page.get_by_role("link", name="Continue")).to_be_focused()
+    assert findings(page) == []
+    page.keyboard.press("Enter")
+    expect(page.get_by_role("heading", name="Your apps")).to_be_visible()
+
+
+def test_who_lost_her_browser_and_types_her_name_is_led_to_her_key_file(device, tmp_path):
+    file = tmp_path / "Joan.key"
+    file.write_text(join(device(), "Joan"), encoding="utf-8")
+    page = device()
+    page.get_by_label("New here?").fill("Joan")
+    page.get_by_role("button", name="Join").click()
+    expect(page.locator("#problem")).to_contain_text("Is it you? Log in with your key file.")
+    expect(page.locator("#lost").get_by_text("hello@club.example")).to_be_visible()
+    page.get_by_role("link", name="Log in with your key file").click()
+    expect(page.get_by_label("Your name")).to_be_visible()
+    assert findings(page) == []
+    page.get_by_label("File…").set_input_files(file)
+    expect(page.get_by_role("heading", name="Your apps")).to_be_visible()
 
 
 def test_a_browser_that_can_neither_store_nor_export_its_keys_joins_and_logs_in_again(world, device):
@@ -102,7 +138,7 @@ def test_a_browser_that_can_neither_store_nor_export_its_keys_joins_and_logs_in_
     page.context.clear_cookies()
     page.goto("/login")
     page.get_by_role("button", name="Log in as Nina").click()
-    expect(page.get_by_role("heading", name="Nothing waits for you")).to_be_visible()
+    expect(page.get_by_role("heading", name="Your apps")).to_be_visible()
 
 
 def test_a_key_that_a_released_version_stored_logs_in_and_gives_its_file(world, device):
@@ -128,7 +164,7 @@ def test_a_phone_logs_in_with_the_code_that_another_browser_shows(device):
     expect(phone.get_by_label("Your name")).to_have_value("Ada")
     assert "#" not in phone.url
     phone.locator("#add-key").get_by_role("button", name="Log in").click()
-    expect(phone.get_by_role("heading", name="Nothing waits for you")).to_be_visible()
+    expect(phone.get_by_role("heading", name="Your apps")).to_be_visible()
     seed = re.search("key=([0-9a-f]{64})", link)[1]
     assert not [each for each in phone.sent if seed in each.partition("#")[0] + each.partition(" ")[2]]
 
@@ -141,7 +177,7 @@ def test_the_camera_reads_a_code_on_the_page_that_asks_for_a_key(device):
         const {data} = document.querySelector("#shown canvas").getContext("2d").getImageData(0, 0, width, height);
         return {width, height, data: [...data]};
     }""")
-    phone = device()
+    phone = device("/login")
     phone.add_init_script(f"{script(*READER)};{CAMERA}")
     phone.reload()
     phone.evaluate(
@@ -161,7 +197,7 @@ def test_the_camera_reads_a_code_on_the_page_that_asks_for_a_key(device):
     )
     phone.get_by_text("Log in with a key of another device").click()
     phone.get_by_role("button", name="Scan…").click()
-    phone.wait_for_url("**/people/*")
+    phone.wait_for_url("**/apps")
 
 
 def test_the_file_of_a_key_logs_in_on_another_device_and_works_in_a_terminal(device, tmp_path):
@@ -177,7 +213,7 @@ def test_the_file_of_a_key_logs_in_on_another_device_and_works_in_a_terminal(dev
 
 
 def test_a_wrong_key_says_so_in_plain_words(device):
-    page = device()
+    page = device("/login")
     page.get_by_text("Log in with a key of another device").click()
     for name, seed, problem in (
         ("alice.3bot", "00" * 32, "This is not the key of alice.3bot."),

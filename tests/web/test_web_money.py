@@ -172,7 +172,7 @@ def test_a_refund_is_shown_with_its_reason_until_it_is_returned(own, read, ask_a
     ask_alone("POST", "/reservations/1/delete", headers={"authorization": f"Bearer {SECRET}"}, data={"id": "1"})
     refund = "frank.3bot has to return 20.00 EUR to alice.3bot It was for “order 1”: the operator deleted it."
     assert refund in read("/reservations/1")
-    assert "Return the payment of alice.3bot 20.00 EUR" in read("/", FRANK)
+    assert "Return the payment of alice.3bot order 1, 20.00 EUR" in read("/", FRANK)
     back = f"/reservations/1/returned?from={own.frank.tid}"
     assert "Money Of 30.00 EUR for “order 1”: 10.00 EUR ran, 20.00 EUR has to be returned." in read(back)
     ask_alone("POST", back, headers={"authorization": f"Bearer {ALICE}"})
@@ -183,7 +183,8 @@ def test_an_order_on_an_offline_node_does_not_look_fine_to_its_customer(own, rea
     own.polled(own.north, paid(own))
     assert "Everything runs" in read("/reservations/1")
     own.clock.now += 20 * DAY
-    for path in ("/", "/reservations", "/reservations/1"):
+    assert "has not answered for 20 d Silent" in read("/apps")
+    for path in ("/reservations", "/reservations/1"):
         assert ("silent for 20 d" in read(path), "Everything runs" in read(path)) == (True, False)
 
 

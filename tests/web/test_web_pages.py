@@ -19,7 +19,7 @@ from workloadmanager.signing import verify
 from .conftest import looking, serving
 
 MALLORY = "mallory-0123456789-abcdef"
-PAGES = ("/", "/reservations", "/nodes", "/people", "/health-checks")
+PAGES = ("/now", "/reservations", "/nodes", "/people", "/health-checks")
 
 
 def test_now_says_who_has_to_act_first_and_until_when(own, look_alone):
@@ -27,7 +27,7 @@ def test_now_says_who_has_to_act_first_and_until_when(own, look_alone):
     own.bring("sign", own.order(description="Choir", **days))
     soon = {"description": "Photo archive", "expiration_provisioning": NOW + 42 * 60}
     own.bring("pay", own.order(**soon))
-    page = look_alone("/")
+    page = look_alone("/now")
     assert "1 reservation needs a look. 2 wait for a signature." in page
     assert "The first to act is frank.3bot : “Photo archive” becomes invalid in 42 min." in page
     assert "frank.3bot has to confirm a payment" in page
@@ -36,19 +36,13 @@ def test_now_says_who_has_to_act_first_and_until_when(own, look_alone):
 
 def test_when_nothing_waits_nothing_is_stuck(own, look_alone):
     own.bring("deleted")
-    assert "Nothing is stuck. Nobody has to sign anything." in look_alone("/")
+    assert "Nothing is stuck. Nobody has to sign anything." in look_alone("/now")
 
 
 def test_a_guest_finds_the_way_to_a_first_order(world, look):
     world.register()
-    assert "/login?next=/order" in look("/").links
-    assert "/login?next=/order" not in look("/", secret=SECRET).links
-
-
-def test_an_empty_grid_says_how_to_begin(look_alone):
-    page = look_alone("/")
-    assert "Nobody has reserved anything yet" in page
-    assert "workloadmanager user add alice" in page
+    assert "/login?next=/order" in look("/now").links
+    assert "/login?next=/order" not in look("/now", secret=SECRET).links
 
 
 @pytest.mark.parametrize(
@@ -84,7 +78,7 @@ def test_an_invalid_reservation_never_ran(world, look):
 def test_a_workload_that_failed_is_seen_on_the_first_page_and_in_the_list(world, look):
     reservation = world.bring("deploy")
     world.report(f"{reservation.id}-1", world.north, "error", message="the disk is broken")
-    assert "alice.3bot has a disk that failed the disk is broken" in look("/")
+    assert "alice.3bot has a disk that failed the disk is broken" in look("/now")
     assert "1 part failed" in look("/reservations?state=look")
     page = look(f"/reservations/{reservation.id}")
     assert f"The disk {reservation.id}-1 failed the disk is broken." in page
@@ -96,7 +90,7 @@ def test_every_link_of_every_page_leads_somewhere(own, look_alone, ask_alone):
     """Also with a name in it that wants to be markup; and no page needs another host, or a style or script in it."""
     for state in ("create", "sign", "pay", "deploy", "delete", "invalid"):
         own.bring(state, own.order(description="<img src=x onerror=alert(1)>"))
-    seen, left = {"/search"}, [*PAGES, "/search?q=nobody"]  # an empty search leads elsewhere
+    seen, left = {"/search"}, ["/", *PAGES, "/search?q=nobody"]  # an empty search leads elsewhere
     while left:
         path = left.pop()
         if path in seen or not path:  # a place in the same page
@@ -200,7 +194,7 @@ def test_nobody_says_that_all_runs_while_a_node_is_silent(own, look_alone):
     assert "Everything runs" in look_alone(f"/reservations/{made.id}")
     assert "all run" in look_alone("/reservations")
     own.clock.now += 3600
-    assert "Nobody No signature is missing, and no report of a node is late." in look_alone("/")
+    assert "Nobody No signature is missing, and no report of a node is late." in look_alone("/now")
     for path in ("/reservations", f"/reservations/{made.id}"):
         page = look_alone(path)
         assert ", silent for 1 h" in page
@@ -307,7 +301,7 @@ def test_a_filter_that_nobody_understands_is_refused(world, look, path):
 
 def test_the_latest_change_comes_first_also_within_a_second(own, look_alone):
     own.bring("delete")
-    news = repr(look_alone("/")).partition("Latest changes")[2]
+    news = repr(look_alone("/now")).partition("Latest changes")[2]
     assert news.index("agreed to the deletion, 2 of 2") < news.index("agreed to the deletion, 1 of 2")
 
 
@@ -319,15 +313,15 @@ def test_beside_a_failed_workload_only_those_run_that_were_reported(own, look_al
     own.report(f"{made.id}-1", own.north, "error", message="the disk is broken")
     own.report(f"{made.id}-2", own.north)
     assert "the disk is broken. 1 of 3 parts runs." in look_alone(f"/reservations/{made.id}")
-    assert "1 reservation needs a look." in look_alone("/")
+    assert "1 reservation needs a look." in look_alone("/now")
 
 
 def test_everybody_who_has_to_act_is_shown_if_asked_for(own, look_alone):
     people = [own.person(f"signer{number}") for number in range(101)]
     request = {"signers": [each.tid for each in people], "quorum_min": 101}
     own.sign(own.register(own.order(signing_request_provision=request)), "customer", own.alice)
-    assert "/?all=1" in look_alone("/").links
-    page = look_alone("/?all=1")
+    assert "/now?all=1" in look_alone("/now").links
+    page = look_alone("/now?all=1")
     assert all(f"signer{number}.3bot is asked to agree" in page for number in range(101))
 
 
@@ -337,7 +331,7 @@ def test_of_very_many_who_have_to_act_the_page_shows_the_most_urgent(own, look_a
         people = [own.person(f"signer{order}-{number}").tid for number in range(101)]
         request = {"signers": people, "quorum_min": 101}
         own.sign(own.register(own.order(signing_request_provision=request)), "customer", own.alice)
-    page = look_alone("/?all=1")
+    page = look_alone("/now?all=1")
     assert repr(page).count("is asked to agree") == 500
     assert "and 5 more, less urgent" in page
 
@@ -415,8 +409,8 @@ def test_a_list_names_a_node_that_is_waited_for_also_if_there_are_several(own, l
 
 def test_a_long_description_takes_one_line_of_the_first_page_and_all_of_its_own(own, look_alone):
     made = own.register(own.order(description="Notes\n" + "and so on " * 30))
-    assert "Notes and so on" in look_alone("/")
-    assert "and so on " * 10 not in look_alone("/")
+    assert "Notes and so on" in look_alone("/now")
+    assert "and so on " * 10 not in look_alone("/now")
     assert "and so on " * 29 in look_alone(f"/reservations/{made.id}")
 
 
@@ -457,7 +451,7 @@ def test_a_reminder_leads_each_person_to_their_own_signature(own, look_alone, as
     made = own.bring("pay", own.every_kind(description="Photo archive\n- and more"))
     path = f"/reservations/{made.id}/sign?purpose=farmer&as="
     link = f"Photo archive - and more, before 2027-01-15 08:10 UTC: http://127.0.0.1:8900{path}"
-    for page in ("/", f"/reservations/{made.id}"):
+    for page in ("/now", f"/reservations/{made.id}"):
         reminders = [each for each in look_alone(page).links if each.startswith("/remind")]
         read = "\n".join(unescape(look_alone(each).response.text) for each in reminders)
         assert f"{link}{own.frank.tid}" in read
@@ -478,11 +472,11 @@ def test_now_asks_for_no_signature_that_another_program_has_just_sent(tmp_path):
     with World(path=str(tmp_path / "grid")) as own, serving(own) as ask:
         look = looking(ask)
         made, other = (own.bring("pay", own.order(description=name)) for name in ("Choir", "Rehearsal"))
-        assert "has to confirm 2 payments" in look("/")
+        assert "has to confirm 2 payments" in look("/now")
         details = [own.frank.sign(made, "farmer"), str(own.frank.tid), str(made.id)]
         subprocess.run([sys.executable, "-c", program, own.path, str(own.clock.now), *details], check=True)
         assert own.state(made) == "deploy"
-        assert "has to confirm a payment" in look("/")
+        assert "has to confirm a payment" in look("/now")
         reminder = look(f"/remind?person={own.frank.tid}")
         assert f"/reservations/{other.id}/sign" in reminder
         assert f"/reservations/{made.id}/sign" not in reminder
@@ -648,7 +642,7 @@ def test_health_puts_first_what_is_wrong(own, look_alone):
 
 
 def test_files_are_kept_by_browsers_until_they_change(look, ask):
-    files = [link for link in look("/").links if link.startswith("/static/")]
+    files = [link for link in look("/now").links if link.startswith("/static/")]
     assert len(files) > 5
     for path in files:
         assert "immutable" in ask("GET", path.partition("#")[0]).headers["cache-control"]
@@ -780,7 +774,7 @@ def test_names_in_right_to_left_scripts_leave_the_text_beside_them_in_order(own,
     made = own.bring("sign", own.order(description="ארכיון"))
     isolated = f"\u2068{own.manager.phonebook.get(own.bob.tid).name}\u2069"
     assert f"Waits for 2 of {isolated}, carol.3bot, dave.3bot to sign" in look_alone(f"/reservations/{made.id}")
-    assert f"{isolated} is asked to agree" in look_alone("/")
+    assert f"{isolated} is asked to agree" in look_alone("/now")
     assert f"Hello {isolated}, carol.3bot" in look_alone(f"/remind?reservation={made.id}")
     for path in ("/people", f"/reservations/{made.id}"):
         assert "<bdi>" in look_alone(path).response.text

@@ -1,10 +1,8 @@
 """The page of a person: what waits for them, their orders and their nodes."""
 
 import pytest
-from http_app import SECRET
 from world import NOW
 
-MALLORY = {"secret": "mallory-0123456789-abcdef", "at": "https://10.0.0.1:8443"}
 DAYS = {"expiration_provisioning": NOW + 2 * 86400, "expiration_reservation": NOW + 30 * 86400}
 
 
@@ -15,15 +13,6 @@ def priced(own):
         price = {"currency": "EUR", "hru": 1}
         own.call("farms_edit", farm_id=farm.id, resource_prices=[price], wallet_addresses=["GABC"])
     return own
-
-
-def test_users_begin_at_what_waits_for_them(ask, look, world):
-    for at, secret in (("https://10.0.0.1:8443", MALLORY["secret"]), ("http://127.0.0.1:8900", SECRET)):
-        answer = ask("GET", "/", at=at, headers={"authorization": f"Bearer {secret}"})
-        assert answer.headers.get("location") == (f"/people/{world.mallory.tid}" if secret != SECRET else None)
-    page = look("/", follow_redirects=True, **MALLORY)
-    assert "Nothing waits for you You are mallory.3bot. All that you sign" in page
-    assert {f"/people/{world.mallory.tid}", "/now"} < set(page.links)
 
 
 def test_a_co_signer_for_whom_nothing_waits_sees_what_they_sign(own, look_alone):
@@ -43,16 +32,17 @@ def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(pric
         return repr(page), page.links
 
     words, links = todo(priced.alice)
-    assert "Sign the order 10.00 EUR Photo archive invalid in 2 d Sign…" in words
+    assert "Sign the order Photo archive, 10.00 EUR within 2 d Sign…" in words
     assert f"{sign}customer&as={priced.alice.tid}" in links
     priced.sign(made, "customer", priced.alice)
     words, links = todo(priced.bob)
-    assert "Agree to the order of alice.3bot 10.00 EUR Photo archive invalid in 2 d Agree…" in words
+    assert "Agree to the order of alice.3bot Photo archive, 10.00 EUR within 2 d Agree…" in words
     assert f"{sign}provision&as={priced.bob.tid}" in links
     priced.sign(made, "provision", priced.bob)
-    assert "Pay frank.3bot 10.00 EUR Photo archive invalid in 2 d Pay…" in todo(priced.alice)[0]
+    assert "Pay 10.00 EUR to frank.3bot for Photo archive Paid already?" in todo(priced.alice)[0]
     words, links = todo(priced.frank)
-    assert "Confirm the payment of alice.3bot 10.00 EUR Photo archive invalid in 2 d Confirm…" in words
+    assert "Did 10.00 EUR from alice.3bot arrive? Look for “order 1” on the statement." in words
+    assert "It is for Photo archive. within 2 d Confirm…" in words
     assert f"{sign}farmer&as={priced.frank.tid}" in links
     priced.sign(made, "farmer", priced.frank)
     assert "Nothing waits for alice.3bot" in look_alone(f"/people/{priced.alice.tid}")
@@ -63,23 +53,23 @@ def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(pri
     made = priced.bring("deploy", priced.order(description="Choir", **DAYS))
     priced.report(f"{made.id}-1", priced.north, "error", message="the disk is broken")
     assert "1 thing waits for alice.3bot" in look_alone(path)
-    assert "Look at what failed Choir View…" in look_alone(path)
+    assert "Choir does not run disk 1-1: the disk is broken View…" in look_alone(path)
     assert "Choir 1 disk · 1 part failed" in look_alone(path)
     priced.report(f"{made.id}-1", priced.north)
     priced.clock.now += 28 * 86400
     page = look_alone(path)
-    assert "Extend it, or copy your data Choir ends in 2 d Extend…" in page
+    assert "Choir ends in 2 d Then its data is erased. Nothing renews by itself. Extend…" in page
     assert f"/reservations/{made.id}/extend" in page.links
     priced.extend(made, NOW + 60 * 86400)
-    assert "Pay frank.3bot 10.00 EUR Choir ends in 5 d Pay…" in look_alone(path)
+    assert "Pay 10.00 EUR to frank.3bot for Choir Paid already? It counts when" in look_alone(path)
 
 
 def test_money_that_has_to_go_back_is_named_on_the_pages_of_both(priced, look_alone):
     made = priced.bring("pay", priced.order(description="Choir", **DAYS))
     priced.sign(made, "delete", priced.bob, priced.carol)
     priced.sign(made, "farmer", priced.frank)
-    assert "Return the payment of alice.3bot 10.00 EUR Choir" in look_alone(f"/people/{priced.frank.tid}")
-    assert "Get your payment back 10.00 EUR Choir" in look_alone(f"/people/{priced.alice.tid}")
+    assert "Return the payment of alice.3bot Choir, 10.00 EUR" in look_alone(f"/people/{priced.frank.tid}")
+    assert "Get your payment back Choir, 10.00 EUR" in look_alone(f"/people/{priced.alice.tid}")
 
 
 def test_the_most_urgent_things_come_first_and_the_rest_is_counted(own, look_alone):
@@ -116,7 +106,7 @@ def test_a_node_that_waits_for_approval_waits_for_its_farmer(own, look_alone):
     own.call("nodes_approve", node_id=own.south.node_id, approved=False)
     page = look_alone(f"/people/{own.grace.tid}")
     assert "1 thing waits for grace.3bot" in page
-    assert "Approve the node, if it is yours" in page
+    assert f"Is the machine {own.south.node_id[:6]}…{own.south.node_id[-4:]} yours?" in page
     now = look_alone("/now")
     assert ("1 node waits for approval." in now, "grace.3bot has to approve a node" in now) == (True, True)
     assert f"/nodes/{own.south.node_id}" in set(page.links) & set(now.links)
@@ -128,6 +118,6 @@ def test_an_offline_node_with_running_orders_waits_for_its_farmer(own, look_alon
     own.report(f"{made.id}-1", own.north)
     own.manager._runtime.context.meters.polls.forget(own.north.node_id)  # it goes by the real time
     own.clock.now += 20 * 86400
-    assert "Look after an offline node that has running orders" in look_alone(f"/people/{own.frank.tid}")
+    assert "does not answer Apps run on it, at north farm." in look_alone(f"/people/{own.frank.tid}")
     now = look_alone("/now")
     assert ("frank.3bot has an offline node with running orders" in now, "Nothing is stuck" in now) == (True, False)

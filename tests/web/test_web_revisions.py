@@ -127,14 +127,14 @@ def test_only_parties_see_what_revisions_do(own, shared, read):
 def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
     shared.change(shared.edited(2, size=30))
     assert "bob.3bot is asked to agree to a change" in read("/now")
-    assert "Agree that alice.3bot changes it 2.00 EUR" in read("/", "bob")
+    assert "Agree that alice.3bot changes it order 1, 2.00 EUR" in read("/", "bob")
     assert f"sign?purpose=change&as={own.bob.tid}&revision=2" in read("/remind?reservation=1")
     assert "Pay 2.00" not in read(PAGE)
     for person in (own.bob, own.carol):
         shared.answer("change", person)
     assert "frank.3bot has to confirm the payment of more room" in read("/now")
-    assert "Confirm the payment of alice.3bot for more room 2.00 EUR" in read("/", "frank")
-    assert "Pay frank.3bot 2.00 EUR" in read("/")
+    assert "Did 2.00 EUR from alice.3bot arrive? Look for “order 1 revision 2”" in read("/", "frank")
+    assert "Pay 2.00 EUR to frank.3bot" in read("/")
     page = read(PAGE)
     assert "Pay 2.00 EUR to frank.3bot Account first bank. Write “order 1 revision 2”" in page
     assert "bob.3bot agreed to version 2" in page
@@ -211,7 +211,7 @@ def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     assert "1-4 (web) went back to its earlier version it ended with code 1: no such table Data does not go" in page
     assert ("Everything runs" in page, "Try again" in page, "container web an earlier version" in page) == (0, 0, 1)
     assert "alice.3bot has a container that went back it ended with code 1" in read("/now")
-    assert "Look at what went back" in read("/")
+    assert "A change of order 1 failed web went back to its earlier version" in read("/")
     assert "1 part went back" in read("/reservations")
     assert not any("no such table" in read(path, "mallory") for path in (PAGE, "/now"))
 

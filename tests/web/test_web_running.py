@@ -70,12 +70,12 @@ def test_a_later_end_is_shown_with_those_for_whom_it_waits(own, look_alone, runn
     assert f"Everything runs Ends in 10 d, on {END}." in page
     assert "alice.3bot asks to run it until 2027-02-14 08:00 UTC Waits for 2 of bob.3bot, carol.3bot, dave" in page
     assert "2 of bob.3bot, carol.3bot, dave.3bot to sign" in look_alone("/reservations")
-    assert "bob.3bot is asked to agree to a later end" in look_alone("/?all=1")
+    assert "bob.3bot is asked to agree to a later end" in look_alone("/now?all=1")
     assert f"{path}/sign?purpose=extend&as={own.bob.tid}" in look_alone(f"/remind?person={own.bob.tid}")
     assert follow(look_alone, f"{path}/extend?days=20")[1] == path, "it is asked for already"
     own.extend(running, NOW + 30 * DAY, own.frank)
     assert "Waits for grace.3bot to confirm payment." in look_alone(path)
-    assert "grace.3bot has to confirm the payment of a later end" in look_alone("/")
+    assert "grace.3bot has to confirm the payment of a later end" in look_alone("/now")
     own.answer("extend-paid", running, own.grace, until=NOW + 30 * DAY)
     page = look_alone(path)
     assert "Ends in 30 d, on 2027-02-14 08:00 UTC." in page
@@ -144,7 +144,7 @@ def test_money_has_to_go_back_until_its_customer_has_it(own, look_alone, ask_alo
     own.sign(running, "delete", own.bob, own.carol)
     page = look_alone(path)
     assert "frank.3bot has to return a payment to alice.3bot It was for “order 1 extension 1”: it ended before" in page
-    now = look_alone("/")
+    now = look_alone("/now")
     assert "frank.3bot has to return a payment" in now
     assert "alice.3bot gets a payment back" in now
     back = f"{path}/returned?from={own.frank.tid}"
@@ -157,7 +157,7 @@ def test_money_has_to_go_back_until_its_customer_has_it(own, look_alone, ask_alo
 
 def test_who_ordered_is_told_before_the_end(own, look_alone, running, path):
     own.clock.now = NOW + 9 * DAY
-    page = look_alone("/")
+    page = look_alone("/now")
     assert "The first to act is alice.3bot : “order 1” ends in 1 d." in page
     assert "alice.3bot should extend what ends soon, or copy its data" in page
     own.extend(running, NOW + 30 * DAY, own.frank)

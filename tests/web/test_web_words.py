@@ -46,7 +46,7 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(own, read, glossary)
     lost = own.bring("deploy", own.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **alone))
     own.call("nodes_remove", node_id="node-1", lost=True)
     sign = f"sign?as={own.alice.tid}&purpose="
-    paths = ["/login", "/account", "/notifications", f"/people/{own.alice.tid}", "/order", f"/order?again={new.id}"]
+    paths = ["/login", "/account", "/notifications", "/apps", "/order", f"/order?again={new.id}"]
     paths += [f"/reservations/{new.id}/{sign}customer", f"/reservations/{lost.id}/returned?from={own.frank.tid}"]
     acts = ("extend", f"{sign}extend&until={NOW + 60 * 86400}", f"{sign}delete", "retry?workload=3")
     pages = {path: read(path) for path in (*paths, *(f"/reservations/{running.id}/{act}" for act in acts))}

@@ -8,7 +8,7 @@ const result = request => new Promise((found, failed) => { request.onsuccess = (
 const imported = seed => crypto.subtle.importKey("pkcs8", bytes(PKCS8 + seed), "Ed25519", false, ["sign"]);
 const canSign = isSecureContext && !!crypto.subtle;
 
-// The keys stored in this browser, by public key: {seed, of}, where `of` is the name of its owner.
+// The keys stored in this browser, by public key: {seed, of, isNew}, where `of` is the name of its owner. A key is new until its file was saved.
 // Firefox 129 cannot store a CryptoKey of Ed25519. Older entries have one, as {key, of} or by itself.
 async function keys(mode, operation) {
   const opening = indexedDB.open("workloadmanager", 1);
@@ -49,13 +49,14 @@ function parsed(text) {
 }
 
 // Store a key, and return its public half. Its owner can be known already.
-async function store(seed, of, owner = "") {
+async function store(seed, of, owner = "", isNew = false) {
   if (!/^[0-9a-f]{64}$/i.test(seed)) throw new Error("A key has 64 letters and digits: 0 to 9, and a to f.");
   await imported(seed);  // a browser that cannot sign keeps no key
   const {getPublicKeyAsync} = await library("noble-ed25519-3.2.0.mjs");  // not every browser finds it from a seed
   const name = hex(await getPublicKeyAsync(bytes(seed)));
   if (owner && owner !== name) throw new Error("This is the key of somebody else.");
-  await keys("readwrite", all => all.put({seed: seed.toLowerCase(), of: of.replace(/[\u2068\u2069]/g, "")}, name));
+  await keys("readwrite", all => all.put({seed: seed.toLowerCase(), of: of.replace(/[\u2068\u2069]/g, ""), isNew}, name));
+  navigator.storage?.persist?.().catch(() => {});  // Firefox asks, and nothing waits for the answer
   return name;
 }
 
@@ -70,18 +71,35 @@ async function logIn(name, of) {
 // Leave the login page: with the form that was sent after its session had ended, if there is one.
 const goOn = () => $("#typed") ? $("#typed").submit() : location.assign($("#enter").dataset.next);
 
-// Make a key for a new name, add both to the phonebook, and log in.
+// Make a key for a new name, and add both to the phonebook.
 async function join(of) {
   join.seed ||= hex(crypto.getRandomValues(new Uint8Array(32)));  // the same after a lost reply, as the name may be taken by now
-  const name = await store(join.seed, of), json = JSON.stringify({name: of, pubkey: name});
+  const name = await store(join.seed, of, "", true), json = JSON.stringify({name: of, pubkey: name});
   try {
     await send("POST", "users", {json, signature: await signed(await keyOf(name), `tfgrid.phonebook/1 register\n${json}`)});
   } catch (error) {
     if (error.status) await keys("readwrite", all => all.delete(name));  // it was refused
-    throw error.status === 409 ? new Error("Somebody has this name already. Choose another one.") : error;
+    if (error.status !== 409) throw error;
+    Object.assign($("#lost"), {hidden: false, open: true});
+    if ($("#more")) $("#more").open = true;
+    throw new Error("Somebody has this name already. Is it you? Log in with your key file. If not, choose another name.");
   }
-  await logIn(name, of);
-  $("#enter").hidden = true;
+  await askToSave(name, of);
+}
+
+// The last step of joining: only saving the file of a new key logs in.
+async function askToSave(name, of) {
+  const save = $("#shown a[download]");
+  save.onclick = () => { attempt(save, async () => {
+    const {seed} = await keys("readonly", all => all.get(name));
+    await logIn(name, of);
+    await keys("readwrite", all => all.put({seed, of}, name));
+    save.classList.remove("first");
+    for (const each of $$("[data-saved]")) each.hidden = false;
+    $("a[data-saved]").classList.add("first");
+    $("a[data-saved]").focus();
+  }); };
+  $("#enter").hidden = $("#lost").hidden = true;
   await show(name);
 }
 
@@ -132,9 +150,9 @@ async function list() {
   const names = await keys("readonly", all => all.getAllKeys()), found = await keys("readonly", all => all.getAll());
   const lines = names.map((name, place) => [name, found[place]]).filter(([, {of}]) => of || !$("#enter"));
   $("#keys").hidden = !lines.length;
-  $("#keys ul").replaceChildren(...lines.map(([name, {seed, key, of = `${name.slice(0, 16)}…`}]) => {
+  $("#keys ul").replaceChildren(...lines.map(([name, {seed, key, isNew, of = `${name.slice(0, 16)}…`}]) => {
     const line = document.createElement("li"), acts = {};
-    if ($("#enter")) acts["Log in"] = async () => { await logIn(name, of); goOn(); };
+    if ($("#enter")) acts["Log in"] = async () => { if (isNew) return askToSave(name, of); await logIn(name, of); goOn(); };
     else {
       if (seed || key?.extractable) acts["Show…"] = () => show(name);
       acts.Remove = async () => {
@@ -191,10 +209,11 @@ showDevice();
 
 if (canSign && $("#enter")) list().then(number => {
   const form = $("#add-key"), more = $("#more");
-  more.hidden = form.hidden = false;
   if ($("#join")) $("#join").hidden = !!number;
-  $("[method=post] .first").classList.toggle("first", !number && !$("#join"));
   on($("#join"), () => join($("#name").value.trim()));
+  if (!form) return;  // the front page
+  more.hidden = form.hidden = false;
+  $("[method=post] .first").classList.toggle("first", !number && !$("#join") && !more.open);
   on(form, async () => { const of = form.of.value.trim(); await logIn(await store(form.seed.value.trim(), of), of); goOn(); });
   if (!location.hash) return;
   const {seed, of} = parsed(location.hash);  // nobody is logged in without a click, as the link may be that of somebody else
@@ -203,7 +222,10 @@ if (canSign && $("#enter")) list().then(number => {
   [form.seed.value, form.of.value] = [seed, of];
   $("button.first", form).focus();
 });
-else if ($("#enter")) $("#by-secret").open = true;
+else if ($("#enter")) {
+  if ($("#by-secret")) $("#by-secret").open = true;
+  if ($("#insecure")) $("#insecure").hidden = false;
+}
 else if (canSign && $("#keys")) list();
 if (canSign && $("#add-key")) {
   const scanning = $("#scan"), file = $("#add-key [type=file]");

@@ -1,0 +1,87 @@
+"""Apps, where users begin, and the menu."""
+
+import re
+
+import pytest
+from http_app import SECRET, Server
+from support.sites import Website, offer_gateway, site
+from world import NOW
+
+from .conftest import looking
+
+DAYS = {"expiration_provisioning": NOW + 2 * 86400, "expiration_reservation": NOW + 30 * 86400}
+
+
+@pytest.fixture
+def read(own):
+    """Read a page as somebody, by default as the customer."""
+    secrets = {f"user:{getattr(own, name).tid}": f"{name}-{SECRET}" for name in ("alice", "bob", "frank")}
+    server = Server(own, secrets=secrets | {"operator": f"operator-{SECRET}"})
+    yield lambda path, name="alice": looking(server)(path, secret=name and f"{name}-{SECRET}", follow_redirects=True)
+    server.stop()
+
+
+def menu(page):
+    """The entries of the main menu, each with the number of things that wait there."""
+    text = re.search('<nav id="menu".*?</nav>', page.response.text, re.DOTALL)[0]
+    return " ".join(re.sub('<span class="badge" hidden>0|waiting for you|<[^>]*>', " ", text).split())
+
+
+def test_users_begin_at_their_apps_and_a_farmer_without_apps_at_her_farm(own, read):
+    for path in ("/", f"/people/{own.alice.tid}"):
+        assert read(path).response.url.path == "/apps"
+    assert "Nothing runs for you yet" in read("/")
+    assert read("/", "frank").response.url.path.startswith("/farm")
+    own.alice = own.frank
+    own.register()
+    assert read("/", "frank").response.url.path == "/apps"
+
+
+def test_who_is_no_user_has_no_apps(read):
+    assert read("/apps", "").response.url.path == "/login"
+    assert read("/apps", "operator").response.url.path == "/reservations"
+
+
+def test_the_menu_fits_the_role_and_counts_what_waits(own, read):
+    own.bring("pay", own.order(**DAYS))
+    assert menu(read("/apps")) == "Apps 1 Order Grid"
+    assert menu(read("/apps", "frank")) == "Farm 1 Apps Order Grid"
+    assert menu(read("/now", "operator")) == "Order Grid"
+    grid = {"/reservations", "/nodes", "/people"}
+    assert (grid < set(read("/now").links), grid & set(read("/apps").links)) == (True, set())
+    assert "Waiting for you" not in read("/apps", "frank"), "Farm has that"
+
+
+def test_an_app_has_its_name_link_state_and_end(own, read):
+    offer_gateway(own, own.south)
+    Website(own, site(own), description="Choir")
+    page = read("/apps")
+    assert "Choir choir.gw.example ↗ Running ends 14 Feb , in 30 d" in page
+    assert "https://choir.gw.example" in page.links
+    assert "Choir" not in read("/apps", "frank")
+
+
+def test_a_service_that_failed_waits_for_a_change(own, read):
+    made = own.bring("deploy", own.every_kind(description="Choir", **DAYS))
+    own.report(f"{made.id}-2", own.north, "error", message="there is no image ngnix")
+    page = read("/apps")
+    assert "Waiting for you Choir does not run service 1-2: there is no image ngnix Change…" in page
+    assert "Choir Only for your devices Failed" in page
+    assert f"/reservations/{made.id}/change" in page.links
+
+
+def test_ended_apps_have_a_page_of_their_own_and_many_apps_several(own, read):
+    own.bring("deleted", own.order(description="Choir"))
+    page = read("/apps")
+    assert ("Choir" in page, "/apps?ended=1" in page.links) == (False, True)
+    assert "Choir it was deleted, or its time was over Ended" in read("/apps?ended=1")
+    first, *_ = (own.register(own.order(**DAYS)) for _ in range(51))
+    assert f"/apps?cursor={first.id}" in read("/apps").links
+    assert repr(read(f"/apps?cursor={first.id}")).count("No web address") == 1
+
+
+def test_a_customer_is_not_offered_the_buttons_of_her_farmer(own, read):
+    own.bring("pay", own.order(**DAYS))
+    page = read(f"/people/{own.frank.tid}")
+    assert "1 thing waits for frank.3bot" in page
+    assert ("Confirm…" in page, [each for each in page.links if "/sign?" in each]) == (False, [])
