@@ -1,6 +1,7 @@
 """A small simulated grid for the dashboard: its users order and sign, and its nodes report."""
 
 import hashlib
+import json
 import random
 import sys
 import threading
@@ -12,21 +13,20 @@ from itertools import count, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import msgspec
-
-from ..drafts import complete, make_network
+from ..drafts import Publication, complete, make_network
 from ..errors import Conflict
 from ..launcher import start
-from ..rules import ContainerReport
 from ..server import Http
-from ..signing import Key, sign_result
+from ..signing import Key, sign, sign_result
 from ._entries import sign_reservation
-from ._simulation import offer_everything
+from ._simulation import offer_everything, simulated_report
+from ._text import Record
 
 _MINUTE, _HOUR = 60, 3600
 _PAUSE = 8.0  # seconds between two events
 _ALL = 99  # more steps or workloads than any reservation has
-_NGINX = msgspec.json.encode(ContainerReport(ports=("80/tcp",), http_ports=(80,))).decode()  # of every container
+_AFTER_ALL = 2**31 - 2  # a cursor with which a node gets only its queue
+_NGINX = {"ports": ["80/tcp"], "http_ports": [80]}  # what every container reports
 
 
 class Order(NamedTuple):
@@ -41,6 +41,7 @@ class Order(NamedTuple):
     signers: Sequence[str] = ()  # its co-signers
     fails: str = ""  # the error of its first workload; empty if that works
     gone: int = -1  # how many workloads are deleted; -1 if the customer has not signed the deletion
+    site: str = ""  # the label of the web address of its first container; empty for none
 
 
 class Grid:
@@ -58,10 +59,11 @@ class Grid:
         self._data = tomllib.loads(Path(__file__).with_name("demo.toml").read_text("utf-8"))
         self._orders = [Order(**each) for each in self._data["orders"]]
         self._ago, self._chance = 30.0 * 24 * _HOUR, random.Random(3)  # noqa: S311 - for a demo
-        http = Http(listen=address, title="fjord grid")
+        http = Http(listen=address, **self._data["web"])
         self.manager = start(":memory:", clock=lambda: time.time() - self._ago, http=http)
         names = [*self._data["customers"], *self._data["signers"], *(farm["farmer"] for farm in self._data["farms"])]
         self._people = {name: self._person(name) for name in names}
+        self._gateways: dict[str, tuple[str, str]] = {}  # the id and the domain of a gateway, for each node
         self._nodes = {key.node_id: (key, farmer) for key, farmer in self._build()}
         for order in (*self._background(), *self._orders):
             self._ago = order.ago * _HOUR
@@ -75,12 +77,54 @@ class Grid:
         going: list[Iterator[None]] = []
         while not stopped.wait(_PAUSE):
             order = self._chance.choice(self._orders)._replace(left=self._chance.uniform(4, 30), fails="", gone=_ALL)
-            going.append(self._life(order))
+            going.append(self._life(order._replace(site="")))  # the first one holds its name
             for life in going[:]:
                 with suppress(Conflict):  # a visitor of the dashboard has signed or deleted it
                     if next(life, _ALL):
                         going.remove(life)
+            self.serve_visitors()
             self._nodes_report()
+
+    def serve_visitors(self) -> None:
+        """Confirm the payments of those who have joined in the browser, and let the nodes do what they ordered."""
+        own = {tid for tid, _ in self._people.values()}
+        for user in (each for each in self.manager.users_list().users if each.id not in own):
+            for made in self.manager.reservation_list(customer_tid=user.id).reservations:
+                with suppress(Conflict):  # the visitor has changed or deleted it just now
+                    self._confirm(made)
+                    self._work(made)
+
+    def _confirm(self, made: Record) -> None:
+        """Let the farmers of the demo confirm all that a reservation waits for."""
+        keys = {str(tid): key for tid, key in self._people.values()}
+        for task in self.manager.reservation_get(reservation_id=made.id, status=True).status.tasks:
+            if task.who in keys and task.does == "sign_change_paid":
+                number = self.manager.reservation_revisions(reservation_id=made.id).next - 1
+                (waiting,) = self.manager.reservation_revisions(reservation_id=made.id, number=number).revisions
+                about = {"reservation_id": made.id, "tid": int(task.who), "number": number}
+                signature = sign(keys[task.who], "change-paid", json=waiting.json, **about)
+                self.manager.sign_change_paid(signature=signature, **about)
+            elif task.who in keys and task.does in ("sign_farmer", "sign_extend_paid"):
+                purpose = task.does.removeprefix("sign_").replace("_", "-")
+                sign_reservation(self.manager, made, purpose, int(task.who), keys[task.who])
+
+    def _work(self, made: Record, fails: str = "") -> None:
+        """Let the nodes of the demo do what a reservation waits for. With ``fails``, its first container fails."""
+        tasks = self.manager.reservation_get(reservation_id=made.id, status=True).status.tasks
+        for node_id in dict.fromkeys(task.who for task in tasks if task.who in self._nodes):
+            queued = self.manager.workloads_list(node_id=node_id, cursor=_AFTER_ALL).workloads
+            for each in (each for each in queued if each.content["reservation_id"] == made.id):
+                if each.to_delete:
+                    self.manager.workload_deleted(workload_id=each.workload_id, node_id=node_id)
+                    continue
+                is_container = str(each.type) == "container"
+                data = (simulated_report(each) or {}) | (_NGINX if is_container else {})
+                data |= {"since": each.content["revision"]["since"]} if "revision" in each.content else {}
+                said: dict[str, Any] = {"state": 1, "message": "", "data_json": json.dumps(data)}
+                if fails and is_container:
+                    said, fails = {"state": 0, "message": fails, "data_json": ""}, ""
+                result = {**said, "signature": sign_result(self._nodes[node_id][0], **said)}
+                self.manager.set_workload_result(global_workload_id=each.workload_id, result=result)
 
     def _person(self, name: str) -> tuple[int, Key]:
         key = _key(name)
@@ -88,15 +132,23 @@ class Grid:
 
     def _build(self) -> Iterator[tuple[Key, str]]:
         """Add farms and nodes, and yield the key and the farmer of each node."""
+        gateway = ("", "")
         for farm in self._data["farms"]:
             entry = {"name": farm["name"], "threebot_id": self._people[farm["farmer"]][0], "location": farm["location"]}
             entry |= {"resource_prices": [farm["prices"]], "wallet_addresses": [f"{farm['farmer']}*pay.example"]}
             farm_id = self.manager.farms_register(farm=entry).farm_id
+            self.manager.farms_edit(farm_id=farm_id, contact=f"{farm['farmer']}@mail.example")
             for place in range(farm["nodes"]):
                 key = _key(f"{farm['name']} {place}")
                 node = {"node_id": key.node_id, "farm_id": farm_id, "location": farm["location"]}
                 self.manager.nodes_add(node={**node, "total_resources": farm["each"]})
-                offer_everything(self.manager, key.node_id, images=["docker"])
+                if "domain" in farm and not place:  # the farms that follow without a domain use it, too
+                    gateway, public = (key.node_id, farm["domain"]), {"master": "eth0", "ipv4": f"192.0.2.{farm_id}/24"}
+                    self.manager.nodes_set_public_iface(node_id=key.node_id, public=public)
+                    offer_everything(self.manager, *gateway, images=["docker"], name_price="0.50")
+                else:
+                    offer_everything(self.manager, key.node_id, images=["docker"])
+                self._gateways[key.node_id] = gateway
                 yield key, farm["farmer"]
 
     def _nodes_report(self) -> None:
@@ -110,11 +162,13 @@ class Grid:
 
     def _background(self) -> Iterator[Order]:
         """Yield older reservations, most of which are deployed."""
-        for number in range(90):
+        for number in range(60):
             node, customer = self._chance.randrange(len(self._nodes) - 2), self._chance.choice(self._data["customers"])
-            order = Order(719 - 7.7 * number, f"Site {number + 1}", customer, f"c{node} v{node}")
-            if number % 30:
-                yield order._replace(gone=3 if number % 6 == 1 else -1)
+            order = Order(
+                719 - 11.6 * number, f"Site {number + 1}", customer, f"c{node} v{node}", site=f"site-{number + 1}"
+            )
+            if number % 20:
+                yield order._replace(gone=_ALL if number % 6 == 1 else -1)
             else:
                 yield order._replace(steps=1, left=20 - order.ago)
 
@@ -131,13 +185,7 @@ class Grid:
         for purpose, name in (*signatures, *(("farmer", name) for name in farmers)):
             sign_reservation(self.manager, made, purpose, *self._people[name])
             yield
-        containers = {f"{made.id}-{each.workload_id}" for each in made.data_reservation.containers}
-        for place in places:
-            fails = order.fails if place is places[0] else ""
-            data = _NGINX if place.workload_id in containers and not fails else ""
-            said: dict[str, Any] = {"state": 0 if fails else 1, "message": fails, "data_json": data}
-            result = {**said, "signature": sign_result(self._nodes[place.node_id][0], **said)}
-            self.manager.set_workload_result(global_workload_id=place.workload_id, result=result)
+        self._work(made, order.fails)
         yield
         if order.gone >= 0:
             sign_reservation(self.manager, made, "delete", *self._people[order.customer])
@@ -158,12 +206,17 @@ class Grid:
         if order.signers:
             tids = [self._people[name][0] for name in order.signers]
             data["signing_request_provision"] = {"signers": tids, "quorum_min": min(2, len(tids))}
-        if joined := dict.fromkeys(node_id for kind, node_id in parts if kind in "ck"):
-            name = f"net{next(self._numbers)}"  # a node has each name only once
-            data["networks"] = [make_network(name, list(map(self.manager.directory.get_node, joined))).fields]
         for kind, node_id in parts:
             ((field, content),) = self._data["workloads"][kind].items()
             data.setdefault(field, []).append({**content, "node_id": node_id})
+        joined, hubs = [node_id for kind, node_id in parts if kind in "ck"], []
+        if order.site:
+            gateway, domain = self._gateways[data["containers"][0]["node_id"]]
+            data["containers"][0]["publish"], hubs = [Publication(f"{order.site}.{domain}", 80, gateway)], [gateway]
+        if joined:
+            name = f"net{next(self._numbers)}"  # a node has each name only once
+            entries = list(map(self.manager.directory.get_node, dict.fromkeys([*hubs, *joined])))
+            data["networks"] = [make_network(name, entries, gateways=hubs).fields]
         reservation = {"customer_tid": self._people[order.customer][0], "data_reservation": data}
         return complete(self.manager.registry, reservation, now)
 
@@ -172,7 +225,8 @@ def show() -> None:
     """Run the grid until Ctrl-C, and print its address."""
     sys.stdout.write("Creating a small grid; this takes a few seconds.\n")
     grid = Grid("127.0.0.1:8900")
-    sys.stdout.write(f"Open {grid.manager.addresses[0]} in your browser. Ctrl-C stops the grid.\n")
+    sys.stdout.write(f"Open {grid.manager.addresses[0]} in your browser, join, and order. Ctrl-C stops the grid.\n")
+    sys.stdout.write("Its farmers confirm your orders within seconds. Its machines and web addresses are simulated.\n")
     with suppress(KeyboardInterrupt):
         grid.live(threading.Event())
     grid.manager.stop()

@@ -54,11 +54,11 @@ def test_the_menu_fits_the_role_and_counts_what_waits(own, read):
 
 def test_an_app_has_its_name_link_state_and_end(own, read):
     offer_gateway(own, own.south)
-    Website(own, site(own), description="Choir")
+    Website(own, site(own))
     page = read("/apps")
-    assert "Choir choir.gw.example ↗ Running ends 14 Feb , in 30 d" in page
+    assert "Apps app choir.gw.example ↗ Running ends 14 Feb , in 30 d" in page
     assert "https://choir.gw.example" in page.links
-    assert "Choir" not in read("/apps", "frank")
+    assert "choir" not in read("/apps", "frank")
 
 
 def test_a_service_that_failed_waits_for_a_change(own, read):

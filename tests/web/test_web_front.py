@@ -38,7 +38,8 @@ def test_a_stranger_sees_places_and_prices_the_cheapest_first(look_alone):
 
 
 def test_a_stranger_learns_nothing_of_accounts_contacts_machines_or_customers(grid, look_alone):
-    grid.bring("deploy", grid.order(description="Choir"))
+    disk = {"workload_id": 1, "node_id": grid.south.node_id, "size": 10}
+    grid.register(grid.order(description="Choir", volumes=[disk]))
     text = look_alone("/", **STRANGER).response.text
     assert [each for each in ("BE68", "555", grid.north.node_id[:6], "alice", "Choir", "/now") if each in text] == []
 
