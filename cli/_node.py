@@ -16,6 +16,7 @@ from typer import Argument, Option
 from ..amounts import address_in, size_in
 from ..errors import InputError, WorkloadManagerError
 from ..words import duration, size
+from . import _node_join  # noqa: F401 - it declares a command
 from ._command import Every, InFarm, command
 from ._entries import KEPT, refuse_nothing
 from ._lazy import client, drafts, host, rules, schema

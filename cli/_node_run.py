@@ -11,8 +11,8 @@ import threading
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import partial
-from ipaddress import IPv4Address, IPv6Network, ip_address, ip_network
+from dataclasses import replace
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 from shlex import join, quote
 from shutil import which
@@ -20,33 +20,25 @@ from typing import TYPE_CHECKING, Annotated, cast
 
 from typer import Argument, Exit, Option, confirm
 
-from ..amounts import address_in, size_in
 from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError, printable
 from ._access import address_towards
-from ._command import NO_SETTINGS, Every, InFarm, command
-from ._lazy import client, drafts, host, rules, server, signing
-from ._node_gateway import Acme, Domain, Listen, NamePrice, gateway_options, gateway_warnings
+from ._command import NO_SETTINGS, InFarm, command
+from ._lazy import client, drafts, host, server, signing
+from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
+from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, with_node_options
 from ._session import Session
 
 if TYPE_CHECKING:
-    from ..node import Node, Options
-
-NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its volumes and images.")]
-NODE_FOLDER = Path("/var/lib/workloadmanager-node")
-"""Not in /var/lib/workloadmanager: systemd gives all files there to the user of the server when that starts."""
+    from ..node import Node
 
 CONNECTION = ("server", "login", "version", "clock", "folder", "rights", "owner", "opening", "layout")
 """The checks of a server or a store that are about the way to it, and not about its content."""
 KEY = "node"
 """The name of the node's key, in its folder."""
-MAX_PREFIX = 96  # so that containers hardly ever get the same address, which is made of their names
 INTERNET = ("203.0.113.1", "2001:db8::1")  # nothing is sent there; it only chooses an address of this machine
 BEHIND_NAT = ("10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
 ONCE_INTERVAL = 0.2  # seconds between two rounds of --once
 
-LIMIT = "Offer at most this; by default all that the machine has, except for a reserve."
-ADDRESS = "Where other nodes and customers reach this machine; by default its address on the way to the internet."
-PUBLIC = "Give containers that ask for it a public address of this IPv6 range, as 2001:db8:1::/64."
 PRIVATE = (
     "Warning: {} is a private address, so customers outside this LAN reach their containers only through a gateway. "
     "For a direct way, forward UDP 2000 to 8999 to this machine, and give the router's public address with --address."
@@ -55,15 +47,7 @@ PRIVATE_GATEWAY = (
     "Warning: {} is a private address, so only nodes in this LAN reach this gateway. For others, forward TCP 80 and "
     "443 and UDP 2000 to 8999 to this machine, and give the router's public address with --address."
 )
-ROOT = "The root file system of each container; by default 2GiB."
-IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
-REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
 NEW_KEY = "The new key, as the customer told it; then nothing is asked. By default the one that the node has refused."
-TRIAL = "How long a changed container has to run before its earlier version is given up."
-ZDB = "Offer 0-db, with this image."
-SSH = "The TCP port at which customers get logs, a shell and their data; 0 turns that off."
-SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]
-SSH_PORT = 2222
 
 
 @command(
@@ -93,10 +77,15 @@ def diagnose(
     )
 
 
+def own_program() -> list[str]:
+    """Return the words that start this program, whatever the PATH is."""
+    program = which(sys.argv[0])
+    return [str(Path(program).absolute())] if program else [sys.executable, "-m", "workloadmanager.cli"]
+
+
 def as_root() -> str:
     """Return the command line of this process with sudo, which changes the PATH and the environment."""
-    program = which(sys.argv[0])
-    words = [str(Path(program).absolute())] if program else [sys.executable, "-m", "workloadmanager.cli"]
+    words = own_program()
     if kept := sorted(name for name in os.environ if name.startswith("WORKLOADMANAGER_")):
         words.insert(0, f"--preserve-env={','.join(kept)}")
     return join(("sudo", *words, *sys.argv[1:]))
@@ -123,29 +112,12 @@ def use_files_of_caller(session: Session) -> None:
     "--farm green-valley --memory 16GiB --ssd 500GiB",
     "--farm green-valley --gateway-domain gw.example --name-price 0.50",
 )
+@with_node_options
 def run(
     session: Session,
     *,
     farm: InFarm,
-    cpu: Annotated[int, Option(metavar="N", min=0, help="The most cores that it offers; 0 for all.")] = 0,
-    memory: Annotated[str, Option(metavar="SIZE", help=f"Memory. {LIMIT}")] = "",
-    ssd: Annotated[str, Option(metavar="SIZE", help=f"Solid-state disk. {LIMIT}")] = "",
-    hdd: Annotated[str, Option(metavar="SIZE", help=f"Hard disk. {LIMIT}")] = "",
-    address: Annotated[str, Option(metavar="ADDRESS", help=ADDRESS)] = "",
-    public_ip6: Annotated[str, Option("--public-ip6", metavar="RANGE", help=PUBLIC)] = "",
-    root_size: Annotated[str, Option(metavar="SIZE", help=ROOT)] = "",
-    image_space: Annotated[str, Option(metavar="SIZE", help=IMAGES)] = "",
-    allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None,
-    zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = "",
-    nameserver: Annotated[str, Option(metavar="ADDRESS", help="The name server of containers.")] = "",
-    trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10,
-    gateway_domain: Domain = "",
-    gateway_listen: Listen = "",
-    acme: Acme = "",
-    name_price: NamePrice = "",
-    ssh_port: SshPort = SSH_PORT,
-    folder: NodeFolder = NODE_FOLDER,
-    every: Every = 5,
+    typed: NodeOptions,
     once: Annotated[bool, Option("--once", help="Poll once, wait until all is done, and exit.")] = False,
 ) -> None:
     """Make this machine a node, until Ctrl-C: run containers, volumes and networks that customers order.
@@ -153,32 +125,27 @@ def run(
     It needs root, podman and WireGuard; `node doctor` says what is missing. Containers go on running when it stops.
     When it starts again, also after a restart of the machine, it makes what is missing.
     """
-    from ..node import Node, Options, default_root_size, problems
+    from ..node import Node, problems
 
-    gateway = gateway_options(gateway_domain, gateway_listen, acme, name_price)
+    gateway = typed.gateway()
     _refuse(problems(as_root=as_root()), farm)
     following = session.command_line("up")  # without the options that sudo needs
     use_files_of_caller(session)
-    root, images = _gibibytes(root_size, "--root-size"), _gibibytes(image_space, "--image-space")
-    registries, folder = tuple(map(_registry, allow_registry or ())), _folder(folder)
-    root, ssh = root or default_root_size(folder), 0 if once else ssh_port
-    resolver, public = _resolver(nameserver), _range(public_ip6)
-    options = Options(folder, root, zdb_image, resolver, public, images, registries, trial_time, gateway, ssh)
-    offered = _offered(options, cpu=cpu, memory=memory, hdd=hdd, ssd=ssd)
-    key = _key_in(options.folder)
+    options, offered = typed.checked()
+    options = replace(options, ssh_port=0) if once else options
+    key = key_in(options.folder)
     session.with_resource(server.logging_to())
     manager = manager_for_node(session, key, farm)
-    here = address or next(filter(None, map(address_towards, INTERNET)), "127.0.0.1")
-    with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, every) as node:
+    here = _address(typed)
+    with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, typed.every) as node:
         _test_containers(session, options.folder, farm)
-        if not address and _is_behind_nat(here):
-            session.note((PRIVATE_GATEWAY if gateway else PRIVATE).format(here))
+        warn_of_nat(session, typed)
         try:
             node.report()
         except Unavailable:  # the server can be away, if the node knows its workloads
             if not (options.folder / "journal").exists():
                 raise
-        for warning in gateway_warnings(manager, farm, node.node_id, name_price) if gateway else ():
+        for warning in gateway_warnings(manager, farm, node.node_id, typed.name_price) if gateway else ():
             session.note(f"Warning: {warning}")
         say_that_it_polls(session, manager, node.node_id, farm, once=once, following=following)
         _poll(session, node, once=once)
@@ -277,62 +244,24 @@ def _test_containers(session: Session, folder: Path, farm: str) -> None:
         session.note(f"Warning: {check.sentence}; {check.next}")
 
 
-def _is_behind_nat(address: str) -> bool:
-    return any(ip_address(address) in ip_network(cidr) for cidr in BEHIND_NAT)
+def _address(typed: NodeOptions) -> str:
+    return typed.address or next(filter(None, map(address_towards, INTERNET)), "127.0.0.1")
 
 
-def _folder(folder: Path) -> Path:
-    os.umask(0o022)  # the users of containers have to pass through
-    folder.mkdir(parents=True, exist_ok=True, mode=0o711)
-    return folder.absolute()
+def warn_of_nat(session: Session, typed: NodeOptions) -> None:
+    """Warn if the node found its address by itself, and that is a private one."""
+    here = _address(typed)
+    if not typed.address and any(ip_address(here) in ip_network(cidr) for cidr in BEHIND_NAT):
+        session.note((PRIVATE_GATEWAY if typed.gateway() else PRIVATE).format(here))
 
 
-def _key_in(folder: Path) -> signing.Key:
+def key_in(folder: Path) -> signing.Key:
+    """Return the key of the node in a folder. The first call makes it."""
     from ._key_files import Keyring
 
     keyring = Keyring(folder)
-    keyring.ensure(KEY, no_passphrase=True)  # at the first start
+    keyring.ensure(KEY, no_passphrase=True)
     return keyring.get(KEY).open(KEY)
-
-
-def _offered(options: Options, *, cpu: int, memory: str, hdd: str, ssd: str) -> dict[str, int]:
-    """Return the capacity of this machine, but no more than the options allow."""
-    from ..node import capacity_of
-
-    capacity = capacity_of(options.folder, options.image_space)
-    sizes = (("mru", "--memory", memory), ("hru", "--hdd", hdd), ("sru", "--ssd", ssd))
-    limits = {name: size_in(text, "GiB", path=option) for name, option, text in sizes if text}
-    limits |= {"cru": cpu} if cpu else {}
-    if len(named := [kind for kind in ("hru", "sru") if limits.get(kind)]) == 1:  # virtual disks tell the wrong kind
-        capacity |= {"hru": 0, "sru": 0, named[0]: capacity["hru"] + capacity["sru"]}
-    return {name: min(amount, limits.get(name, amount)) for name, amount in capacity.items()}
-
-
-def _gibibytes(text: str, option: str) -> str:
-    if text and not (size := size_in(text, "GiB", path=option)):
-        raise InputError("must be at least 1 GiB", path=option)
-    return f"{size}G" if text else ""
-
-
-def _registry(text: str) -> str:
-    registry = text.strip().lower().rpartition("://")[2].removesuffix("/")
-    if not rules.is_registry(registry):
-        raise InputError(f'"{printable(text)}" is not a registry; example: 10.0.0.5:5000', path="--allow-registry")
-    return registry
-
-
-def _resolver(text: str) -> str:
-    return text and str(address_in(text, IPv4Address, "an IPv4 address; example: 192.0.2.53", path="--nameserver"))
-
-
-def _range(text: str) -> IPv6Network | None:
-    if not text:
-        return None
-    wanted = "a range of IPv6 addresses; example: 2001:db8:1::/64"
-    found = address_in(text, partial(IPv6Network, strict=False), wanted, path="--public-ip6")
-    if found.prefixlen > MAX_PREFIX:
-        raise InputError(f"{found} is too small; at least a /{MAX_PREFIX} is needed", path="--public-ip6")
-    return found
 
 
 def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.WorkloadManager:

@@ -190,6 +190,8 @@ def _container(folder: Path) -> Check:
         start_a_container(folder)
     except (RuntimeError, OSError) as error:
         advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
+        if re.search(r'[",]|[^ -~]', str(folder)):
+            advice = 'name a folder with --folder whose path is plain ASCII, without " and commas'
         return Check("container", WRONG, f"podman cannot start a container: {error}", advice)
     return Check("container", OK, "podman starts containers with limits, users and a root of their own")
 

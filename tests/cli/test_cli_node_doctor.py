@@ -89,3 +89,19 @@ def test_it_says_whether_the_store_can_be_used(diagnose, grid):
     assert "deadlines" not in {each["about"] for each in found}  # these are for the operator
     (grid / "store" / "data.mdb").unlink()
     assert f"there is no store in {grid}" in diagnose().out
+
+
+@pytest.mark.parametrize(
+    ("arguments", "named"),
+    [
+        (("https://grid.example", "a" * 25), "token: "),
+        (("a" * 26, "https://grid.example"), "token: "),
+        (("grid example", "a" * 26), "URL: "),
+        (("https://grid.example", "a" * 26, "--name-price", "1"), "--name-price: "),
+        (("https://grid.example", "a" * 26, "--folder", "a\nExecStart=b"), "--folder: "),
+        (("https://grid.example", "a" * 26), "Next: sudo "),
+    ],
+)
+def test_node_join_names_a_mistake_before_it_asks_the_server(diagnose, cli, arguments, named):  # noqa: ARG001 - not root
+    finished = cli("node", "join", *arguments)
+    assert (finished.status, named in finished.err) == (1, True), finished.err

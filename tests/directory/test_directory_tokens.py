@@ -1,8 +1,11 @@
 """Machines join a farm with a token."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from world import GUEST, OPERATOR, World, key_of, user
 
+import workloadmanager
 from workloadmanager.actors import Caller, Role
 
 HOUR, DAY = 3600, 86_400
@@ -45,6 +48,21 @@ def test_a_machine_joins_as_approved_and_its_farmer_learns_of_it(own):
     assert own.call("farms_joined", **asked).node_id == key_of("attic").node_id
     own.call("nodes_add", caller=joining("attic", token)["caller"], node={"node_id": joined.node_id, "farm_id": 2})
     assert is_approved(own, "attic")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("store", ["lmdb", "postgres"])
+def test_a_token_outlives_the_server_and_lets_in_one_of_many_machines_that_come_at_once(store, tmp_path, request):
+    path = str(tmp_path / "store") if store == "lmdb" else request.getfixturevalue("new_database")()
+    with World(path=path) as world:
+        token = new_token(world)
+    with workloadmanager.start(path, clock=world.clock, packages=None) as manager:
+        node_ids = [key_of(f"machine {number}").node_id for number in range(8)]
+        with ThreadPoolExecutor(8) as pool:
+            calls = [pool.submit(manager.nodes_join, node_id=each, token=token.token) for each in node_ids]
+        (joined,) = (call.result() for call in calls if not call.exception())
+        assert manager.nodes_join(node_id=joined.node_id, token=token.token) == joined
+        assert (len(manager.nodes_list(farm_id=2).nodes), manager.store.check()) == (2, [])
 
 
 def test_a_farmer_learns_nothing_of_the_tokens_of_other_farms(own):
