@@ -10,6 +10,7 @@ from typing import Annotated, Any, TypeAlias
 from typer import Argument, Option
 
 from ..errors import NotFound
+from ..words import date
 from ._command import Misuse, command
 from ._entries import KEPT, refuse_nothing
 from ._farm_accept import (
@@ -24,9 +25,9 @@ from ._farm_accept import (
     rule_notes,
     rule_words,
 )
-from ._farm_earnings import CSV_COLUMNS, MONTH_COLUMNS, PAYMENT_COLUMNS, period_of, read_earnings, sum_words, sums_of
+from ._farm_earnings import columns_of, period_of, sum_words
 from ._farm_prices import costs_something, left_out, price_arguments, price_words
-from ._lazy import drafts, schema
+from ._lazy import address, drafts, schema
 from ._session import Session
 from ._text import COLUMNS, INDENT, Look, Record, describe, describe_mapping
 
@@ -74,7 +75,8 @@ def add_farm(
     rule = customer_arguments(session, accept or (), farm_id=known) | limits
     farm = session.manager.directory.add_farm(name=name, farmer_tid=farmer_tid)
     _change(session, farm.id, fields, rule)
-    session.next_step(f"node run --farm {quote(farm.name)}")
+    is_own = session.server and not farmer
+    session.next_step(f"farm token {quote(farm.name)}" if is_own else f"node run --farm {quote(farm.name)}")
 
 
 def _logged_in_user(session: Session) -> int:
@@ -153,17 +155,33 @@ def show_earnings(
     A payment counts when you confirmed it, and a refund when the customer had it back. Orders without a price are not
     listed. --json has the months, the payments and the sums.
     """
+    from ..directory import Earnings  # slow to load
+
     asked = period_of(period, first, last) | {"farm_id": drafts.farm_of(session.manager, farm)}
-    months, payments = read_earnings(session, asked, with_payments=by is By.payment or session.as_json)
-    sums, of_payments = sums_of(months), CSV_COLUMNS if "as_csv" in session.obj else PAYMENT_COLUMNS
+    earnings = Earnings.read(session.manager.farms_earnings, with_payments=by is By.payment or session.as_json, **asked)
+    (texts, rows), sums = earnings.table(by_payment=by is By.payment), earnings.sums()
     session.rows(
-        {"months": months, "payments": payments, "sums": sums},
-        months if by is By.month else payments,
-        columns=MONTH_COLUMNS if by is By.month else of_payments,
+        {"months": earnings.months, "payments": earnings.payments, "sums": sums},
+        rows,
+        columns=columns_of(texts, as_csv="as_csv" in session.obj),
         empty="There are no payments in this period." if period or first or last else "There are no payments yet.",
     )
     for total in sums:
         session.note(sum_words(total), Look.HEADING)
+
+
+@command("farm token", "green-valley")
+def make_token(session: Session, farm: Farm) -> None:
+    """Make the command with which one machine joins a farm, as its farmer or the operator.
+
+    Its token works once, for an hour. Show it to nobody: the machine that uses it needs no approval.
+    """
+    made = session.manager.farms_token(farm_id=drafts.farm_of(session.manager, farm))
+    server = str(address.parse_address(session.server)) if session.server else "SERVER"  # without a secret
+    session.said(made, f"sudo workloadmanager node join {quote(server)} {made.token}")
+    session.note(f"Run this on the machine. It works once, until {date(made.until)}.")
+    if not session.server:
+        session.note("SERVER is the address at which this store is served.")
 
 
 @command("farm remove", "green-hill")

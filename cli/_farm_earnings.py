@@ -1,50 +1,28 @@
 """What ``farm earnings`` shows: a period as people write it, the tables by month and by payment, and their sums."""
 
 import re
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
-from decimal import MAX_PREC, Decimal, localcontext
-from operator import attrgetter
+from decimal import Decimal
 from typing import Any
 
 from ..amounts import moment_in
 from ..errors import InputError, printable
 from ..words import DAY, count
-from ._session import Session
-from ._text import NOT_SET, Column, Record, minute
+from ._text import NOT_SET, Column
 
 _SUMS = ("received", "returned", "earned", "owed", "credit")
+_NUMBERS = ("payments", "amount", *_SUMS)
+_ONLY_IN_CSV = ("ran", "remaining", "forfeited", "begins (UTC)", "ends (UTC)")
 _YEAR = re.compile(r"[12][0-9]{3}")
 _MONTH = re.compile(r"(?P<year>[0-9]{4})[-/.](?P<month>[0-9]{1,2})|(?P<first>[0-9]{1,2})[-/.](?P<last>[0-9]{4})")
 _NAMED_MONTH = re.compile(r"[a-z]{3,}\.?\s*[0-9]{4}", re.IGNORECASE)
 
 
-def _amounts(*names: str) -> Iterator[Column]:
-    return (Column(name, attrgetter(name), right=True) for name in names)
-
-
-MONTH_COLUMNS = (
-    Column("month", attrgetter("month")),
-    Column("payments", lambda month: str(month.payments), right=True),
-    Column("currency", attrgetter("currency")),
-    *_amounts(*_SUMS),
-)
-PAYMENT_COLUMNS = (
-    Column("confirmed (UTC)", lambda payment: minute(payment.confirmed)),
-    Column("reference", attrgetter("reference")),
-    Column("customer", lambda payment: payment.customer or str(payment.customer_tid), folds=True),
-    Column("state", attrgetter("state")),
-    Column("currency", attrgetter("currency")),
-    *_amounts("amount", "owed", "returned"),
-)
-CSV_COLUMNS = (
-    *PAYMENT_COLUMNS,
-    *_amounts("ran", "remaining", "forfeited"),
-    Column("begins (UTC)", lambda payment: minute(payment.begins)),
-    Column("ends (UTC)", lambda payment: minute(payment.ends)),
-)
-"""The columns of payments for a spreadsheet, which has room for more than a terminal."""
+def columns_of(texts: Mapping[str, Callable[[Any], str]], *, as_csv: bool) -> list[Column]:
+    """Return the columns of a table of `Earnings`. A spreadsheet has room for more than a terminal."""
+    shown = ((title, text) for title, text in texts.items() if as_csv or title not in _ONLY_IN_CSV)
+    return [Column(title, text, right=title in _NUMBERS, folds=title == "customer") for title, text in shown]
 
 
 def period_of(period: str, first: str, last: str) -> dict[str, int]:
@@ -87,29 +65,6 @@ def _span_in(text: str) -> tuple[int, int] | None:
 
 def _start(year: int, month: int) -> int:
     return int(datetime(year, month, 1, tzinfo=UTC).timestamp())
-
-
-def read_earnings(session: Session, asked: Mapping[str, int], *, with_payments: bool) -> tuple[list[Record], ...]:
-    """Return the months of a farm, and its payments from all pages if they are wanted."""
-    page = session.manager.farms_earnings(**asked, limit=0 if with_payments else 1)
-    months, payments = page.months, list[Record]()
-    while with_payments and page.payments:
-        payments += page.payments
-        page = session.manager.farms_earnings(**asked, cursor=payments[-1].reservation_id + 1)
-    return months, sorted(payments, key=lambda payment: payment.confirmed or payment.begins)
-
-
-def sums_of(months: Sequence[Record]) -> list[dict[str, Any]]:
-    """Return the sums of some months, one for each currency."""
-    by_currency = defaultdict[str, list[Record]](list)
-    for month in months:
-        by_currency[month.currency].append(month)
-    with localcontext(prec=MAX_PREC):
-        return [
-            {"currency": currency, "payments": sum(month.payments for month in own)}
-            | {name: f"{sum(Decimal(getattr(month, name)) for month in own):f}" for name in _SUMS}
-            for currency, own in sorted(by_currency.items())
-        ]
 
 
 def sum_words(total: Mapping[str, Any]) -> str:

@@ -6,7 +6,7 @@ import logging
 import re
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, cast
 from urllib.parse import quote, unquote
@@ -26,9 +26,12 @@ from ..schema import brief
 from ..words import date, span
 from ._apps import apps_page
 from ._decide import delete_page, retry_page, returned_page
+from ._farm import earnings_file, farm_page, first_farm_page
+from ._farm_accept import accept_page, unaccept_page
 from ._farm_form import edit_page
 from ._front import Front, entrance_of
 from ._health import health_page
+from ._machines import approve_page, pause_page, remove_page
 from ._menu import menu_of, plain_menu
 from ._nodes import node_page, nodes_page
 from ._notifications import confirm_page, notify_page
@@ -92,8 +95,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/remind", "remind", remind_page),
         pages.route("/nodes", "nodes", nodes_page),
         pages.route("/nodes/{id}", "node", node_page),
-        pages.route("/offer", "offer", offer_page, post=True),
-        pages.route("/farms/{id}/edit", "farm_edit", edit_page, post=True),
+        *_farmers_routes(pages),
         pages.route("/people", "people", people_page),
         pages.route("/people/{id}", "person", person_page),
         pages.route("/order", "order", order_page, post=True),
@@ -105,6 +107,23 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         Route("/logout", lambda request: site.log_out(request, RedirectResponse("/", 303, _HEADERS)), methods=["POST"]),
         pages.route("/search", "nothing", find),
         Mount(f"/static/{_digest()}", _Cached(directory=_HERE / "static")),
+    ]
+
+
+def _farmers_routes(pages: "_Pages") -> list[Route]:
+    """Return the routes on which farmers look after their farms and machines."""
+    return [
+        pages.route("/offer", "offer", offer_page, post=True),
+        pages.route("/farm", "farm", first_farm_page),
+        pages.route("/farms/{id}", "farm", farm_page),
+        pages.route("/farms/{id}/earnings.csv", "farm", earnings_file),
+        pages.route("/farms/{id}/edit", "farm_edit", edit_page, post=True),
+        pages.route("/farms/{id}/accept", "farm_accept", accept_page, post=True),
+        pages.route("/farms/{id}/unaccept", "farm", unaccept_page, post=True),
+        pages.route("/nodes/{id}/pause", "node", partial(pause_page, paused=True), post=True),
+        pages.route("/nodes/{id}/resume", "node", partial(pause_page, paused=False), post=True),
+        pages.route("/nodes/{id}/approve", "machine_approve", approve_page, post=True),
+        pages.route("/nodes/{id}/remove", "machine_remove", remove_page, post=True),
     ]
 
 

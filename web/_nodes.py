@@ -2,13 +2,14 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
-from shlex import quote
 
 from ..bcdb import Filter
 from ..directory import NodeRoom, rooms_of_nodes, rooms_together
 from ..words import count, span
+from ._farms import manages
+from ._machines import look_of
 from ._reservations import list_rows
-from ._site import Facts, Visit
+from ._site import Facts, Visit, node_path
 
 _MOST_SQUARES = 2000
 _MOST_DRAWN = 500
@@ -23,7 +24,7 @@ def nodes_page(visit: Visit) -> Facts:
     """Return the data of the page."""
     wanted = visit.number("farm")
     nodes = rooms_of_nodes(visit.site.context, wanted)
-    looks = Counter(_look(visit, each) for each in nodes)
+    looks = Counter(look_of(visit, each) for each in nodes)
     return {
         "number": len(nodes),
         "online": looks[""],
@@ -42,18 +43,9 @@ def farms_of(visit: Visit, nodes: Sequence[NodeRoom]) -> list[Facts]:
     return [_farm(visit, each, most) for _, each in sorted(farms.items())]
 
 
-def _look(visit: Visit, node: NodeRoom) -> str:
-    """Return ``silent``, ``never`` (seen), or an empty text for a node that polls."""
-    if node.node_id in visit.silences:
-        return "silent" if visit.silence(node.node_id) else ""
-    if not any(node.total):
-        return "never"
-    return "silent" if node.is_silent else ""
-
-
 def _farm(visit: Visit, nodes: Sequence[NodeRoom], most: int) -> Facts:
     """Return a farm with its nodes. ``notes`` has the ids of nodes that need a look, with a sentence about each."""
-    place, looks = visit.place(nodes[0].node_id), {each.node_id: _look(visit, each) for each in nodes}
+    place, looks = visit.place(nodes[0].node_id), {each.node_id: look_of(visit, each) for each in nodes}
     farmer = visit.person(place.farmer_tid)
     shown = nodes if len(nodes) <= most else [each for each in nodes if looks[each.node_id]][:most]
     visit.nodes([each.node_id for each in shown])  # one query is much faster than one for each node
@@ -62,6 +54,7 @@ def _farm(visit: Visit, nodes: Sequence[NodeRoom], most: int) -> Facts:
     named = waiting[:_MOST_NAMED]
     notes = [(each.node_id, f"{visit.node(each.node_id)} waits until {farmer} approves it") for each in named]
     notes += [(each.node_id, _silence(visit, each)) for each in silent[: _MOST_NAMED - len(named)]]
+    paused = [each.node_id for each in nodes if each.availability.paused]
     return {
         "id": nodes[0].farm_id,
         "name": place.farm,
@@ -71,6 +64,9 @@ def _farm(visit: Visit, nodes: Sequence[NodeRoom], most: int) -> Facts:
         "is_small": len(shown) > _SMALL_FROM,
         "notes": notes,
         "more": len(waiting) + len(silent) - len(notes),
+        "paused": [(node_id, visit.node(node_id)) for node_id in paused[:_MOST_NAMED]],
+        "more_paused": max(len(paused) - _MOST_NAMED, 0),
+        "manages": manages(visit, place.farmer_tid),
         "meters": _meters(nodes),
     }
 
@@ -94,6 +90,7 @@ def _square(visit: Visit, node: NodeRoom, look: str) -> Facts:
     words = f"{share} % of the memory reserved"
     if look:
         words = "never seen" if look == "never" else f"silent for {span(visit.now - node.seen)}"
+    words += ", paused" * node.availability.paused
     return {"id": node.node_id, "name": visit.node(node.node_id), "reserved": share, "look": look, "words": words}
 
 
@@ -112,6 +109,8 @@ def _meters(nodes: Sequence[NodeRoom]) -> list[Facts]:
 
 def _amount(amount: float, unit: str) -> str:
     """Return an amount in a unit that keeps the number short."""
+    if unit == "cores":
+        return count(amount, "core")
     if unit == "MiB" and amount >= 1024:
         amount, unit = amount // 1024, "GiB"
     return f"{amount / 1024:,.1f} TiB" if unit == "GiB" and amount >= 10_000 else f"{amount:,} {unit}"
@@ -123,8 +122,8 @@ def node_page(visit: Visit) -> Facts:
     farm_id = visit.site.context.directory.get_node(node_id).farm_id
     farm = rooms_of_nodes(visit.site.context, farm_id)
     node, place = next(each for each in farm if each.node_id == node_id), visit.place(node_id)
-    look, waiting = _look(visit, node), _waiting(visit, node_id)
-    others = sum(not _look(visit, each) for each in farm if each is not node)
+    look, waiting = look_of(visit, node), _waiting(visit, node_id)
+    others = sum(not look_of(visit, each) for each in farm if each is not node)
     rows, older = list_rows(visit, Filter(node_id=node_id, to_id=visit.number("cursor"), newest=True))
     return {
         "id": node_id,
@@ -132,7 +131,9 @@ def node_page(visit: Visit) -> Facts:
         "farmer": visit.person(place.farmer_tid),
         "silent": look == "silent",
         "availability": node.availability,
-        "command": lambda verb: visit.farmers_command(f"node {verb} {quote(node_id)}", place.farmer_tid),
+        "path": node_path(node_id),
+        "farm_id": farm_id,
+        "manages": manages(visit, place.farmer_tid),
         "waiting": waiting,
         "seen": 0 if look == "never" else node.seen,
         "others": others,

@@ -2,6 +2,7 @@
 
 import csv
 import io
+import re
 from datetime import UTC, datetime
 
 import pytest
@@ -144,6 +145,14 @@ def test_a_farm_has_a_contact_until_an_empty_text_removes_it(cli):
     assert "contact Bob, +32 9 123" in words(cli("farm", "show", "green"))
     assert terms(cli, "--wallet", "BE68")["contact"] == "Bob, +32 9 123"
     assert terms(cli, "--contact", "")["contact"] == ""
+
+
+@pytest.mark.usefixtures("grid", "served")
+def test_a_farmer_gets_the_command_with_which_a_machine_joins_and_others_do_not(cli):
+    assert "Next: workloadmanager farm token hers" in cli("farm", "add", "hers", *login("alice")).out
+    line = cli("farm", "token", "hers", *login("alice")).out.splitlines()[0]
+    assert re.fullmatch(r"sudo workloadmanager node join tcp://127\.0\.0\.1:\d+ \w{26}", line)
+    assert "only the operator and the farmer" in cli("farm", "token", "green", *login("alice")).err
 
 
 @pytest.mark.usefixtures("grid", "served")

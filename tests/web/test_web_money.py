@@ -197,14 +197,6 @@ def test_nobody_is_offered_to_extend_what_runs_only_on_lost_nodes(own, read):
     assert read("/reservations/1/extend").response.url.path == "/reservations/1"
 
 
-def test_only_a_farmer_sees_what_she_earned_this_month(own, read):
-    paid(own)
-    page = read("/", FRANK)
-    assert "north farm earned 30.00 EUR this month" in page
-    assert "workloadmanager farm earnings 1" in page.response.text
-    assert "earned" not in read(f"/people/{own.frank.tid}")
-
-
 def test_the_form_has_prices_in_any_currency(own, form):
     set_price(own, 3)
     own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "JPY", "hru": 25}])

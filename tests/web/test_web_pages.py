@@ -125,14 +125,14 @@ def test_a_node_that_waits_for_approval_is_shown_to_its_farmer(own, look_alone):
     own.call("nodes_approve", node_id=node_id, approved=False)
     page = look_alone("/nodes")
     assert f"{node_id[:6]}…{node_id[-4:]} waits until grace.3bot approves it" in page
-    assert f"workloadmanager node approve {node_id}" in look_alone(f"/nodes/{node_id}").response.text
+    assert f"/nodes/{node_id}/approve" in look_alone(f"/nodes/{node_id}", secret=SECRET).links
     own.call("nodes_update_total_capacity", node_id=node_id, resource={"hru": 100})
     own.clock.now += 3600
     assert "waits until" not in look_alone("/nodes"), "it is silent, too, which is said instead"
     own.clock.now -= 3600
     own.call("nodes_approve", node_id=node_id)
     assert "waits until" not in look_alone("/nodes")
-    assert "node approve" not in look_alone(f"/nodes/{node_id}").response.text
+    assert f"/nodes/{node_id}/approve" not in look_alone(f"/nodes/{node_id}", secret=SECRET).links
 
 
 def test_a_list_is_filtered_by_its_address_and_read_on_page_by_page(own, look_alone):

@@ -1,7 +1,5 @@
 """The pages about running orders: later ends, new attempts, and money that has to go back."""
 
-import re
-
 import pytest
 from http_app import SECRET
 from world import NOW, user
@@ -175,20 +173,6 @@ def test_a_node_that_was_given_up_is_named(own, look_alone, running, path):
     assert f"nothing: node {name} was given up" in look_alone("/reservations")
     back = look_alone(f"{path}/returned?from={own.grace.tid}", secret=SECRET)
     assert f"These parts are deleted, with their data: {running.id}-2." in back
-
-
-def test_the_page_of_a_silent_node_has_the_commands_to_pause_it_and_to_give_it_up(own, look_alone):
-    def commands():
-        text = look_alone(f"/nodes/{own.north.node_id}").response.text
-        return re.findall(f"workloadmanager node (.*?) {own.north.node_id}", text)
-
-    own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource={"cru": 4})
-    assert commands() == []
-    own.clock.now += 2 * DAY
-    assert commands() == ["pause", "remove --lost"]
-    own.call("nodes_pause", node_id=own.north.node_id)
-    assert commands() == ["resume", "remove --lost"]
-    assert "It gets no new orders frank.3bot paused it" in look_alone(f"/nodes/{own.north.node_id}")
 
 
 def test_who_pays_and_who_was_paid_read_the_price(own, look_alone):
