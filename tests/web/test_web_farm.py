@@ -5,7 +5,7 @@ import io
 
 import pytest
 from http_app import SECRET, Server
-from world import NOW, World
+from world import NOW, OPERATOR, World
 
 from workloadmanager.cli import main
 
@@ -228,7 +228,7 @@ def test_the_file_with_earnings_is_that_of_the_command_and_has_no_formula(tmp_pa
         open_farm(world)
         paid(world)
         world.call("users_edit", tid=world.alice.tid, json='{"name": "=Zoë"}')
-        world.call("sign_delete", reservation_id=1)
+        world.call("sign_delete", caller=OPERATOR, reservation_id=1)  # so the time of day does not matter
         server = server_of(world)
         response = server("GET", f"/farms/1/earnings.csv?by={by}", headers={"authorization": f"Bearer {FRANK}"})
         server.stop()
