@@ -4,15 +4,18 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import httpx
 import pytest
 from node_grids import grid as real_grid
 from node_grids import podman
 from support.images import busybox
 
 from workloadmanager.cli._demo_web import Grid
+from workloadmanager.signing import Key, sign
 
 from .test_cli_without_extras import PROGRAM
 
@@ -72,16 +75,39 @@ class Hours:
         return self.left < 0
 
 
+@pytest.fixture(scope="module")
+def grid():
+    """The grid of ``demo --web``."""
+    made = Grid("127.0.0.1:0")
+    with made.manager:
+        yield made
+
+
 @pytest.mark.slow
-def test_the_grid_of_the_dashboard_does_not_fill_up_while_it_is_looked_at():
+def test_the_grid_of_the_dashboard_opens_on_prices_and_runs_what_a_visitor_orders(grid):
+    manager, key = grid.manager, Key.generate()
+    front = httpx.get(manager.addresses[0], trust_env=False).text
+    assert ("Places and prices" in front, "through <bdi>fjord racks" in front) == (True, True)
+    tid = manager.phonebook.add(name="visitor", public_key=key.public_key).id
+    disk = {"workload_id": 1, "node_id": manager.nodes_find(ssd=1).nodes[0].node_id, "size": 1, "type": "ssd"}
+    ends = dict.fromkeys(("expiration_provisioning", "expiration_reservation"), int(time.time()) + 86400)
+    made = manager.reservation_register(
+        reservation={"customer_tid": tid, "data_reservation": {"volumes": [disk], **ends}}
+    )
+    signature = sign(key, "customer", json=made.json, reservation_id=made.id, tid=tid)
+    manager.sign_customer(reservation_id=made.id, signature=signature)
+    grid.live(Hours(1))
+    assert [each.status for each in manager.reservation_get(reservation_id=made.id, status=True).status.workloads] == [
+        "ok"
+    ]
+
+
+@pytest.mark.slow
+def test_the_grid_of_the_dashboard_does_not_fill_up_while_it_is_looked_at(grid):
     """Somebody leaves it open; it still shows what moves, and a few who have to act."""
-    grid = Grid("127.0.0.1:0")
-    try:
-        before = grid.manager.reservations_attention().counts
-        grid.live(Hours(60))
-        after = grid.manager.reservations_attention().counts
-    finally:
-        grid.manager.stop()
+    before = grid.manager.reservations_attention().counts
+    grid.live(Hours(60))
+    after = grid.manager.reservations_attention().counts
     assert after.deleted > before.deleted + 40
     for state in ("create", "sign", "pay", "deploy", "delete"):
         assert getattr(after, state) <= getattr(before, state) + 10

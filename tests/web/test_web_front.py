@@ -32,7 +32,7 @@ def test_a_stranger_sees_places_and_prices_the_cheapest_first(look_alone):
     page = look_alone("/", **STRANGER)
     north = "Ghent, Belgium north farm , run by frank.3bot · SSD 1.50 1.00 0.10 0.50 3.50 EUR"
     south = "south farm run by grace.3bot · hard disk 2.00 1.50 0.045 through north farm 0.50 4.23 EUR"
-    assert f"{north} {south} named farm run by frank.3bot through north farm 0.50 ask the farmer" in page
+    assert f"{north} {south} named farm run by frank.3bot through north farm 0.50 EUR ask the farmer" in page
     assert "from 3.50 EUR for 30 days" in page
     assert {"/login", "/offer"} < set(page.links)
 

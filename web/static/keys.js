@@ -166,7 +166,7 @@ async function list() {
     line.append(of, ...Object.entries(acts).map(([words, act]) => {
       const button = document.createElement("button");
       button.textContent = words;
-      button.className = $("#enter") ? "first" : "";
+      button.className = $("#enter") && !$("#more[open]") ? "first" : "";
       button.setAttribute("aria-label", `${words} ${$("#enter") ? "as" : "the key of"} ${of}`);
       button.onclick = () => attempt(button, act);
       return button;
