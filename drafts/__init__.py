@@ -14,15 +14,18 @@ from ._nodes import default_image, farms_with_room, is_silent
 from ._options import files_in
 from ._order import Order, Sources
 from ._present import Customer, Present, data_in, read_present
-from ._publication import Publication, publication_of, web_name
-from ._publishing import DnsRecord, dns_records
+from ._project_draft import ProjectDraft
+from ._publication import Publication, label_from, port_in, publication_of, web_name
+from ._publishing import DnsRecord, Route, dns_records, route_of
 from ._revision import Change
 from ._rollback import rollback
 from ._syntax import format_of, write_order_text
-from ._wish import NO_GATEWAY, Container, Wish, image_address, ssh_keys_of, variables_of
+from ._variables import split_command
+from ._wish import NO_GATEWAY, Container, Part, Wish, image_address, ssh_keys_of, variables_of
 from .compose import (
     Choices,
     Folder,
+    Pasted,
     Project,
     Reading,
     Service,
@@ -32,6 +35,7 @@ from .compose import (
     folder_of,
     is_compose,
     read_compose,
+    read_pasted,
     reservation_name,
 )
 
@@ -44,6 +48,9 @@ __all__ += ["own_registry", "write_order_text"]
 # From Compose files:
 __all__ += ["Choices", "Folder", "Project", "Reading", "Service", "Volume"]
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]
+# From forms:
+__all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", "read_pasted", "route_of"]
+__all__ += ["split_command"]
 # From a file to what runs, on the first day and on later ones:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "data_in"]

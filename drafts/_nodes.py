@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import reduce
 from itertools import cycle, groupby
-from shlex import quote
 from types import SimpleNamespace
 from typing import Any, NamedTuple, TypeAlias
 
@@ -66,18 +65,22 @@ def default_image(manager: Manager, wish: Wish) -> str:
     return IMAGE if "docker" in _offer_of(choose_nodes(manager, wish, wish.parts())[0].node) else FLIST
 
 
-def farms_with_room(manager: Manager, wish: Wish) -> dict[int, list[tuple[FoundNode, Room]]]:
+def farms_with_room(
+    manager: Manager, wish: Wish, parts: Sequence[Part] = (), *, preferred: frozenset[str] = frozenset()
+) -> dict[int, list[tuple[FoundNode, Room]]]:
     """Return a node for each part of a reservation, with the room that it takes there, at each farm that can run all.
 
     The farm 0 stands for nodes that the customer names, and for those of several farms if no farm can run it alone.
+    By default the parts are those of the wish. In each farm, nodes that offer what is ``preferred`` come first.
 
     Raises:
         Unavailable: the nodes of all farms together cannot run them.
     """
-    farms, parts, able = defaultdict[int, list[FoundNode]](list), wish.parts(), {}
+    farms, parts, able = defaultdict[int, list[FoundNode]](list), parts or wish.parts(), {}
     for node in () if wish.nodes else _candidates(manager, wish, parts):
         farms[node.farm_id].append(node)
     for farm_id, nodes in farms.items():
+        nodes.sort(key=lambda node: (*_doubts(node), len(preferred.difference(node.features))))
         with suppress(Unavailable):
             able[farm_id] = _fitting(nodes, parts)
     sure = {farm_id: places for farm_id, places in able.items() if not any(each.is_unsure for each in places)} or able
@@ -151,7 +154,7 @@ def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Fou
         if not found:
             where = f" in {wish.country}" if wish.country else ""
             if everywhere:
-                why = "is approved: its farmer does it with workloadmanager node approve NODE"
+                why = "is approved by its farmer yet; try again later"
                 if any(node.approved for node in everywhere):
                     why = "gets new orders: farmers paused them, as for a repair; try again later"
                 raise Unavailable(f"no node{where} {why}")
@@ -270,8 +273,7 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
     nodes = _found(manager, [str(manager.nodes_resolve(name=text).node_id) for text in names])
     for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
         if not node.approved:
-            message = f"{name} is not approved: its farmer does it with workloadmanager node approve {quote(name)}"
-            raise Unavailable(message, path="nodes")
+            raise Unavailable(f"{name} is not approved by its farmer yet; name another one", path="nodes")
         if not _takes_orders(node):
             raise Unavailable(f"{name} gets no new orders, as its farmer paused it; name another one", path="nodes")
         if missing := _needs(parts[turn :: len(nodes)]) - _taken_by(node):

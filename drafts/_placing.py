@@ -79,7 +79,7 @@ def _put_on_node(manager: Manager, data: dict[str, Any], whole: Fields, options:
     lists = [data.get(kind) or () for kind in _KINDS]
     lists += [network.get("network_resources") or () for network in data.get("networks") or ()]
     named = {each["node_id"] for parts in lists for each in parts if each.get("node_id")}
-    part, places = _part(data, whole, options), list[Place]()
+    part, places = part_of(data, whole, options), list[Place]()
     if wish.nodes or not named:
         places = choose_nodes(manager, wish, [part._replace(needs=part.needs | wish.features)])
     elif len(named) > 1:
@@ -109,7 +109,7 @@ def _takes_any_disk(kind: str, written: Fields, complete: Fields) -> bool:
     return kind in _DISK_TYPES and written.get(_DISK_TYPES[kind]) is None and 0 < complete["size"] < NOT_SET
 
 
-def _part(written: Fields, whole: Fields, options: OptionsAt) -> Part:
+def part_of(written: Fields, whole: Fields, options: OptionsAt) -> Part:
     """Return what the workloads without a node need together."""
     room, needs, containers, disks = Room(), {"network"} if _outside(written) else set[str](), 0, []
     for kind, position, workload in _without_node(whole):

@@ -4,6 +4,7 @@ Until `complete` makes the list of the signed text from them, a container has it
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_address
 from typing import Any, NamedTuple
@@ -11,7 +12,7 @@ from typing import Any, NamedTuple
 from ..errors import InputError, Problem
 from ..rules import MAX_SITES, Site, is_below
 from ._gateways import Gateways
-from ._network import gateway_hosts
+from ._network import gateway_hosts, is_behind_nat
 from ._nodes import Manager
 from ._publication import TOO_MANY, Publication, label_from
 
@@ -36,6 +37,29 @@ class DnsRecord(NamedTuple):
     name: str
     type: str
     value: str  # empty for an address that is not known: it is that of the site's ``cname``
+
+
+class Route(NamedTuple):
+    """How a new network over some nodes would be reached."""
+
+    gateways: list[str]  # the ids of those that it would have
+    names: list[str]  # the gateway of each name
+    domain: str  # below which a label would be; empty if no gateway can be used
+    is_reachable: bool  # from the internet
+
+
+def route_of(manager: Manager, node_ids: Sequence[str], wished: str, names: Iterable[Publication]) -> Route:
+    """Foresee the gateways that a draft would choose. ``wished`` is as in a wish.
+
+    Raises:
+        InputError: a name has no gateway.
+    """
+    gateways, domain = Gateways(manager, node_ids, wished), ""
+    chosen = [gateways.for_name(each.name, each.gateway) for each in names]
+    is_public, used = not all(map(is_behind_nat, gateways.nodes())), [*gateways.used]
+    with suppress(InputError):
+        domain = gateways.domain_of(gateways.for_name("", ""))
+    return Route(used, chosen, domain, is_public or bool(used))
 
 
 def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults, present: Sequence[Site] = ()) -> None:

@@ -38,6 +38,7 @@ from ._notifications import confirm_page, notify_page
 from ._now import now_page, people_page
 from ._offer import offer_page
 from ._order import order_page
+from ._order_secrets import after_login
 from ._person import person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
@@ -210,7 +211,7 @@ class _Pages:
             return _to_login(request)
         if visit.caller.role is Role.stranger and template != "front":
             if form and template == "order" and "hx-request" not in request.headers:
-                typed = [*(each for each in form.multi_items() if each[0] != "do"), ("do", "review")]
+                typed = after_login(form)
                 return self._login_page("/order", "You were logged out. Log in to go on with your order.", typed)
             return _to_login(request)
         status = 200

@@ -3,9 +3,9 @@
 Each part of the form names the workload that it is like, so parts can be changed, added and removed.
 """
 
+import json
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
-from math import ceil
 from typing import Any, NamedTuple
 
 import msgspec
@@ -13,7 +13,9 @@ from starlette.datastructures import QueryParams
 
 from ..errors import InputError, NotFound, Problem
 from ..rules import (
+    LIVE,
     Found,
+    Site,
     WorkloadKind,
     container_room,
     describe_options,
@@ -25,7 +27,7 @@ from ..rules import (
 from ..schema import to_dict
 from ..words import DAY, HOUR
 from ._site import Visit
-from ._words import noun_of
+from ._words import as_typed, noun_of
 
 _DATA = "/data"  # where the form mounts the first disk of a container
 _COPIED = {
@@ -42,12 +44,16 @@ class Copy(NamedTuple):
     """What the form says of a workload that may be like an earlier one."""
 
     like: str  # the id of that one within its order; empty for none
-    cores: float = 0  # of a container
     secrets: Sequence[str] = ()  # the sealed variables that it keeps
 
 
 class Earlier:
-    """An earlier order with the revision that counts, as far as the user may read it."""
+    """An earlier order with the revision that counts, as far as the user may read it.
+
+    Attributes:
+        id: its number.
+        name: what its customer calls it.
+    """
 
     def __init__(self, visit: Visit, reservation_id: int) -> None:
         self._visit = visit
@@ -56,6 +62,10 @@ class Earlier:
         if text:  # only parties get one, and it is the first
             text = visit.call("reservation_revisions", reservation_id=reservation_id, current=True).revisions[0].json
         workloads, self._sites = workloads_of(self._data, options_of(text)), sites_of(text)
+        self.id, self.name = (
+            reservation_id,
+            self._data.description or (json.loads(text).get("name", "") if text else ""),
+        )
         self._found = {str(each.workload.workload_id): each for each in workloads}
         self._volumes = {
             name: str(each.workload_id)
@@ -75,7 +85,7 @@ class Earlier:
         seconds = data.expiration_reservation - reservation.epoch
         unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
         fields = {"again": reservation.id, "time": max(round(seconds / length), 1), "unit": unit}
-        fields |= {"description": data.description, "customer": context.name_of(reservation.customer_tid)}
+        fields |= {"name": self.name, "customer": context.name_of(reservation.customer_tid)}
         try:
             return fields | {"farm": context.directory.get_node(next(iter(self._nodes()), "")).farm_id}
         except NotFound:  # the node is gone, so any place will do
@@ -89,7 +99,10 @@ class Earlier:
             mounts = {path: (like, sizes.pop(like)) for path, like in mounted if like in sizes}
             data_like, disk = mounts.pop(_DATA, ("", 0))
             variables = [f"{name}={value}" for name, value in one.environment.items() if _fits_a_line(value)]
-            yield {"image": one.flist, "cpu": room.cpu, "memory": Decimal(room.memory) / 1024, "disk": disk}
+            options, site = self._found[str(one.workload_id)].options, self._free_sites().get(one.workload_id)
+            cores = Decimal(options.millicores) / 1000 if options and options.millicores else room.cpu
+            yield {"web": site.name if site else "", "port": site.port if site else ""}
+            yield {"image": as_typed(one.flist), "cpu": cores, "memory": Decimal(room.memory) / 1024, "disk": disk}
             yield {"variables": "\n".join(variables), "like": one.workload_id, "data_like": data_like}
             yield {"secrets": "\n".join(f"{name}=" for name in one.secret_environment)}
             for path, (like, size) in mounts.items():
@@ -98,6 +111,10 @@ class Earlier:
         yield from ({"room": each.size, "database_like": each.workload_id} for each in self._data.zdbs)
         if machines := self._data.kubernetes:
             yield {"machines": len(machines), "ssh_keys": "\n".join(machines[0].ssh_keys)}
+
+    def _free_sites(self) -> dict[int, Site]:
+        """Return the first web address of each container, by its id; none while the earlier order has them."""
+        return {} if self._reservation.next_action in LIVE else {each.workload_id: each for each in self._sites[::-1]}
 
     def _signers(self) -> Iterator[_Fields]:
         customer, to_agree, to_delete = self._reservation.customer_tid, *self._requests()
@@ -151,7 +168,9 @@ class Earlier:
         """Yield what the new order cannot have, a line for each."""
         if not self._reservation.json:
             yield "its settings and options, which only those who take part in it can read"
-        yield from (f"the web address {each.name}" for each in self._sites)
+        in_use = ", which the earlier app still has" * (self._reservation.next_action in LIVE)
+        copied = {each.name for each in self._free_sites().values()}
+        yield from (f"the web address {each.name}{in_use}" for each in self._sites if each.name not in copied)
         own, is_pinned = {each.name for each in self._data.networks}, bool(self._pinned())
         for found in self._found.values():
             workload, lacks = found.workload, list[str]()
@@ -160,7 +179,9 @@ class Earlier:
                 names = [each.network_id for each in workload.network_connection]
                 lacks += [f"disk {each} of another order" for each in mounts if each not in self._volumes]
                 lacks += [f"network {name}" for place, name in enumerate(names) if place or name not in own]
-                lacks += ["what is sealed for its node, which takes no orders"] * (_has_sealed(found) and not is_pinned)
+                lacks += ["what is sealed for its machine, which takes no orders"] * (
+                    _has_sealed(found) and not is_pinned
+                )
             elif found.kind is WorkloadKind.kubernetes and workload.size != 1:
                 lacks.append(f"size {workload.size}; it gets size 1")
             if lacks:
@@ -174,12 +195,6 @@ class Earlier:
     def _container(self, like: str) -> Found | None:
         found = self._found.get(like)
         return found if found and found.kind is WorkloadKind.container else None
-
-    def cores(self, like: str, typed: int) -> float:
-        """Return the cores of a container: the fraction that it had, unless another number was typed."""
-        found = self._container(like)
-        cores = found.options.millicores / 1000 if found and found.options else 0
-        return cores if ceil(cores) == typed else typed
 
     def has_options(self, *likes: str) -> bool:
         """Return whether one of some workloads has options, which not every node takes."""
@@ -214,10 +229,10 @@ class Earlier:
                 is_same = (new["node_id"], customer_tid) == (old["node_id"], self._reservation.customer_tid)
                 new["secret_environment"] |= {name: old["secret_environment"][name] for name in copy.secrets}
                 if copy.secrets and not is_same:
-                    message = f"type {', '.join(copy.secrets)} again: it is sealed for another node or person"
+                    message = f"type {', '.join(copy.secrets)} again: it is sealed for another machine or person"
                     problems.append(Problem(message, f"containers[{place}].secret_environment"))
                 lacks = self._copy_container(new, found, volumes)
-                lacks += _fit(options, copy, [name for name in nodes if nodes[name] == new["node_id"]], is_same=is_same)
+                lacks += _fit(options, [name for name in nodes if nodes[name] == new["node_id"]], is_same=is_same)
                 remarks += [f"Unlike before, {_title(found)} {each}." for each in lacks]
             if options.keys() - {"workload_id"}:
                 data.setdefault("options", []).append(options | {"workload_id": new["workload_id"]})
@@ -242,18 +257,17 @@ class Earlier:
         return lacks
 
 
-def _fit(options: _Fields, copy: Copy, neighbours: Sequence[str], *, is_same: bool) -> list[str]:
+def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[str]:
     """Remove the options that a new container cannot have, and return what it lacks."""
     for name in ("attempt", "pull", "secrets"):  # they tell the revisions of the earlier order apart
         options.pop(name, None)
-    if not copy.cores % 1:
-        options.pop("millicores", None)
+    options.pop("millicores", None)  # the form has them
     gone = [name for name in options.get("depends_on", ()) if name not in neighbours]
     for name in gone:
         del options["depends_on"][name]
     lacks = [f"does not wait for {name}" for name in gone]
     if not is_same and options.pop("sealed", ""):
-        lacks.append("lacks the files, commands or registry login that are sealed for another node or person")
+        lacks.append("lacks the files, commands or registry login that are sealed for another machine or person")
     return lacks
 
 

@@ -1,89 +1,100 @@
-"""The fields of the form for an order: what people type, what is wrong with it, and how an earlier order fills it."""
+"""What both forms for an order have: the app's name, its time, who has to agree, and what is wrong with them."""
 
 import re
+from abc import ABC, abstractmethod
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from decimal import Decimal, InvalidOperation
-from typing import Any
+from typing import Any, ClassVar
+from unicodedata import normalize
 
 from starlette.datastructures import QueryParams
 
 from ..actors import Context, id_of
-from ..drafts import Container, Wish, image_address, ssh_keys_of, variables_of
-from ..errors import InputError, NotFound, WorkloadManagerError
+from ..amounts import size_in
+from ..drafts import Draft, Part, Publication, Wish
+from ..errors import InputError, NotFound, Problem, WorkloadManagerError
 from ..words import DAY, HOUR, as_sentence
-from ._order_again import Copy, Earlier
 
-PARTS: Mapping[str, Mapping[str, str]] = {
-    "container": {"image": "", "cpu": "1", "memory": "1", "disk": "10", "variables": "", "secrets": ""}
-    | {"like": "", "data_like": ""},
-    "disk": {"size": "10", "path": "", "user": "1", "disk_like": ""},
-    "database": {"room": "5", "database_like": ""},
-    "cluster": {"machines": "3", "ssh_keys": ""},
-    "person": {"signer": "", "signs": "provision"},
-    "computer": {"node": ""},
-}
-"""The parts of an order that can be added, each with its fields and their first values.
+Fields = dict[str, Any]
 
-Those that end with ``like`` name a workload of an earlier order.
-"""
-
-_ONCE = {"description": "", "time": "30", "unit": "days", "farm": "", "country": "", "customer": "", "connect": "yes"}
+_ONCE = {"name": "", "time": "30", "unit": "days", "farm": "", "country": "", "customer": "", "connect": "yes"}
 _ONCE |= {"again": "", "agree": "", "delete": "1", "customer_deletes": "yes"}
-"""The other fields."""
+"""The fields that an order has once, with their first values."""
 
-_FIELDS = {
+_PATHS = {
     "customer_tid": "customer",
-    "description": "description",
-    "expiration_reservation": "time",
-    "flist": "image",
-    "environment": "variables",
-    "secret_environment": "secrets",
-    "cpu": "cpu",
-    "memory": "memory",
-    "signers": "signer",
+    "data_reservation.name": "name",
+    "data_reservation.description": "name",
+    "data_reservation.expiration_reservation": "time",
 }
-"""The field of the form for each field of a reservation that can be wrong."""
+"""The field of the form for each field of a reservation."""
+
+_MOST_PARTS = 250  # of each kind
 
 
-@dataclass(kw_only=True)
-class _Container(Container):
-    """A container that may be like an earlier one."""
-
-    has_options: bool = False
-    likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
-
-    def part(self) -> Any:  # noqa: ANN401 - a private type of drafts
-        """Return what it needs of its node."""
-        part = super().part()
-        return part._replace(needs=part.needs | {"options"}) if self.has_options else part
-
-
-class OrderForm:
+class OrderForm(ABC):
     """What was typed, and what is wrong with it.
 
     Attributes:
         once: the fields that an order has once.
         parts: the fields of each part, by kind.
         wrong: the mistakes by the id of their field; "all" is the whole order.
-        earlier: the order that it is like, if any.
-        copies: what `wish` found out about each container, volume and zdb, in the order of the draft.
+        wish: where it should run, after `read`.
+        needs: what it needs of nodes, likewise; empty if a size is wrong.
+        names: its web addresses, likewise.
     """
 
-    def __init__(self, given: QueryParams, earlier: Earlier | None = None) -> None:
-        self.earlier = earlier
-        self.copies: dict[str, list[Copy]] = {}
+    PARTS: ClassVar[Mapping[str, Mapping[str, str]]] = {
+        "person": {"signer": "", "signs": "provision"},
+        "computer": {"node": ""},
+    }
+    """The parts that can be added, each with its fields and their first values."""
+
+    def __init__(self, given: QueryParams) -> None:
+        self.given = given
         self.once = {name: given.get(name, first) for name, first in _ONCE.items()}
+        self.once["name"] = self.once["name"] or given.get("description", "")  # as released addresses have it
         self.parts: dict[str, list[dict[str, str]]] = {}
         self.wrong = defaultdict[str, str](str)
-        for kind, fields in PARTS.items():
+        self.wish, self.needs, self.names = Wish(), list[Part](), list[Publication]()
+        for kind, fields in self.PARTS.items():
             typed = {name: given.getlist(name) for name in fields}
+            if (number := len(next(iter(typed.values())))) > _MOST_PARTS:
+                raise InputError(f"the form takes {_MOST_PARTS} parts of each kind")
             self.parts[kind] = [
                 {name: values[place] if place < len(values) else fields[name] for name, values in typed.items()}
-                for place in range(len(next(iter(typed.values()))))
+                for place in range(number)
             ]
+
+    def read(self) -> None:
+        """Find out what the customer wants, and note the mistakes."""
+        self.wish.nodes = [name for typed in self.parts["computer"] if (name := typed["node"].strip())]
+        self.wish.with_access = bool(self.once["connect"])
+        self.wish.computer = self.once["connect"].removeprefix("yes")  # a public key, if the browser has made one
+
+    @property
+    @abstractmethod
+    def usual_name(self) -> str:
+        """What the app is called if no name is typed."""
+
+    @property
+    def is_named(self) -> bool:
+        """Whether the customer chose the name, so that no other one will do."""
+        return bool(self.once["name"].strip())
+
+    @abstractmethod
+    def secrets(self) -> QueryParams:
+        """Return the fields with passwords, which no page shows."""
+
+    @abstractmethod
+    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
+        """Return the order with complete data, which has ``more`` fields. Not every node takes names of workloads."""
+
+    def placing(self) -> AbstractContextManager[None]:
+        """Add their places to the mistakes that a ``with`` block raises."""
+        return nullcontext()
 
     @contextmanager
     def field(self, name: str) -> Iterator[None]:
@@ -91,17 +102,17 @@ class OrderForm:
         try:
             yield
         except WorkloadManagerError as error:
-            self.wrong[name] = as_sentence(error.message)
+            self.wrong[name] = as_sentence(error.problems[0].message)
 
     def note(self, error: WorkloadManagerError) -> None:
         """Note why an order was refused, if possible at the fields that caused it."""
         for each in error.problems:
-            name = next((_FIELDS[word] for word in re.findall("[a-z_]+", each.path)[::-1] if word in _FIELDS), "all")
-            number = int(next(iter(re.findall(r"\[(\d+)\]", each.path)), 0))
-            if name not in _ONCE:
-                kind = next((kind for kind, fields in PARTS.items() if name in fields), "")
-                name = f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
-            self.wrong[name] = f"{self.wrong[name]} {as_sentence(each.message)}".strip()
+            name = _PATHS.get(each.path) or self._field_of(each)
+            self.wrong[name] = f"{self.wrong[name]} {at_line(each)}".strip()
+
+    @abstractmethod
+    def _field_of(self, problem: Problem) -> str:
+        """Return the id of the field that caused a mistake."""
 
     def signers(self, context: Context, customer_tid: int) -> dict[str, object]:
         """Return who has to agree to the order, and who can delete it. Note unknown names, and wrong numbers."""
@@ -123,73 +134,17 @@ class OrderForm:
 
     def seconds(self) -> int:
         """Return for how long the order is; 0 after a mistake."""
-        try:
+        with self.field("time"):
             return number_of(self.once["time"], most=10_000, unit=HOUR if self.once["unit"] == "hours" else DAY)
-        except InputError as error:
-            self.wrong["time"] = as_sentence(error.message)
-            return 0
+        return 0
 
-    def wish(self) -> Wish:
-        """Return what the customer wants."""
-        self.copies = {"containers": [], "zdbs": [Copy(each["database_like"]) for each in self.parts["database"]]}
-        containers = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
-        wish, disks, zdbs, unmounted = Wish(containers=containers), list[int](), list[int](), list[str]()
-        for place, typed in enumerate(self.parts["disk"], 1):
-            with self.field(f"size-{place}"):
-                size = number_of(typed["size"])
-                user = int(typed["user"]) if typed["user"].isdecimal() else 0
-                if 0 < user <= len(containers):
-                    one, path = containers[user - 1], typed["path"].strip() or f"/disk{place}"
-                    one.mounts = [*one.mounts, (size, path)]
-                    one.likes.append(typed["disk_like"])
-                else:
-                    disks.append(size)
-                    unmounted.append(typed["disk_like"])
-            if typed["path"].strip()[:1] not in ("", "/"):
-                self.wrong[f"path-{place}"] = "It begins with /, as in /data."
-        self.copies["volumes"] = [*(Copy(like) for one in containers for like in one.likes), *map(Copy, unmounted)]
-        for one in containers:
-            one.has_options |= bool(self.earlier and self.earlier.has_options(*one.likes))
-        for place, typed in enumerate(self.parts["database"], 1):
-            with self.field(f"room-{place}"):
-                zdbs.append(number_of(typed["room"]))
-        for place, typed in enumerate(self.parts["cluster"], 1):
-            with self.field(f"machines-{place}"):
-                wish.machines += number_of(typed["machines"])
-            with self.field(f"ssh_keys-{place}"):
-                wish.ssh_keys = ssh_keys_of(typed["ssh_keys"], "this")
-        wish.nodes = [name for typed in self.parts["computer"] if (name := typed["node"].strip())]
-        wish.disks, wish.zdbs, wish.with_access = disks, zdbs, bool(self.once["connect"])
-        wish.computer = self.once["connect"].removeprefix("yes")  # a public key, if the browser has made one
-        return wish
 
-    def _container(self, place: int, typed: Mapping[str, str]) -> _Container:
-        earlier, like, kept = self.earlier, typed["like"], list[str]()
-        one = _Container(has_options=bool(earlier and earlier.has_options(like)))
-        with self.field(f"image-{place}"):
-            one.image = image_address(typed["image"])
-        if not one.image and "flist" not in typed["image"]:  # the reason would name flists
-            self.wrong[f"image-{place}"] = "Type the name of an image in small letters, such as nginx:1.27."
-        with self.field(f"cpu-{place}"):
-            cores = number_of(typed["cpu"])
-            one.cpu = earlier.cores(like, cores) if earlier else cores
-        with self.field(f"memory-{place}"):
-            one.memory = number_of(typed["memory"], unit=1024)
-        with self.field(f"disk-{place}"):
-            one.mounts = [(size, "/data")] if (size := number_of(typed["disk"], least=0)) else []
-            one.likes = [typed["data_like"]] * len(one.mounts)
-        with self.field(f"variables-{place}"):
-            one.environment = variables_of(_lines(typed["variables"]))
-        with self.field(f"secrets-{place}"):
-            secrets = variables_of(_lines(typed["secrets"]))
-            kept = [name for name in (earlier.secrets(like) if earlier else ()) if secrets.get(name) == ""]
-            one.secret_environment = {name: value for name, value in secrets.items() if name not in kept}
-            if twice := one.environment.keys() & secrets.keys():
-                raise InputError(f"{min(twice)} is a variable above, too")
-            if empty := [name for name, value in one.secret_environment.items() if not value]:
-                raise InputError(f"{empty[0]} has no value")
-        self.copies["containers"].append(Copy(like, one.cpu, kept))
-        return one
+def at_line(problem: Problem) -> str:
+    """Return a mistake or a note as a sentence, with its line and its key if it is in a file."""
+    if not problem.source:
+        return as_sentence(problem.message)
+    place = ", ".join(filter(None, (f"line {problem.line}" * bool(problem.line), problem.path))) or problem.source
+    return as_sentence(f"{place}: {problem.message}").replace("?.", "?")
 
 
 def person_of(context: Context, name: str) -> int:
@@ -202,8 +157,11 @@ def person_of(context: Context, name: str) -> int:
 
 def number_of(text: str, *, least: int = 1, most: int = 2**20, unit: int = 1) -> int:
     """Return a number that was typed. If it is wanted in a smaller ``unit``, it may be a fraction."""
+    digits = normalize("NFKC", text).strip().replace(",", ".")
+    if unsure := re.fullmatch(r"([1-9][0-9]{0,2})\.([0-9])00", digits):
+        raise InputError(f"type {unsure[1]}{unsure[2]}00 or {Decimal(digits).normalize():f}")
     try:
-        number = Decimal(text)
+        number = Decimal(digits)
     except InvalidOperation:
         number = Decimal("NaN")
     if not number.is_finite() or (unit == 1 and number != number.to_integral_value()):
@@ -213,6 +171,15 @@ def number_of(text: str, *, least: int = 1, most: int = 2**20, unit: int = 1) ->
     return round(number * unit)
 
 
-def _lines(text: str) -> Iterator[tuple[str, str]]:
-    """Yield the lines of a text without their ends, each after an empty path."""
-    return (("", line.strip()) for line in text.splitlines() if line.strip())
+def size_of(text: str, unit: str, *, least: int = 1) -> int:
+    """Return a size in MiB or GiB. It was typed in GiB, or with its unit."""
+    each = 1024 if unit == "MiB" else 1
+    if re.fullmatch(r"[0-9., ]{1,20}[MGT]i?B?", text.strip(), re.IGNORECASE):
+        text = f"{Decimal(size_in(text, unit)) / each:f}"
+    return number_of(text, least=least, unit=each)
+
+
+def free_name(stem: str, taken: Sequence[str]) -> str:
+    """Return a name, with a number if it is taken."""
+    names = (stem, *(f"{stem[:58]}-{number}" for number in range(2, len(taken) + 2)))
+    return next(each for each in names if each not in taken)

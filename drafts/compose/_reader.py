@@ -31,12 +31,14 @@ class Reader:
         problems: the refusals.
         dotenv: the variables of ``.env``.
         empty: the first place of each variable that is used, not set, and without a default.
+        uses: the places of each variable that is used, with what is written there.
     """
 
     def __init__(self, top: Part, folder: Folder, shell: Mapping[str, str], *, may_keep: bool) -> None:
         self.top, self.folder, self._shell, self._may_keep = top, folder, shell, may_keep
         self.project, self.problems = Project(), list[Problem]()
         self.dotenv, self.empty = dict[str, Value](), dict[str, Part]()
+        self.uses = dict[str, list[tuple[Part, str]]]()
         self._work = 0
 
     @contextmanager
@@ -111,6 +113,8 @@ class Reader:
         if NOT_TEXT.search(value.text):
             raise part.error("has a zero byte, or a value that is not UTF-8")
         self.project.shell_variables += value.of_shell
+        for name in (*value.given, *value.unset):
+            self.uses.setdefault(name, []).append((part, value.written))
         for name, has_default in value.unset.items():
             if not has_default:
                 self.empty.setdefault(name, part)

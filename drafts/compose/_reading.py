@@ -71,9 +71,15 @@ def read_compose(
         InputError: with all refusals, each with its line.
     """
     reader = Reader(read_tree(text, source), folder or folder_of({}), environ or {}, may_keep=may_keep)
+    return read_with(reader, choices or Choices(), merges_override=merges_override)
+
+
+def read_with(reader: Reader, choices: Choices, *, merges_override: bool = False) -> Project:
+    """Read the file of a reader, as `read_compose` does."""
+    source = reader.top.source
     try:
         _read_files(reader, merges_override=merges_override)
-        _read_project(reader, choices or Choices())
+        _read_project(reader, choices)
     except PastLimit as error:
         raise InputError.of([*_in_order(reader.problems, source)[:MOST_PROBLEMS], *error.args]) from None
     project = reader.project

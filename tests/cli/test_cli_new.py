@@ -359,7 +359,7 @@ def test_the_node_is_one_that_offers_what_is_wanted(new, served):
     [
         ("--node office --kubernetes 1 --ssh-key id.pub", "office does not offer kubernetes machines"),
         (f"--node office --container {FLIST}", "office does not offer flists"),
-        ("--node new", "new is not approved: its farmer does it with workloadmanager node approve new"),
+        ("--node new", "new is not approved by its farmer yet; name another one"),
         ("--country XX", "no node in XX is approved"),
     ],
 )

@@ -259,10 +259,10 @@ def test_an_order_is_made_signed_and_found_on_its_page(world, visit):
     before = len(world.manager.reservation_list().reservations)
     page = visit("/order", width=390)
     page.get_by_label("Who orders").fill("nobody")
-    page.get_by_label("What it is for").fill("Choir")
-    page.get_by_text("Add more to it").press("Enter")
-    page.get_by_role("button", name="Add another container").press("Enter")
-    expect(page.get_by_role("group", name="Container 2")).to_be_focused()
+    page.get_by_label("Name", exact=True).fill("Choir")
+    page.get_by_text("More disks, databases").press("Enter")
+    page.get_by_role("button", name="Add a service").press("Enter")
+    expect(page.get_by_role("group", name="Service 2")).to_be_focused()
     for place in (1, 2):
         page.locator(f"#image-{place}").fill("https://hub.example/shop.flist")
     page.locator("#time").press("Enter")
@@ -279,7 +279,7 @@ def test_an_order_is_made_signed_and_found_on_its_page(world, visit):
     expect(page.locator("[aria-current=step]")).to_contain_text("pay")
     assert len(world.manager.reservation_list().reservations) == before + 1
     page.go_back()
-    expect(page.get_by_label("What it is for")).to_have_value("Choir")
+    expect(page.get_by_label("Name", exact=True)).to_have_value("Choir")
 
 
 def test_prices_follow_the_size_and_are_new_on_the_way_back_from_the_review(open_page):
@@ -523,7 +523,7 @@ def test_without_scripts_all_can_be_read_filtered_and_ordered(world, browser):
     page.wait_for_url("**/people/1")
     page.goto("/order")
     page.get_by_label("Who orders").fill("alice.3bot")
-    page.get_by_text("Add more to it").click()
+    page.get_by_text("More disks, databases").click()
     for button in ("Add a database", "Review the order", "Keep it for later"):
         page.get_by_role("button", name=button).click()
     page.wait_for_url("**/sign?purpose=customer&as=1")

@@ -98,7 +98,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     join(customer, "Kofi")
     tap(customer, "Continue")
     tap(customer, "Order…")
-    customer.get_by_label("What it is for").fill("Choir website")
+    customer.get_by_label("Name", exact=True).fill("Choir website")
     customer.get_by_label("Image").fill("example/choir:1")
     customer.get_by_label("Disk at /data").fill("1")
     tap(customer, "Review the order")

@@ -15,7 +15,7 @@ from workloadmanager.signing import unseal
 DAY = 86400
 ONE = {"image": "https://hub.example/shop.flist", "cpu": "2", "memory": "4", "disk": "10"}
 ONE |= {"variables": "", "secrets": ""}
-FORM = {"customer": "alice.3bot", "description": "Choir", "time": "30", "farm": "", "country": "", "connect": "", **ONE}
+FORM = {"customer": "alice.3bot", "name": "", "time": "30", "farm": "", "country": "", "connect": "", **ONE}
 
 
 @pytest.fixture
@@ -25,7 +25,7 @@ def priced(own):
         location = {"city": city, "country": {"Oslo": "Norway", "Rome": "Italy"}[city]}
         total = {"cru": 16, "mru": 32, "sru": 500}
         node = {"node_id": machine.node_id, "farm_id": farm_id, "location": location, "total_resources": total}
-        own.call("nodes_add", node=node)
+        own.call("nodes_add", node=node | {"address": f"{city.lower()}.example"})
         own.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "cru": core, "sru": 0.1}])
     own.call("nodes_add", node={"node_id": own.named.node_id, "farm_id": 3, "total_resources": {"cru": 1}})
     return own
@@ -50,7 +50,7 @@ def words(response):
 
 def hidden(response):
     """The hidden fields of the review, which its buttons send."""
-    found = re.findall(r'<input type="hidden" name="(\w+)" value="([^"]*)">', response.text)
+    found = re.findall(r'<input type="hidden" name="([^"]+)" value="([^"]*)">', response.text)
     assert found
     fields = {}
     for name, value in found:
@@ -79,7 +79,7 @@ def kept(own, send, ask, **changes):
 
 def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, ask_alone, look_alone):
     page = look_alone("/order")
-    assert "north farm Oslo, Norway 4.00 EUR south farm Rome, Italy 6.00 EUR" in page
+    assert "Oslo, Norway north farm · SSD 3.50 EUR Rome, Italy south farm · SSD 5.50 EUR" in page
     review = words(send())
     assert "Ordered by alice.3bot What service, 2 cores, 4 GiB disk, 10 GiB" in review
     assert "How long 30 d, until 2027-02-14 08:00 UTC or later Paid days begin when it starts." in review
@@ -143,20 +143,26 @@ def test_who_leaves_the_deletion_to_others_reads_that_before_signing(send):
     [
         ("image", "docker pull nginx", "Type the name of an image in small letters, such as nginx:1.27."),
         ("image", "hub.example/shop.flist", "has no https:// in front"),
-        ("cpu", "few", "Type a whole number."),
+        ("cpu", "few", "Type a number such as 0.5 or 4."),
+        ("disk", "1,5", "Type a whole number."),
+        ("disk", "1,000", "Type 1000 or 1."),
+        ("web", "my shop", "is not a name"),
+        ("port", "http", "is not a port"),
+        ("command", "a && b", "which only a shell understands"),
+        ("service", "my db", "is not a host name"),
         ("memory", "much", "Type a number such as 0.5 or 4."),
         ("memory", "0", "Type a number above 0, up to 1,048,576."),
-        ("cpu", "1e999999999", "Type a number from 1 to 1,048,576."),
+        ("cpu", "1e999999999", "Type a number above 0, up to 1,048,576."),
         ("disk", "-1", "Type a number from 0 to 1,048,576."),
         ("time", "9999", "is too far away"),
         ("variables", "PORT", "is not a variable with a value: use NAME=VALUE."),
-        ("secrets", "A=1\nA=2", "A is given twice"),
+        ("secrets", "A=\nA=", "A is given twice"),
         ("customer", "nobody", "nobody"),
         ("signer", "nobody", "nobody"),
     ],
 )
 def test_a_mistake_is_told_at_its_field_and_everything_typed_stays(priced, send, field, typed, why):
-    page = send(**{field: typed})
+    page = send(**{field: typed}, name="Choir")
     place = "" if field in ("time", "customer") else "-1"
     told = re.search(rf'<small id="wrong-{field}{place}" class="alert">([^<]*)</small>', page.text)
     assert why in unescape(told[1])
@@ -179,8 +185,8 @@ def test_who_is_too_late_learns_what_is_left(priced, send, ask_alone):
     """The chosen farm is full, or all are; or the price has risen since the review."""
     assert "There is no room for this where you chose." in words(send(farm="99"))
     full = words(send(cpu="17"))
-    assert ("No node has room for 17 cores" in full, "Try less memory or a smaller disk." in full) == (True, True)
-    review = hidden(send())
+    assert ("No machine has room for 17 cores" in full, "Try fewer cores." in full) == (True, True)
+    review = hidden(send(name="Choir"))
     priced.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 30}])
     refused = ask_alone("POST", "/order", data={**review, "do": "keep"})
     assert "Nothing was ordered. Farm 1 asks for 60.00 EUR now, and the order offers 7.00 EUR." in words(refused)
@@ -208,12 +214,12 @@ def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, se
     for farm_id, machine in enumerate((priced.north, priced.south), 1):
         priced.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 4, "mru": 8, "hru": 50})
         priced.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "hru": farm_id, "sru": 9}])
-    assert "north farm Oslo, Norway 15.00 EUR" in words(send("", room="5"))
+    assert "Oslo, Norway north farm · hard disk 15.00 EUR" in words(send("", room="5"))
     for named in ([], [priced.north.node_id]):
         made = kept(priced, send, ask_alone, room="5", node=named)
         assert [each["amount"] for each in json.loads(made.json)["prices"]] == ["15.00"]
     assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in words(send(disk="51"))
-    assert "No node" in words(send(machines="1", ssh_keys="ssh-ed25519 AAAA alice"))
+    assert "No machine" in words(send(machines="1", ssh_keys="ssh-ed25519 AAAA alice"))
 
 
 def test_nodes_can_be_chosen_also_of_several_farms(priced, send, ask_alone, look_alone):
@@ -221,9 +227,9 @@ def test_nodes_can_be_chosen_also_of_several_farms(priced, send, ask_alone, look
     north, south = priced.north.node_id, priced.south.node_id
     assert f"/order?node={south}" in look_alone(f"/nodes/{south}").links
     page = look_alone(f"/order?node={south}")
-    assert ("6.00 EUR" in page, "4.00 EUR" in page) == (True, False)
+    assert ("5.50 EUR" in page, "3.50 EUR" in page) == (True, False)
     assert "7.00 EUR" in words(send("", node=south, drop="computer-1")), "without it, there are other places, too"
-    assert "Try other computers." in words(send(node="nowhere"))
+    assert "Choose another machine, or none." in words(send(node="nowhere"))
     two = {name: [value, value] for name, value in ONE.items()}
     assert "7.00 EUR to frank.3bot 11.00 EUR to grace.3bot" in words(send(**two, node=[north, south], farm="2"))
     made = kept(priced, send, ask_alone, **two, node=[north, south])
@@ -232,7 +238,7 @@ def test_nodes_can_be_chosen_also_of_several_farms(priced, send, ask_alone, look
 
 def test_what_no_farm_can_run_alone_is_spread_over_several(priced, send, ask_alone):
     two = {name: [value, value] for name, value in ONE.items()} | {"cpu": ["10", "10"]}
-    assert "north farm and south farm 31.00 EUR and 51.00 EUR" in words(send("", **two))
+    assert "north farm and south farm SSD 82.00 EUR" in words(send("", **two))
     containers = kept(priced, send, ask_alone, **two, farm="0").data_reservation.containers
     assert {each.node_id for each in containers} == {priced.north.node_id, priced.south.node_id}
 
@@ -309,13 +315,13 @@ def sent_by(page):
     """The fields of the form as a browser sends them."""
     fields, select = {}, ""
     for tag, mark in page.elements:
-        if tag == "input" and (mark.get("type") not in ("radio", "checkbox") or "checked" in mark):
+        if tag == "input" and (mark.get("type") not in ("radio", "checkbox", "file") or "checked" in mark):
             fields.setdefault(mark["name"], []).append(mark["value"])
         select = mark["name"] if tag == "select" else select
         if tag == "option" and "selected" in mark:
             fields.setdefault(select, []).append(mark["value"])
     for name, text in re.findall(r'<textarea [^>]*name="(\w+)"[^>]*>(.*?)</textarea>', page.response.text, re.DOTALL):
-        fields.setdefault(name, []).append(unescape(text))
+        fields.setdefault(name, []).append(unescape(text).removeprefix("\n"))
     return fields
 
 

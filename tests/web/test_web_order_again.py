@@ -93,7 +93,7 @@ def test_what_is_sealed_goes_to_no_other_node_or_customer(grid, review, again, c
     changes = {change: {"node": grid.south.node_id, "customer": "bob.3bot"}[change]}
     assert 'id="wrong-secrets-1"' in review(first, **changes).text
     changes["secrets"] = ["ADMIN=new", ""]
-    assert "Unlike before, container db lacks the files" in Page(review(first, **changes))
+    assert "Unlike before, service db lacks the files" in Page(review(first, **changes))
     assert "sealed" not in again(first, **changes)[1]["db"]
 
 
@@ -101,9 +101,7 @@ def test_the_form_names_only_what_it_cannot_copy(grid, look_alone):
     lender = grid.bring("deploy", order(grid))
     first = earlier(grid, SEALED, volumes=[{"volume_id": f"{lender.id}-{VOLUME}", "mountpoint": "/data"}])
     grid.call("nodes_pause", node_id=grid.north.node_id)
-    lacks = (
-        f"container db: disk {lender.id}-{VOLUME} of another order, what is sealed for its node, which takes no orders"
-    )
+    lacks = f"service db: disk {lender.id}-{VOLUME} of another order, what is sealed for its machine, which takes no orders"
     assert f"It leaves out: {lacks} All else" in look_alone(f"/order?again={first.id}")
 
 
@@ -118,9 +116,9 @@ def test_a_co_signer_who_was_removed_is_named_and_left_out(grid, look_alone, aga
 
 def test_options_can_be_left_out_and_cores_changed(grid, review, again):
     first = earlier(grid, entrypoint="/start.sh")
-    assert "container app does not wait for db." in Page(review(first, like=["", str(APP)]))
+    assert "service app does not wait for db." in Page(review(first, like=["", str(APP)]))
     data, options = again(first, like=["", str(APP)])
-    assert (data.containers[0].entrypoint, sorted(options)) == ("", ["app", "data"])
+    assert (data.containers[0].entrypoint, sorted(options)) == ("", ["app", "app-2", "data"])
     data, options = again(first, cpu=["2", "1"])
     assert (data.containers[0].capacity.cpu, "millicores" in options["db"]) == (2, False)
 

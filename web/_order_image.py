@@ -1,0 +1,238 @@
+"""The form for one image, to which further services, disks and databases can be added."""
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from math import ceil
+from typing import Any, ClassVar
+
+from starlette.datastructures import QueryParams
+
+from ..drafts import (
+    DATA,
+    Container,
+    Draft,
+    Part,
+    Publication,
+    complete,
+    default_image,
+    draft_of,
+    image_address,
+    label_from,
+    port_in,
+    split_command,
+    ssh_keys_of,
+    variables_of,
+)
+from ..errors import InputError, Problem, WorkloadManagerError
+from ..rules import MAX_NAME, name_problem
+from ._order_again import Copy, Earlier
+from ._order_form import Fields, OrderForm, free_name, number_of, size_of
+
+_FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "signers": "signer"}
+_FIELDS |= {"cpu": "cpu", "memory": "memory", "web": "web"}
+"""The field of a part for each field of a reservation that can be wrong."""
+
+_SIZES = {"cpu", "memory", "disk", "size", "room", "machines"}
+_LEAST_MILLICORES = 10
+
+
+@dataclass(kw_only=True)
+class _Container(Container):
+    """A container with options, which may be like an earlier one."""
+
+    options: Fields = field(default_factory=dict)  # those that were typed
+    has_options: bool = False  # from the earlier one
+    likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
+
+    def part(self) -> Part:
+        """Return what it needs of its node."""
+        part = super().part()
+        return part._replace(needs=part.needs | {"options"}) if self.has_options or self.options else part
+
+
+class ImageForm(OrderForm):
+    """The form with a field for each thing.
+
+    Attributes:
+        earlier: the order that it is like, if any.
+    """
+
+    PARTS: ClassVar[Mapping[str, Mapping[str, str]]] = {
+        "container": {"image": "", "service": "", "web": "", "port": "", "cpu": "1", "memory": "1", "disk": "5"}
+        | {"command": "", "variables": "", "secrets": "", "like": "", "data_like": ""},
+        "disk": {"size": "10", "path": "", "user": "1", "disk_like": ""},
+        "database": {"room": "5", "database_like": ""},
+        "cluster": {"machines": "3", "ssh_keys": ""},
+        **OrderForm.PARTS,
+    }
+    """Fields that end with ``like`` name a workload of the earlier order."""
+
+    def __init__(self, given: QueryParams, calls: Any, now: int, earlier: Earlier | None) -> None:  # noqa: ANN401
+        super().__init__(given)
+        self.earlier, self._calls, self._now = earlier, calls, now
+        self._containers = list[_Container]()
+        self._copies: dict[str, list[Copy]] = {}  # of each container, volume and zdb, in the order of the draft
+
+    def suggest_image(self) -> None:
+        """Fill in an image that runs in this grid for the last service, after `read`."""
+        with suppress(WorkloadManagerError):  # there is no room
+            self.parts["container"][-1]["image"] = default_image(self._calls, self.wish)
+
+    @property
+    def usual_name(self) -> str:
+        """The name of its first image."""
+        return next((_stem_of(each.image) for each in self._containers), "app")
+
+    @property
+    def is_named(self) -> bool:
+        """Whether the customer typed a name, and did not get it from the earlier order."""
+        return super().is_named and not (self.earlier and self.earlier.name == self.once["name"])
+
+    def secrets(self) -> QueryParams:
+        """Return the passwords of each service."""
+        return QueryParams([("secrets", each["secrets"]) for each in self.parts["container"]])
+
+    def read(self) -> None:
+        """Find out what the customer wants, and note the mistakes."""
+        super().read()
+        wish, zdbs = self.wish, list[int]()
+        self._copies = {"containers": [], "zdbs": [Copy(each["database_like"]) for each in self.parts["database"]]}
+        self._containers = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
+        wish.containers, wish.disks, wish.zdbs = self._containers, self._disks(), zdbs
+        for place, typed in enumerate(self.parts["database"], 1):
+            with self.field(f"room-{place}"):
+                zdbs.append(size_of(typed["room"], "GiB"))
+        for place, typed in enumerate(self.parts["cluster"], 1):
+            with self.field(f"machines-{place}"):
+                wish.machines += number_of(typed["machines"], most=250)
+            with self.field(f"ssh_keys-{place}"):
+                wish.ssh_keys = ssh_keys_of(typed["ssh_keys"], "this")
+        self.names = [name for each in self._containers for name in each.publish]
+        self.needs = [] if any(name.partition("-")[0] in _SIZES for name in self.wrong) else wish.parts()
+
+    def _disks(self) -> list[int]:
+        """Give the services their further disks, and return the sizes of those that none mounts."""
+        containers, sizes, unmounted = self._containers, list[int](), list[str]()
+        for place, typed in enumerate(self.parts["disk"], 1):
+            with self.field(f"size-{place}"):
+                size = size_of(typed["size"], "GiB")
+                user = int(typed["user"]) if re.fullmatch("[0-9]{1,3}", typed["user"]) else 0
+                if 0 < user <= len(containers):
+                    one, path = containers[user - 1], typed["path"].strip() or f"/disk{place}"
+                    one.mounts = [*one.mounts, (size, path)]
+                    one.likes.append(typed["disk_like"])
+                else:
+                    sizes.append(size)
+                    unmounted.append(typed["disk_like"])
+            if typed["path"].strip()[:1] not in ("", "/"):
+                self.wrong[f"path-{place}"] = "It begins with /, as in /data."
+        self._copies["volumes"] = [*(Copy(like) for one in containers for like in one.likes), *map(Copy, unmounted)]
+        for one in containers:
+            one.has_options |= bool(self.earlier and self.earlier.has_options(*one.likes))
+        return sizes
+
+    def _container(self, place: int, typed: Mapping[str, str]) -> _Container:
+        one = _Container(has_options=bool(self.earlier and self.earlier.has_options(typed["like"])))
+        with self.field(f"image-{place}"):
+            one.image = image_address(typed["image"])
+        if not one.image and "flist" not in typed["image"]:  # the reason would name flists
+            self.wrong[f"image-{place}"] = "Type the name of an image in small letters, such as nginx:1.27."
+        with self.field(f"cpu-{place}"):
+            millicores = number_of(typed["cpu"], unit=1000)
+            if millicores < _LEAST_MILLICORES:
+                raise InputError(f"type at least {_LEAST_MILLICORES / 1000}")
+            one.cpu = millicores / 1000 if millicores % 1000 else millicores // 1000
+            one.options |= {"millicores": millicores} if millicores % 1000 else {}
+        with self.field(f"memory-{place}"):
+            one.memory = size_of(typed["memory"], "MiB")
+        with self.field(f"disk-{place}"):
+            size = size_of(typed["disk"].strip() or "0", "GiB", least=0)
+            one.mounts, one.likes = ([(size, "/data")], [typed["data_like"]]) if size else ([], [])
+        with self.field(f"command-{place}"):
+            one.options |= {"command": words} if (words := split_command(typed["command"])) else {}
+        if name := typed["service"].strip().lower():
+            one.options["name"] = name
+            if problem := name_problem(name, MAX_NAME):
+                self.wrong[f"service-{place}"] = f"This {problem}."
+        one.publish = self._web_address(place, typed)
+        self._copies["containers"].append(Copy(typed["like"], self._environment(place, typed, one)))
+        return one
+
+    def _web_address(self, place: int, typed: Mapping[str, str]) -> list[Publication]:
+        port = 0
+        with self.field(f"port-{place}"):
+            if not (port := port_in(typed["port"])) and typed["web"].strip():
+                raise InputError("type the port to which the web address leads, such as 80 or 8000")
+        with self.field(f"web-{place}"):
+            return [Publication(typed["web"], port, place=Problem("", f"web[{place - 1}]"))] * bool(
+                typed["web"].strip()
+            )
+        return []
+
+    def _environment(self, place: int, typed: Mapping[str, str], one: _Container) -> list[str]:
+        """Give a container its settings and passwords. Return the names of those that stay as they were sealed."""
+        kept = list[str]()
+        with self.field(f"variables-{place}"):
+            one.environment = variables_of(_lines(typed["variables"]))
+        with self.field(f"secrets-{place}"):
+            if not all(re.match(r"[^\s=]+=", line) for _, line in _lines(typed["secrets"])):  # which is never quoted
+                raise InputError("write each password in a line of its own, as NAME=VALUE, with no space before =")
+            secrets = variables_of(_lines(typed["secrets"]))
+            kept = [
+                name
+                for name in (self.earlier.secrets(typed["like"]) if self.earlier else ())
+                if secrets.get(name) == ""
+            ]
+            one.secret_environment = {name: value for name, value in secrets.items() if name not in kept}
+            if twice := one.environment.keys() & secrets.keys():
+                raise InputError(f"{min(twice)} is a setting above, too")
+            if empty := [name for name, value in one.secret_environment.items() if not value]:
+                raise InputError(f"{empty[0]} has no value")
+        return kept
+
+    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
+        """Return the order with complete data."""
+        draft = draft_of(self._calls, tid, self.wish)
+        for container in draft.data.get("containers", ()):  # a fraction of a core is one of its options
+            container["capacity"]["cpu"] = ceil(container["capacity"]["cpu"])
+        data = complete(self._calls.registry, {DATA: more | draft.data}, self._now)[DATA]
+        unlike = self.earlier.copy(data, self._copies, tid) if self.earlier else []
+        listed = {each["workload_id"]: each for each in data.pop("options", ())}
+        for one, container in zip(self._containers, data["containers"], strict=True):
+            listed.setdefault(number := container["workload_id"], {"workload_id": number}).update(one.options)
+        if takes_names:
+            for number, stem in self._stems(data):
+                taken = [each["name"].lower() for each in listed.values() if "name" in each]
+                listed.setdefault(number, {"workload_id": number}).setdefault("name", free_name(stem, taken))
+        options = [each for each in listed.values() if len(each) > 1]
+        return Draft(data | ({"options": options} if options else {}), draft.access, [*draft.remarks, *unlike])
+
+    def _stems(self, data: Fields) -> Iterator[tuple[int, str]]:
+        """Yield the id of each service and disk, with the name that it gets if it has none."""
+        for place, (one, container) in enumerate(zip(self._containers, data["containers"], strict=True)):
+            yield container["workload_id"], _stem_of(one.image) if place else "web" if one.publish else "app"
+        paths = {mount["volume_id"]: mount["mountpoint"] for each in data["containers"] for mount in each["volumes"]}
+        for number in (each["workload_id"] for each in data["volumes"]):
+            stem = label_from(paths.get(f"-{number}", "").rstrip("/").rpartition("/")[2])
+            yield number, "disk" if name_problem(stem, MAX_NAME) else stem
+
+    def _field_of(self, problem: Problem) -> str:
+        words, number = re.findall("[a-z_]+", problem.path), int(next(iter(re.findall(r"\[(\d+)\]", problem.path)), 0))
+        if "publish" in words and number < len(self.names):
+            return self._field_of(self.names[number].place)
+        name = next((_FIELDS[word] for word in reversed(words) if word in _FIELDS), "")
+        kind = next((kind for kind, fields in self.PARTS.items() if name in fields), "")
+        return f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
+
+
+def _stem_of(image: str) -> str:
+    """Return a name from an image: ``nginx`` for ``docker://docker.io/library/nginx:1.27``."""
+    stem = label_from(re.split("[:.]", image.partition("@")[0].rpartition("/")[2])[0])
+    return "app" if name_problem(stem, MAX_NAME) else stem
+
+
+def _lines(text: str) -> Iterator[tuple[str, str]]:
+    """Yield the lines of a text without their ends, each after an empty path."""
+    return (("", line.strip()) for line in text.splitlines() if line.strip())

@@ -1,0 +1,131 @@
+"""The whole order in words before it is signed. Nothing is stored before the customer agrees."""
+
+from collections.abc import Iterator
+from itertools import count
+from secrets import token_urlsafe
+from typing import Any
+
+from starlette.datastructures import QueryParams
+
+from ..drafts import DATA, PAYING, dns_records, label_from
+from ..rules import (
+    LIVE,
+    Case,
+    PaymentState,
+    Price,
+    Purpose,
+    Terms,
+    is_name,
+    open_case,
+    options_of,
+    placements_of,
+    signed_bytes,
+    sites_of,
+    with_signature,
+)
+from ._order_form import OrderForm, person_of
+from ._order_places import Offer, in_page_words
+from ._order_secrets import without_secrets
+from ._sign_words import afterwards, keep_in_mind, signing, terms_of_order, words_of
+from ._site import Facts, Visit, sign_path
+
+_OWN = ("do", "json", "token", "tid")  # the fields of the review itself
+
+
+def review(visit: Visit, calls: Any, form: OrderForm, place: Offer, seconds: int) -> Facts | None:  # noqa: ANN401
+    """Make the draft, check that it can be registered, and return the data of its page; None after mistakes."""
+    context, now = visit.site.context, visit.deadline_time
+    tid = visit.caller.tid or person_of(context, form.once["customer"])
+    more, name, typed = form.signers(context, tid), _name_of(calls, form, tid), " ".join(form.once["name"].split())
+    if form.wrong:
+        return None
+    more |= {"description": "" if is_name(typed) else typed, "expiration_reservation": now + seconds}
+    more |= {"expiration_provisioning": now + min(PAYING, seconds)} if place.price else {}
+    form.wish.network, form.wish.nodes = name, [each.node_id for each in place.nodes]  # as its price is theirs
+    draft = form.draft(tid, more, takes_names=all("options" in each.features for each in place.nodes))
+    order = {"customer_tid": tid, DATA: draft.data | {"name": name}}
+    with form.placing():
+        checked = visit.call("reservation_register", reservation=order, dry_run=True, status=True)
+    made, case = checked.reservation, _case_of(visit, checked)
+    after = with_signature(case, Purpose.customer, tid, now)
+    text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
+    fields = QueryParams([each for each in form.given.multi_items() if each[0] not in _OWN])
+    return {
+        "template": "review",
+        "id": 0,
+        "title": name,
+        "question": "Order this?",
+        "words": [
+            *words_of(visit, case, is_whole=True),
+            *_records(calls, checked.status.sites),
+            *terms_of_order(visit, case),
+            *keep_in_mind(checked.status.warnings, [*_limits(form, place), *map(in_page_words, draft.remarks)]),
+            ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
+        ],
+        "button": "Sign the order",
+        **signing(visit, Purpose.customer, tid, text),
+        "json": made.json,
+        "token": token_urlsafe(),
+        "access": draft.access,
+        "typed": without_secrets(fields, str(visit.caller)),
+    }
+
+
+def _name_of(calls: Any, form: OrderForm, tid: int) -> str:  # noqa: ANN401 - the manager of drafts
+    """Return the name of the app, by which it is found later. One that the customer did not choose can get a number."""
+    typed = form.once["name"].strip().lower()
+    stem = typed if is_name(typed) else label_from(typed) or form.usual_name
+
+    def is_taken(name: str) -> bool:
+        return bool(calls.reservation_list(customer_tid=tid, state=list(LIVE), name=name).reservations)
+
+    if not is_taken(stem):
+        return stem
+    if form.is_named and (label_from(typed) or not typed):
+        form.wrong["name"] = f"You have an app named {stem} already. Change that one on its page, or type another name."
+        return stem
+    # The steps grow, so that a few calls are enough for a customer with thousands of apps.
+    numbers = (step if step < 10 else int(1.5**step) for step in count(2))
+    return next(name for number in numbers if not is_taken(name := f"{stem[:48]}-{number}"))
+
+
+def _records(calls: Any, sites: Any) -> Iterator[tuple[str, list[str]]]:  # noqa: ANN401 - as above, and a status's
+    """Yield the DNS records that own domains need."""
+    lines = [
+        f"{each.name} {each.type} {each.value or f'the address of {site.cname}'}"
+        for site in sites
+        for each in dns_records(calls, site)
+    ]
+    if lines:
+        yield "DNS", ["Your domain answers once you have added this where you manage it:", *lines]
+
+
+def _limits(form: OrderForm, place: Offer) -> Iterator[str]:
+    """Yield what an app cannot do, though its customer may expect it."""
+    if form.wish.containers and not form.names:
+        yield "It has no web address: only the devices that you connect to it reach it."
+    if form.wish.containers and not all("change" in each.features for each in place.nodes):
+        yield "Its machine has an earlier version, so you cannot change what runs there."
+
+
+def _case_of(visit: Visit, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
+    """Return the reservation of a dry run, with the terms that its status tells."""
+    made, status = checked.reservation, checked.status
+    made.id = 0
+    placements = placements_of(made.data_reservation)
+    owners = {each.node_id: visit.place(each.node_id).farmer_tid for each in placements}
+    prices = tuple(Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in status.prices)
+    free = tuple({each.farmer_tid for each in status.payments if each.state == PaymentState.free})
+    terms = Terms(owners=owners, prices=prices, priced=visit.deadline_time, free=free, sites=sites_of(made.json))
+    farmers, options = sorted(set(owners.values())), options_of(made.json)
+    return open_case(
+        made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
+    ).case
+
+
+def register(visit: Visit, given: QueryParams) -> str:
+    """Register an order as it was shown, once, and return the path on which the customer signs it."""
+    tid = visit.caller.tid or person_of(visit.site.context, given.get("tid", ""))
+    order = {"customer_tid": tid, "json": given.get("json", "")}
+    made = visit.call("reservation_register", reservation=order, idempotency_key=given.get("token", ""))
+    return sign_path(made.id, Purpose.customer, tid)

@@ -1,0 +1,74 @@
+"""Keeps passwords out of the pages of an order: between two of them, they are in a box that only this process opens."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from secrets import token_bytes
+
+import msgspec
+from nacl.encoding import URLSafeBase64Encoder
+from nacl.exceptions import CryptoError
+from nacl.secret import SecretBox
+from starlette.datastructures import QueryParams
+
+VARIABLE = "variable."
+"""The beginning of the fields for the variables of a Compose file."""
+
+_BOX = SecretBox(token_bytes(SecretBox.KEY_SIZE))
+_Content = tuple[str, list[tuple[str, str]]]  # whose it is, and her fields
+
+
+def is_secret(field: str) -> bool:
+    """Return whether a field of the form can have a password."""
+    return field in ("secrets", "file") or field.startswith(VARIABLE)
+
+
+def boxed(fields: QueryParams, owner: str) -> str:
+    """Return a box with the secret ones of some fields; empty if they have nothing."""
+    hidden = [(name, value) for name, value in fields.multi_items() if is_secret(name)]
+    if not any(value for _, value in hidden):
+        return ""
+    return _BOX.encrypt(msgspec.msgpack.encode((owner, hidden)), encoder=URLSafeBase64Encoder).decode()
+
+
+def without_secrets(fields: QueryParams, owner: str) -> list[tuple[str, str]]:
+    """Return the fields for a page that only passes them on."""
+    shown = [(name, value) for name, value in fields.multi_items() if not is_secret(name) and name != "kept"]
+    return [*shown, ("kept", boxed(fields, owner))]
+
+
+def after_login(fields: QueryParams) -> list[tuple[str, str]]:
+    """Return the fields with which the login page leads to the review, after a session has ended."""
+    owner = fields.get("owner", "")
+    passed = without_secrets(with_secrets(fields, owner), owner)
+    return [*(each for each in passed if each[0] != "do"), ("do", "review")]
+
+
+def with_secrets(fields: QueryParams, owner: str) -> QueryParams:
+    """Return a form with what its box has for the passwords that were not typed again."""
+    kept = QueryParams()
+    with suppress(CryptoError, ValueError):  # it has none, or one of before a restart
+        content = _BOX.decrypt(fields.get("kept", "").encode(), encoder=URLSafeBase64Encoder)
+        whose, hidden = msgspec.msgpack.decode(content, type=_Content)
+        kept = QueryParams(hidden if whose == owner else [])
+    texts, merged = iter(kept.getlist("secrets")), []
+    for name, value in fields.multi_items():
+        if name == "secrets":
+            merged.append((name, "\n".join(_filled(value, dict(_assigned(next(texts, "")))))))
+        else:
+            merged.append((name, value or kept.get(name, "") if name.startswith(VARIABLE) else value))
+    return QueryParams([*merged, *(each for each in kept.multi_items() if each[0] not in fields)])
+
+
+def names_only(text: str) -> str:
+    """Return lines with ``NAME=VALUE`` without their values."""
+    return "\n".join(f"{name}=" for name, _ in _assigned(text))
+
+
+def _assigned(text: str) -> Iterator[tuple[str, str]]:
+    parts = (line.strip().partition("=") for line in text.splitlines())
+    return ((name, value) for name, equals, value in parts if equals)
+
+
+def _filled(text: str, values: Mapping[str, str]) -> Iterator[str]:
+    for line in map(str.strip, text.splitlines()):
+        yield line + values.get(line[:-1], "") if line.endswith("=") else line
