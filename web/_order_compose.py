@@ -17,6 +17,7 @@ from ._order_secrets import VARIABLE
 _SMALL = Container(cpu=0.25)  # whose prices show before there is a file
 _LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
 _MOST_PORTS = 8  # of a service, to choose from
+_SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
 _BESIDE = {"for": "How long", "farm": "Where"}  # what a file can say, and the form asks for
 
 
@@ -77,6 +78,9 @@ class ComposeForm(OrderForm):
         if self.pasted.problems:
             self.wrong["file"] = "Correct what is listed below."
         if (project := self.project) is None:
+            self.sizes = [
+                _size_field(name) for name in self.given if name.startswith(("cpu.", "memory.", "size."))
+            ]  # they stay
             return
         self.wish.nodes = self.wish.nodes or [*filter(None, [project.wishes.get("node")])]
         self.wish.gateway = project.wishes.get("gateway", "")
@@ -95,20 +99,20 @@ class ComposeForm(OrderForm):
 
     def _read_sizes(self, project: Project) -> None:
         for name, service in project.services.items():
-            if typed := self._size(f"cpu.{name}", f"Cores of {name}", Decimal(service.millicores) / 1000):
+            if typed := self._size(f"cpu.{name}", Decimal(service.millicores) / 1000):
                 with self.field(f"cpu.{name}"):
                     service.millicores = number_of(typed, unit=1000)
-            if typed := self._size(f"memory.{name}", f"Memory of {name}", Decimal(service.memory) / 1024, "GiB"):
+            if typed := self._size(f"memory.{name}", Decimal(service.memory) / 1024):
                 with self.field(f"memory.{name}"):
                     service.memory = size_of(typed, "MiB")
         for name, volume in project.volumes.items():
-            if typed := self._size(f"size.{name}", f"Disk {name}", Decimal(volume.size), "GiB"):
+            if typed := self._size(f"size.{name}", Decimal(volume.size)):
                 with self.field(f"size.{name}"):
                     volume.size = size_of(typed, "GiB")
 
-    def _size(self, name: str, label: str, amount: Decimal, unit: str = "") -> str:
+    def _size(self, name: str, amount: Decimal) -> str:
         """Add the field for a size, and return what was typed into it."""
-        self.sizes.append(Field(name, label, f"{round(amount, 3).normalize():f}", unit))
+        self.sizes.append(_size_field(name, f"{round(amount, 3).normalize():f}"))
         return self.given.get(name, "").strip()
 
     def targets(self) -> list[tuple[str, str]]:
@@ -140,9 +144,12 @@ class ComposeForm(OrderForm):
         """Yield a field for each variable of the file, which never shows its value."""
         readings = self.project.readings if self.project else ()
         sealed = {name for each in readings for name in (*each.given, *each.unset)}
-        for name, line, has_default in self.pasted.variables:
-            hint = f"Line {line} asks for it{', and has a default' * has_default}."
-            hint += " It is sealed for the machine." * (name in sealed)
+        hints = {
+            name: f"Line {line} asks for it{', and has a default' * has_default}."
+            for name, line, has_default in self.pasted.variables
+        }
+        for name in hints if self.project else dict.fromkeys([*hints, *self._values]):  # they outlast a typo
+            hint = hints.get(name, "") + " It is sealed for the machine." * (name in sealed)
             example = "as you typed it" * bool(self._values.get(name))
             yield Field(f"{VARIABLE}{name}", name, example, "", hint, bool(_LIKE_A_PASSWORD.search(name)))
 
@@ -183,3 +190,8 @@ class ComposeForm(OrderForm):
 
     def _field_of(self, problem: Problem) -> str:
         return "web" if problem.path == "web" else "file" if problem.source else "all"
+
+
+def _size_field(name: str, example: str = "") -> Field:
+    kind, _, owner = name.partition(".")
+    return Field(name, f"{_SIZES[kind][0]} {owner}", example, _SIZES[kind][1])

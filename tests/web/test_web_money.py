@@ -120,8 +120,8 @@ def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(own, read
 def test_a_free_order_that_a_rule_will_accept_waits_only_for_its_co_signers(own, read, form):
     """The farm has no prices, so that only its rule makes the order free."""
     own.call("farms_accept", farm_id=1, everybody=True)
-    assert "north farm free" in form("")
-    assert "Price free Afterwards frank.3bot accepts it by a rule. Then" in form("review")
+    assert re.search(r"north farm SSD [^:]*?\. free", str(form("")))
+    assert re.search("Price free Keep in mind .* Afterwards frank.3bot accepts it by a rule. Then", str(form("review")))
     made = own.bring("sign")
     assert PAYING.findall(main_of(read("/reservations/1"))) == []
     own.sign(made, "provision", own.bob, own.carol)
@@ -200,4 +200,4 @@ def test_nobody_is_offered_to_extend_what_runs_only_on_lost_nodes(own, read):
 def test_the_form_has_prices_in_any_currency(own, form):
     set_price(own, 3)
     own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "JPY", "hru": 25}])
-    assert "north farm 250 JPY" in form("")
+    assert "From 250 JPY for 30 days" in form("")

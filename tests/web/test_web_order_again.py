@@ -101,7 +101,9 @@ def test_the_form_names_only_what_it_cannot_copy(grid, look_alone):
     lender = grid.bring("deploy", order(grid))
     first = earlier(grid, SEALED, volumes=[{"volume_id": f"{lender.id}-{VOLUME}", "mountpoint": "/data"}])
     grid.call("nodes_pause", node_id=grid.north.node_id)
-    lacks = f"service db: disk {lender.id}-{VOLUME} of another order, what is sealed for its machine, which takes no orders"
+    lacks = (
+        f"service db: disk {lender.id}-{VOLUME} of another order, what is sealed for its machine, which takes no orders"
+    )
     assert f"It leaves out: {lacks} All else" in look_alone(f"/order?again={first.id}")
 
 
