@@ -4,7 +4,7 @@ from .. import rules
 from ..errors import Conflict, PermissionDenied
 from ..rules import PaymentReturned, Purpose, Retried
 from ._money import amount_of, money_after, parts_of, payments_in
-from ._reservation import items_of
+from ._parts import items_of
 from ._sign import QUESTIONS
 from ._sign_words import afterwards, heading, keep_in_mind, otherwise, words_of
 from ._site import Facts, Redirect, Visit

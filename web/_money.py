@@ -6,7 +6,7 @@ from decimal import Decimal
 
 from .. import rules
 from ..actors import payments_for, with_accepted
-from ..rules import Case, Payment, PaymentState, Refund
+from ..rules import Case, Payment, PaymentState, Price, Refund
 from ._site import Visit
 
 PAID_DAYS = "Paid days begin when it starts."
@@ -62,13 +62,13 @@ def state_word(case: Case, state: str) -> str:
     return "accept" if state == rules.NextAction.pay.name and costs_nothing(as_ordered(case)) else state
 
 
-def amount_of(payment: Payment, part: str = "amount") -> str:
+def amount_of(payment: Payment | Price, part: str = "amount") -> str:
     """Return the amount of a payment, or a part of it, as ``12.50 EUR``; empty for nothing, or an unknown amount."""
     amount = getattr(payment, part)
     return f"{amount} {payment.currency}" if amount and (part == "amount" or Decimal(amount)) else ""
 
 
-def sum_of(payments: Iterable[Payment], part: str = "amount") -> str:
+def sum_of(payments: Iterable[Payment | Price], part: str = "amount") -> str:
     """Return the sum of some payments, or of a part of each, as ``12.50 EUR``; empty for none."""
     sums = defaultdict[str, Decimal](Decimal)
     for each in payments:

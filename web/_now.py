@@ -11,7 +11,7 @@ from ..bcdb import Filter
 from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
 from ..words import DAY, HOUR, count, span
 from ._history import Line, lines_of
-from ._reservation import first_failure, items_of
+from ._parts import first_failure, items_of
 from ._site import EVERYBODY, Facts, Visit, node_path, task_path
 from ._words import ACTS, in_a_line, isolated, line_of, noun_of
 

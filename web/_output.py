@@ -1,53 +1,81 @@
-"""Where a browser gets the output of containers: from their nodes, in the customer's network."""
+"""The logs and the shell of services. A browser gets logs from their machines, in the customer's network."""
 
 from collections.abc import Iterator, Sequence
 from itertools import islice
-from typing import NamedTuple
 
 from .. import rules
+from ..actors import Role
 from ..bcdb import Filter
 from ..rules import Case, Data, NextAction, WorkloadStatus
-from ._site import Visit
-from ._words import present
+from ._parts import Item
+from ._site import Facts, Visit
+from ._state import FAILED, RUNNING
 
-_MOST_FRAMES = 5  # with more containers, the page has only links
+_MOST_ORIGINS = 20  # with more machines, the page has only links, as a header names each
 _MOST_OTHERS = 50  # orders that are searched for the network of a container
 
 
-class Output(NamedTuple):
-    """The output of a container."""
+def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
+    """Return the services that have a log, and the ways into the chosen one. They are for the customer alone.
 
-    id: str
-    origin: str  # of its node, as ``http://10.20.1.1``
-    label: str  # its id and its name
-    exists: bool  # whether its node has begun with it: it may start, run, be done or have failed
+    ``frames`` has the origins that the page may load from, also before anything runs, as it stays open until then.
+    """
+    is_own = visit.caller.role is Role.guest or 0 < visit.caller.tid == case.reservation.customer_tid
+    found = [each for each in items if each.kind == "container" and each.number not in case.removed]
+    containers = found if is_own and case.state <= NextAction.deploy else []
+    origins = {each.id: _origin(visit, case, each) for each in containers}
+    frames = sorted({each for each in origins.values() if each and "[" not in each})  # a policy cannot name IPv6
+    frames = frames if len(frames) <= _MOST_ORIGINS else []
+    begun = [each for each in containers if _has_begun(case, each.status)]
+    offers = visit.site.context.parties((), {each.node_id for each in begun}).availability if begun else {}
+    with_ssh = {node_id for node_id, offer in offers.items() if "ssh" in offer.features}
+    logged = [each for each in begun if origins[each.id] or each.node_id in with_ssh]
+    if not logged:
+        return {"frames": frames, "logged": []}
+    chosen = _chosen(visit, case, logged)
+    tid, has_ssh = case.reservation.customer_tid, chosen.node_id in with_ssh
+    has_shell, is_open = has_ssh and chosen.state.word == RUNNING, _is_open(case, chosen)
+    return {
+        "frames": frames,
+        "logged": logged,
+        "chosen": chosen,
+        "origin": origins[chosen.id],
+        "has_ssh": has_ssh,
+        "follow": visit.command(f"workload logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid),
+        "shell": visit.command(f"workload exec {chosen.id} --key KEY", tid) if has_shell and is_open else None,
+        "is_shut": has_shell and not is_open,
+    }
 
 
-def outputs_of(visit: Visit, case: Case) -> list[Output]:
-    """Return the outputs of the containers in a network, also of those that do not run yet."""
-    begun, found = {each.workload_id for each in rules.statuses_of(case) if _has_begun(case, each)}, []
-    for container in present(case).reservation.data_reservation.containers:
-        gwid, node_id = rules.format_gwid(case.reservation.id, container.workload_id), container.node_id
-        for connection in container.network_connection[:1]:
-            orders = _orders_on(visit, case, node_id)
-            addresses = (rules.node_address_beside(data, node_id, connection.ipaddress) for data in orders)
-            if address := next(filter(None, addresses), ""):
-                origin = f"http://[{address}]" if ":" in address else f"http://{address}"
-                found.append(Output(gwid, origin, rules.label_of(case, container.workload_id), gwid in begun))
-    return found
+def _chosen(visit: Visit, case: Case, logged: Sequence[Item]) -> Item:
+    """Return the service that the address names; else one that failed, one with a web address, or the first."""
+    asked, public = visit.request.query_params.get("service"), {each.workload_id for each in case.terms.sites}
+    return max(
+        logged,
+        key=lambda each: (each.id == asked, each.state.word == FAILED, each.status.reverted, each.number in public),
+    )
+
+
+def _is_open(case: Case, container: Item) -> bool:
+    """Return whether its node gives the customer a shell: not if that gets around those who sign changes."""
+    data, tid = case.reservation.data_reservation, case.reservation.customer_tid
+    requests = (each for each in (data.signing_request_provision, data.signing_request_delete) if each.signers)
+    return container.found.workload.interactive or all(each.quorum_min <= (tid in each.signers) for each in requests)
+
+
+def _origin(visit: Visit, case: Case, container: Item) -> str:
+    """Return where a container's node serves logs, as ``http://10.20.1.1``; empty if it is in no network."""
+    for connection in container.found.workload.network_connection[:1]:
+        for data in _orders_on(visit, case, container.node_id):
+            if address := rules.node_address_beside(data, container.node_id, connection.ipaddress):
+                return f"http://[{address}]" if ":" in address else f"http://{address}"
+    return ""
 
 
 def _has_begun(case: Case, status: WorkloadStatus) -> bool:
     has_run = status.revision > 1 and (status.workload_id, status.node_id) in case.results()  # in an earlier version
     is_starting = status.status == "pending" and bool(status.message or has_run) and case.state is NextAction.deploy
     return is_starting or status.status in ("ok", "error")
-
-
-def framed(visit: Visit, case: Case, outputs: Sequence[Output]) -> list[str]:
-    """Return the origins whose output the page can show. A content security policy cannot name IPv6 addresses."""
-    if visit.caller.tid not in (0, case.reservation.customer_tid) or len(outputs) > _MOST_FRAMES:
-        return []
-    return sorted({each.origin for each in outputs if "[" not in each.origin})
 
 
 def _orders_on(visit: Visit, case: Case, node_id: str) -> Iterator[Data]:

@@ -1,9 +1,12 @@
-"""The payments on the page of a reservation."""
+"""The price and the payments on the page of an app."""
 
 from collections.abc import Sequence
 
 from .. import rules
-from ..rules import SIGNING, Acceptance, Case, Payment, PaymentState, Purpose
+from ..actors import Role
+from ..rules import SIGNING, Acceptance, Case, NextAction, Payment, PaymentState, Purpose
+from ..words import DAY
+from ._farms import contact_of
 from ._money import PAID_DAYS, amount_of, costs_nothing, key_of, parts_of, payments_in, sum_of
 from ._site import Facts, Visit, sign_path
 
@@ -14,7 +17,15 @@ def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
     ``ahead`` is the reservation with what the rules of its farmers will accept.
     """
     payments = payments_in(visit, ahead)
-    rows = [_row(visit, case, each) for each in payments]
+    context, farms = visit.site.context, dict[int, int]()
+    for node_id in dict.fromkeys(each.node_id for each in case.placements):
+        farms.setdefault(context.farm_of(node_id), case.owner_of(node_id))
+    contacts = {farm_id: contact_of(visit, farm_id) if farm_id else "" for farm_id in farms}
+    of_farmer = {tid: contacts[farm_id] for farm_id, tid in farms.items() if contacts[farm_id]}
+    rows = [
+        _row(visit, case, each) | {"contact": contacts.get(each.farm_id) or of_farmer.get(each.farmer_tid, "")}
+        for each in payments
+    ]
     references = {key_of(each): each.reference for each in payments}
     cost = ""
     if case.state in SIGNING:
@@ -23,9 +34,21 @@ def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
         cost = f"{cost} {PAID_DAYS}".lstrip() if case.terms.prices else cost
     return {
         "payments": rows,
+        "monthly": _monthly(case),
+        "is_free": costs_nothing(ahead),
+        "farmers": [(visit.person(tid), of_farmer.get(tid, "")) for tid in case.farmers],
+        "contact_at": lambda node_id: of_farmer.get(case.owner_of(node_id), ""),
+        "has_paid_days": any(each.state is PaymentState.paid and each.ends > visit.deadline_time for each in payments),
         "cost": cost,
         "refunds": [(each, references.get(key_of(each), "")) for each in rules.refunds_of(case)],
     }
+
+
+def _monthly(case: Case) -> str:
+    """Return what 30 more days of an app cost as it is now; empty if it has ended, or has no price."""
+    farmers = case.running_farmers() if case.state <= NextAction.deploy else []
+    prices = {tid: rules.added_prices(case, case.end_of(tid) + 30 * DAY) for tid in farmers}
+    return sum_of(each for tid, found in prices.items() for each in found if each.farmer_tid == tid)
 
 
 def _row(visit: Visit, case: Case, payment: Payment) -> Facts:
@@ -34,12 +57,12 @@ def _row(visit: Visit, case: Case, payment: Payment) -> Facts:
     if state is PaymentState.credit:
         is_accepted = key in [(each.tid, each.number) for each in _acceptances(case, payment.revision)]
         is_asked = is_accepted and (case.state not in SIGNING) and bool(amount_of(payment))
-        mark, word = "wait" if is_asked else "open", "on credit"
+        word = "on credit"
     elif state is PaymentState.due:
         is_asked = key in rules.awaited_farmers(case)
-        mark, word = ("wait", "due") if is_asked else ("open", "not due yet")
+        word = "due" if is_asked else "not due yet" if case.state <= NextAction.deploy else "not paid"
     else:
-        is_asked, mark, word = False, "ok", state.value
+        is_asked, word = False, state.value
     is_free = state is PaymentState.free
     return {
         "payment": payment,
@@ -48,7 +71,7 @@ def _row(visit: Visit, case: Case, payment: Payment) -> Facts:
         "is_asked": is_asked,
         "is_credit": state is PaymentState.credit,
         "has_begun": case.state not in SIGNING and rules.quorum(case, Purpose.farmer).reached,
-        "mark": mark,
+        "title": "Change" if payment.revision else "Extension" if payment.number else "Order",
         "word": word,
         "parts": parts_of(payment),
         "confirm": _confirm_path(visit, case, payment) if is_asked and state is PaymentState.credit else "",
@@ -67,4 +90,4 @@ def _confirm_path(visit: Visit, case: Case, payment: Payment) -> str:
     purpose, tid = Purpose.extend_paid if payment.number else Purpose.farmer, payment.farmer_tid
     path = sign_path(case.reservation.id, Purpose.change_paid if payment.revision else purpose, tid, payment.revision)
     path += f"&request={payment.number}" * bool(payment.number)
-    return path if visit.caller.tid in (0, tid) else ""
+    return path if visit.caller.role is Role.guest or visit.caller.tid == tid else ""

@@ -1,92 +1,28 @@
-"""The page of one reservation: what it waits for, its nodes and workloads, signatures and history."""
+"""The page of an app: how it is doing, what it waits for, where it answers, and what its reader can do."""
 
-from collections.abc import Iterable, Sequence
-from itertools import combinations
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 from .. import rules
-from ..actors import sees_secrets
-from ..rules import PURPOSE_OF, SIGNING, Answer, Case, Found, NextAction, Purpose, WorkloadKind, WorkloadStatus
-from ..schema import NOT_SET
-from ..words import as_sentence, count, date, span
+from ..actors import Role, sees_secrets
+from ..rules import SIGNING, Case, NextAction, Purpose
+from ..words import DAY, as_sentence, count, date
+from ._devices import devices_of
 from ._history import lines_of, together
-from ._money import as_ordered, costs_nothing, foreseen, state_word, without_proposal
-from ._output import framed, outputs_of
+from ._money import costs_nothing, foreseen, without_proposal
+from ._output import log_facts
+from ._parts import Item, items_of, part_facts
 from ._payments import payment_facts
-from ._reservations import Standing, can_extend, standing_of
-from ._revisions import revision_facts, revision_signings
-from ._site import CHANGING, LATER, PAYMENTS, Facts, Visit, sign_path, task_path
-from ._words import ACTS, STATES, contents_of, image_of, in_a_line, kinds_of, noun_of, title_of
+from ._reservations import can_extend
+from ._revisions import revision_facts
+from ._signings import deletion_in_words, signatures_wanted, signings_of
+from ._site import CHANGING, Facts, Visit, sign_path, task_path
+from ._state import CHANGING as IS_CHANGING
+from ._state import SILENT, STARTING, app_state, can_retry
+from ._words import title_of
 
-_MOST_IMAGE = 60  # characters in the list of parts
-_MOST_ARCS = 3
-"""With more nodes, the lines between them would be confusing."""
-
-_WORDS = {
-    "waiting": ("open", "not deployed yet"),
-    "pending": ("wait", "no report yet"),
-    "working": ("wait", "in progress"),
-    "ok": ("ok", "running"),
-    "done": ("ok", "done"),
-    "error": ("bad", "failed"),
-    "reverted": ("bad", "went back"),
-    "deleted": ("ok", "removed"),
-    "silent": ("wait", "last seen running"),
-    "leaving": ("wait", "not removed yet"),
-    "never": ("open", "not deployed"),
-    "lost": ("wait", "node given up"),
-}
-"""The mark and the words for each status of a workload, and for cases that the statuses do not tell apart."""
-_TITLES = {
-    Purpose.customer: "Order",
-    Purpose.provision: "Others who agree",
-    Purpose.farmer: "Payment",
-    Purpose.extend: "Later end",
-    Purpose.extend_paid: "Payment of the later end",
-    Purpose.delete: "Deletion",
-}
-_UNPAID_TITLES = {Purpose.farmer: "Acceptance", Purpose.extend_paid: "Acceptance of the later end"}
-
-
-class Item(NamedTuple):
-    """A workload on one node."""
-
-    id: str
-    kind: str
-    what: str
-    address: str
-    node_id: str
-    look: str  # a key of `_WORDS`
-    message: str
-    name: str  # empty if its options give it none
-
-    @property
-    def mark(self) -> str:
-        """The symbol of its status."""
-        return _WORDS[self.look][0]
-
-    @property
-    def word(self) -> str:
-        """Its status in words."""
-        return _WORDS[self.look][1]
-
-    @property
-    def title(self) -> str:
-        """Its kind and its name, as ``container db``."""
-        return f"{noun_of(self.kind)} {self.name}".rstrip()
-
-    @property
-    def label(self) -> str:
-        """Its id and its name, as ``7-2 (db)``."""
-        return f"{self.id} ({self.name})" if self.name else self.id
-
-
-class Host(NamedTuple):
-    """A node with the workloads of a reservation."""
-
-    node_id: str
-    subnet: str
-    items: Sequence[Item]
+_OUTPUT = "; its last output: "
+"""Stands before the lines that a node quotes in a message. It joins them with bars."""
 
 
 def reservation_page(visit: Visit) -> Facts:
@@ -94,258 +30,154 @@ def reservation_page(visit: Visit) -> Facts:
     case, reservation_id = visit.case, visit.case.reservation.id
     reply = visit.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
     ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
-    never_ran = bool(ended_from & {state.name for state in SIGNING})
     data, ahead = case.reservation.data_reservation, case if rules.awaited_farmers(case) else foreseen(visit, case)
-    lines, items = lines_of(visit, case, reply.history), items_of(visit, case, never_ran=never_ran)
-    standing, hosts = standing_of(visit, case), _hosts(items)
-    headline, note = _waits(visit, case, standing, items)
-    looks, outputs = {each.look for each in items}, outputs_of(visit, case)
-    hidden = [] if data.signing_request_provision.signers else [Purpose.provision, Purpose.extend]  # nobody co-signs
-    hidden += [] if rules.quorum(case, Purpose.extend_paid).needed else LATER  # nobody asked for a later end
-    signings = [_signing(visit, case, ahead, purpose, reply.history) for purpose in _TITLES if purpose not in hidden]
+    items, title = items_of(visit, case), title_of(case)
+    places = dict.fromkeys(_place(visit, each.node_id) for each in items if each.kind != "network")
     return {
         "id": reservation_id,
-        "title": title_of(case),
-        "customer": (case.reservation.customer_tid, visit.person(case.reservation.customer_tid)),
-        "kinds": f"{kinds_of(case)} on {count(len(hosts), 'node')}",
-        "state": case.state.name,
-        "steps": _steps(visit, ahead, reply.history),
-        "is_urgent": reservation_id in visit.urgent or standing.is_stuck,
-        "headline": headline,
-        "note": note,
-        "failed": next((each for each in items if each.look == "error"), None),
-        "reverted": [each for each in items if each.look == "reverted"],
-        "late": next((each for each in items if each.mark == "wait"), None),
-        **_asked(visit, case),
         "case": case,
-        **payment_facts(visit, case, ahead),
-        **revision_facts(visit, case, ahead),
-        "networks": [each.iprange for each in data.networks],
-        "answers_at": rules.answers_at(data, reply.status.workloads),
-        "sites": reply.status.sites if case.state <= NextAction.deploy else [],
+        "title": title,
+        "description": data.description.strip() if data.description.strip() != title else "",
+        "customer": (case.reservation.customer_tid, visit.person(case.reservation.customer_tid)),
+        "doing": app_state(visit, case),
+        "is_signing": case.state in SIGNING,
+        "is_running": case.state is NextAction.deploy,
+        "never_ran": bool(ended_from & {state.name for state in SIGNING}),
+        "places": list(places or dict.fromkeys(_place(visit, each.node_id) for each in items)),
+        "place_of": lambda node_id: _place(visit, node_id),
+        "left": _left(visit, case),
+        "notices": list(_notices(visit, case, items)),
         "warnings": [as_sentence(each) for each in reply.status.warnings],
-        **_contents(visit, case, reply.status.workloads),
-        "outputs": outputs,
-        "frames": framed(visit, case, outputs),
-        "has_guests": bool(rules.guests_of(data)),
-        "hosts": hosts,
-        "arcs": _arcs(hosts),
+        "quoted": _quoted,
+        "can_retry": lambda item: can_retry(visit, case, item.number),
         "items": items,
-        "same": items[0].word if len(looks) == 1 else "",
-        "standing": standing,
-        "signings": [*revision_signings(visit, case, ahead), *signings],
-        "lines": together(lines)[::-1],
-        "never_ran": never_ran,
+        "devices": devices_of(visit, case),
+        **_addresses(case, items, reply.status.sites),
+        **_may(visit, case),
+        **part_facts(visit, case, items),
+        **payment_facts(visit, case, ahead),
+        **revision_facts(visit, case, ahead, items),
+        **log_facts(visit, case, items),
+        "signings": signings_of(visit, case, ahead, reply.history),
+        "deletion": deletion_in_words(visit, case),
+        "lines": together(lines_of(visit, case, reply.history))[::-1],
     }
 
 
-def _contents(visit: Visit, case: Case, statuses: Iterable[WorkloadStatus]) -> Facts:
-    """Return the image of each container and all that it runs, by its id. Only parties see them."""
-    digests = {each.workload_id: each.image_digest for each in statuses if not _is_earlier(each)}
-    containers = {
-        rules.format_gwid(case.reservation.id, found.workload.workload_id): found
-        for found in rules.workloads_of(case.reservation.data_reservation, case.options)
-        if found.kind is WorkloadKind.container and sees_secrets(visit.caller, case)
-    }
+def _place(visit: Visit, node_id: str) -> str:
+    """Return where a node is, as ``mill in Ghent``."""
+    return " in ".join(filter(None, visit.place(node_id)[:2])) or f"the machine {visit.node(node_id)}"
+
+
+def _left(visit: Visit, case: Case) -> str:
+    """Return how long a running app has left; empty if its end has passed."""
+    seconds = case.ends - visit.deadline_time
+    if seconds >= 2 * DAY:
+        return count(round(seconds / DAY), "more day")
+    return f"{visit.left(case.ends)} left" if seconds > 0 else ""
+
+
+def _quoted(message: str) -> tuple[str, list[str]]:
+    """Return the reason in a node's message, and the lines that it quotes."""
+    reason, found, output = message.strip().partition(_OUTPUT)
+    first, *more = reason.splitlines() or ["its machine gave no reason"]
+    return first, more + (output.split(" | ") if found else [])
+
+
+def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> Facts:
+    """Return the web addresses, those for everybody, and those inside the network with the name of their service."""
+    data, is_over = case.reservation.data_reservation, case.state > NextAction.deploy
+    answers = [(each.name, rules.answers_at(data, [each.status])) for each in items if each.status.address]
     return {
-        "images": {gwid: in_a_line(image_of(found), _MOST_IMAGE) for gwid, found in containers.items()},
-        "contents": {gwid: contents_of(found, digests.get(gwid, "")) for gwid, found in containers.items()},
+        "sites": [] if is_over else sites,
+        "outside": [address for _, each in answers for address in each.outside],
+        "inside": [(name, address) for name, each in answers for address in each.inside],
     }
 
 
-def _is_earlier(status: WorkloadStatus) -> bool:
-    """Return whether what a node has reported is about an earlier version of a workload."""
-    return status.reverted or (status.revision > 1 and status.status == "pending")
-
-
-def _steps(visit: Visit, case: Case, history: Sequence[Any]) -> list[Facts]:
-    """Return the states as steps: done with the time, now, or later with what happens there."""
-    entered = {entry.to_state: entry.epoch for entry in history if entry.to_state != entry.from_state}
-    now = STATES.index(case.state.name) if case.state.name in STATES else len(STATES)
-    steps: list[Facts] = []
-    for place, name in enumerate(STATES):
-        if place == now:
-            note, look, at = f"for {span(visit.now - entered.get(name, visit.now))}", "now", 0
-        elif name in entered:
-            note, look, at = "", "done", entered[name]
-        elif place < now and case.state.name in STATES:
-            note, look, at = "not needed", "done", 0
-        else:
-            note, look, at = ACTS[name] if now < len(STATES) else "skipped", "later", 0
-        if name == NextAction.pay.name and look == "later" and now < len(STATES):
-            note = (
-                "by a rule"
-                if not rules.quorum(case, Purpose.farmer).needed
-                else "it is accepted"
-                if costs_nothing(case)
-                else note
-            )
-        steps.append({"name": state_word(case, name), "look": look, "note": note, "at": at})
-    return steps
-
-
-def _waits(visit: Visit, case: Case, standing: Standing, items: Sequence[Item]) -> tuple[str, str]:
-    """Return two sentences: what the reservation waits for, and what happens next."""
-    left = visit.left(rules.next_deadline(case))
+def _notices(visit: Visit, case: Case, items: Sequence[Item]) -> Iterator[Facts]:
+    """Yield what an app waits for, why it has ended, or what is wrong with its machines or its time."""
     if case.state in SIGNING:
-        return f"Waits for {standing.waits_for}", f"Otherwise it becomes invalid in {left}."
-    if case.state is NextAction.invalid:
-        reason = rules.why_invalid(case, visit.person)
-        reason = f"it {reason}" if reason else "not everybody signed in time"
-        return f"It became invalid: {reason}", "It will not run. You can order it again."
-    if case.state is NextAction.deleted:
-        return "It is deleted", _what_is_left(visit, items)
-    if case.state is NextAction.delete:
-        return f"Waits for {standing.waits_for}", "It stays in this state until every node has reported."
-    running = sum(each.look in ("ok", "done", "reverted") for each in items)
-    runs = f"{running} of {count(len(items), 'part')} run{'s' * (running == 1)}"
-    if (first := first_failure(items)) and first.look == "error":
-        reason = first.message.rstrip().removesuffix(".") or "The node gave no reason"
-        note = f"{reason}\n{runs}." if "\n" in reason else f"{reason}. {runs}."  # it can end with lines of a log
-        return f"The {noun_of(first.kind)} {first.label} failed", note
-    note = next((f"{each.label}: {each.message}. " for each in items if each.look == "working"), "")
-    note += "".join(f"The part at {visit.person(tid)} ended on {date(at)}. " for tid, at in case.terms.stopped.items())
-    headline = (
-        "Everything runs" if standing.all_run else f"Waits for {standing.waits_for}" if standing.waits_for else runs
-    )
-    headline = f"{runs}, but not as revision {case.revision} says" if first else headline
-    if case.ends > visit.deadline_time:
-        return headline, f"{note}Ends in {visit.left(case.ends)}, on {date(case.ends)}."
-    awaited = "an answer" if costs_nothing(case) else "the payment"
-    return headline, f"{note}Its end has passed. Without {awaited}, it is deleted in {left}."
+        left = visit.left(rules.next_deadline(case))
+        note = f"Unless that happens within {left}, it never starts."
+        yield _notice(f"Waits for {rules.who_signs(case, visit.person)}", note)
+    elif case.state is NextAction.invalid:
+        yield _notice("It never started", as_sentence(app_state(visit, case).reason))
+    elif case.state is NextAction.deleted:
+        yield _notice("It is deleted", _what_is_left(visit, items))
+    elif case.state is NextAction.delete:
+        nodes = dict.fromkeys(visit.node(each.node_id) for each in items if each.status.status == "pending")
+        yield _notice("It is being deleted", f"Waits for {_machines(list(nodes))} to remove it.")
+    else:
+        yield from _while_running(visit, case, items)
 
 
-def first_failure(items: Sequence[Item]) -> Item | None:
-    """Return the first workload that failed, or else the first that went back to its earlier version."""
-    return next((each for look in ("error", "reverted") for each in items if each.look == look), None)
+def _while_running(visit: Visit, case: Case, items: Sequence[Item]) -> Iterator[Facts]:
+    for node_id, state in {each.node_id: each.state for each in items if each.state.word == SILENT}.items():
+        lost = "Nobody waits for it any more. If it comes back, it goes on."
+        note = lost if node_id in case.terms.lost else "What runs on it may have stopped."
+        yield _notice(as_sentence(state.reason).removesuffix("."), note, node_id, is_bad=True)
+    if starting := [each for each in items if each.state.word in (STARTING, IS_CHANGING)]:
+        is_change = any(each.state.word == IS_CHANGING for each in starting)
+        nodes = list(dict.fromkeys(visit.node(each.node_id) for each in starting))
+        notes = [f"{each.name}: {each.state.reason}." for each in starting if each.state.reason]
+        headline = f"Version {case.revision} is starting" if is_change else "It is starting"
+        yield _notice(headline, "\n".join(notes) or f"Waits for {_machines(nodes)} to report.")
+    for tid, at in case.terms.stopped.items():
+        yield _notice(f"The part at {visit.person(tid)} has ended", f"It ran until {date(at)}.")
+    if case.ends <= visit.deadline_time:
+        awaited, left = "an answer" if costs_nothing(case) else "the payment", visit.left(rules.next_deadline(case))
+        yield _notice("Its end has passed", f"Without {awaited}, it is deleted in {left}.", is_bad=True)
+
+
+def _notice(headline: str, note: str, node_id: str = "", *, is_bad: bool = False) -> Facts:
+    return {"headline": headline, "note": note, "node_id": node_id, "is_bad": is_bad}
+
+
+def _machines(names: Sequence[str]) -> str:
+    return f"the machine {names[0]}" if len(names) == 1 else count(len(names), "machine")
 
 
 def _what_is_left(visit: Visit, items: Sequence[Item]) -> str:
     """Return what nodes may still have of a deleted reservation."""
-    if lost := dict.fromkeys(visit.node(each.node_id) for each in items if each.look == "lost"):
-        return f"Its data may still be on what was given up, and never confirmed the removal: node {', '.join(lost)}."
-    return "Nothing of it is left on any node."
+    if lost := dict.fromkeys(visit.node(each.node_id) for each in items if each.status.status == "lost"):
+        return f"Its data may still be on what was given up, and never confirmed the removal: {', '.join(lost)}."
+    return "Nothing of it is left on any machine."
 
 
-def signatures_wanted(case: Case) -> list[tuple[int, Purpose]]:
-    """Return who is asked to sign now, and for what."""
-    return [(int(task.who), PURPOSE_OF[task.does]) for task in rules.tasks_of(case) if task.does in PURPOSE_OF]
-
-
-def _asked(visit: Visit, case: Case) -> Facts:
-    """Return who can sign here now, whether others can be reminded, and where this user can delete."""
+def _may(visit: Visit, case: Case) -> Facts:
+    """Return what the reader can do. A guest may be anybody, and gets what a key in her browser can sign."""
     tid, number, asked = visit.caller.tid, case.reservation.id, signatures_wanted(case)
-    signers = rules.can_sign(case, Purpose.delete, visit.deadline_time)
-    delete = ""
+    is_customer, is_guest = 0 < tid == case.reservation.customer_tid, visit.caller.role is Role.guest
+    signers, delete = rules.can_sign(case, Purpose.delete, visit.deadline_time), ""
     if signers and visit.may_delete:
         delete = f"/reservations/{number}/delete"
-    elif signers and tid in (0, *signers):
+    elif signers and (is_guest or tid in signers):
         delete = sign_path(number, Purpose.delete, tid or signers[0])
+    may_change = is_customer and case.state is NextAction.deploy and _takes_changes(visit, case)
     return {
-        "is_own": tid in (0, case.reservation.customer_tid),
-        **_buttons(visit, case, [each for each in asked if each[1] not in CHANGING]),
+        "is_customer": is_customer,
+        "is_own": is_customer or is_guest,
+        "decides": is_customer or is_guest or visit.may_delete,
+        "may_change": may_change,
+        "may_extend": (is_customer or is_guest) and can_extend(case),
+        "of_order": _buttons(visit, case, [each for each in asked if each[1] not in CHANGING]),
         "of_revision": _buttons(visit, case, [each for each in asked if each[1] in CHANGING]),
         "answers": rules.who_signs(without_proposal(case), visit.person) if case.state is NextAction.deploy else "",
-        "can_extend": can_extend(case),
         "delete": delete,
     }
 
 
+def _takes_changes(visit: Visit, case: Case) -> bool:
+    offers = visit.site.context.parties((), {each.node_id for each in case.placements}).availability
+    return any("change" in each.features for each in offers.values())
+
+
 def _buttons(visit: Visit, case: Case, asked: Sequence[tuple[int, Purpose]]) -> Facts:
-    """Return which of some signatures can be made here, and whether others can be reminded of theirs."""
-    own = [each for each in asked if visit.caller.tid in (0, each[0])]  # the browsers of others may have several keys
+    """Return which of some signatures the reader can make, and whether she can remind others of theirs."""
+    caller = visit.caller
+    own = [each for each in asked if caller.role is Role.guest or caller.tid == each[0]]
     return {
         "own": [(visit.person(tid), visit.key(tid), task_path(case, purpose, tid)) for tid, purpose in own],
-        "remind": any(tid != visit.caller.tid for tid, _ in asked),
+        "remind": any(tid != caller.tid for tid, _ in asked) and sees_secrets(caller, case),
     }
-
-
-def items_of(visit: Visit, case: Case, *, never_ran: bool = False) -> list[Item]:
-    """Return every workload on each of its nodes, with its status there."""
-    workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
-    found = {each.workload.workload_id: each for each in workloads}
-    pairs = sorted(zip(case.placements, rules.statuses_of(case), strict=True), key=lambda pair: pair[0].workload_id)
-    renamed = {"deleted": "never"} if never_ran else {"pending": "leaving"} if case.state is NextAction.delete else {}
-    items = []
-    for placement, status in pairs:
-        is_leaving = status.status == "pending" and placement.workload_id in case.removed
-        look = "leaving" if is_leaving else renamed.get(status.status, status.status)
-        items.append(_item(visit, found[placement.workload_id], status, look))
-    return items
-
-
-def _item(visit: Visit, found: Found, status: WorkloadStatus, look: str) -> Item:
-    """Return a workload on one node. ``look`` is a key of `_WORDS`."""
-    workload, kind, address = found.workload, found.kind, status.address
-    if kind is WorkloadKind.network:
-        what = next(each.iprange for each in workload.network_resources if each.node_id == status.node_id)
-    elif kind is WorkloadKind.container:
-        capacity, millicores = workload.capacity, found.options.millicores if found.options else 0
-        cpu = rules.cores_of(millicores) or capacity.cpu
-        cores = count(cpu, "core") if 0 < cpu < NOT_SET else ""
-        memory = _memory(capacity.memory) if 0 < capacity.memory < NOT_SET else ""
-        what = ", ".join(filter(None, (cores, memory)))
-        address = next((each.ipaddress for each in workload.network_connection), "")  # also beside a public one
-    elif kind is WorkloadKind.kubernetes:
-        what = f"{'worker' if workload.master_ips else 'master'}, size {workload.size}"
-    else:
-        what = f"{workload.size:,} GiB"
-    if status.reverted:
-        look = "reverted"
-    elif status.done:
-        look = "done"
-    elif look == "ok" and visit.silence(status.node_id):
-        look = "silent"
-    elif look == "pending" and status.message:
-        look = "working"
-    return Item(status.workload_id, kind.name, what, address, status.node_id, look, status.message, status.name)
-
-
-def _memory(mebibytes: int) -> str:
-    return f"{mebibytes:,} MiB" if mebibytes % 1024 else f"{mebibytes // 1024:,} GiB"
-
-
-def _hosts(items: Sequence[Item]) -> list[Host]:
-    """Return the nodes of a reservation with their workloads."""
-    hosts = []
-    for node_id in dict.fromkeys(each.node_id for each in items):
-        on_it = [each for each in items if each.node_id == node_id]
-        subnet = next((each.what for each in on_it if each.kind == "network"), "")
-        others = [each for each in on_it if each.kind != "network"]
-        hosts.append(Host(node_id, subnet, others))
-    return hosts
-
-
-def _arcs(hosts: Sequence[Host]) -> list[tuple[float, float]]:
-    """Return the start and end of the lines between nodes of a network, in thousandths of the width."""
-    places = [(place + 0.5) * 1000 / len(hosts) for place, host in enumerate(hosts) if host.subnet]
-    return list(combinations(places, 2)) if len(hosts) <= _MOST_ARCS else []
-
-
-def _signing(visit: Visit, case: Case, ahead: Case, purpose: Purpose, history: Sequence[Any]) -> Facts:
-    """Return the signers for a purpose, and who of them has signed. ``ahead`` has what rules will accept."""
-    counted, asked = rules.quorum(ahead if purpose in PAYMENTS else case, purpose), signatures_wanted(case)
-    reservation, terms = case.reservation, case.terms
-    if purpose in LATER:
-        answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
-        when = {each.tid: each.epoch for each in answers}
-    elif purpose is Purpose.customer:
-        when = {reservation.customer_tid: next((each.epoch for each in history if each.call == "sign_customer"), 0)}
-    else:
-        when = {each.tid: each.epoch for each in getattr(reservation, f"signatures_{purpose}")}
-    number = len(terms.requests) if purpose is Purpose.extend_paid else 0
-    by_rule = {each.tid for each in ahead.terms.accepted if purpose in PAYMENTS and each.number == number}
-    signers = [
-        {
-            "name": visit.person(tid),
-            "mark": "ok" if tid in counted.signed else "wait" if (tid, purpose) in asked else "open",
-            "by_rule": tid in by_rule and tid not in counted.signed,
-            "at": when.get(tid, 0) if tid in counted.signed else 0,
-        }
-        for tid in rules.signers_of(case, purpose)
-    ]
-    done = f"{min(len(counted.signed), counted.needed)} of {counted.needed}"
-    is_unpaid = costs_nothing(as_ordered(ahead) if purpose is Purpose.farmer else without_proposal(ahead))
-    is_unpaid = is_unpaid or (bool(by_rule) and not counted.needed)
-    title = _UNPAID_TITLES.get(purpose, _TITLES[purpose]) if is_unpaid else _TITLES[purpose]
-    return {"title": title, "counted": done if counted.needed or not by_rule else "", "signers": signers}

@@ -1,45 +1,64 @@
-"""The revisions on the page of a reservation: the one that waits, its signatures, and what became of the others."""
+"""The versions on the page of an app: the one that waits, what became of the others, and what went back."""
 
-from collections.abc import Iterator
+import json
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from .. import rules
 from ..actors import sees_secrets
-from ..rules import Case, NextAction, PaymentState, Proposal, Purpose
+from ..rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
 from ._money import payments_in, sum_of
+from ._parts import Item
 from ._revision_words import in_short, losses_of
 from ._site import Facts, Visit, sign_path
+from ._words import as_typed
 
-_OUTCOMES = {
-    "waiting": ("wait", "waits"),
-    "replaced": ("open", "replaced"),
-    "withdrawn": ("open", "withdrawn"),
-    "declined": ("bad", "declined"),
-    "starting": ("wait", "starting"),
-    "unfinished": ("open", "not finished"),
-    "ok": ("ok", "ran"),
-    "reverted": ("bad", "went back"),
-    "failed": ("bad", "failed"),
-    "ended": ("open", "ended"),
-}
-"""The mark and the words for each outcome."""
+_OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did not finish", "reverted": "failed"}
+"""The outcomes that pages word differently."""
+_BAD = ("declined", "reverted", "failed")
 
 
-def revision_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
+def revision_facts(visit: Visit, case: Case, ahead: Case, items: Sequence[Item]) -> Facts:
     """Return the revision that waits, and all revisions, newest first. Only parties see what they do.
 
     ``ahead`` is the reservation with what the rules of its farmers will accept.
     """
     is_party, revisions = sees_secrets(visit.caller, case), []
-    if is_party and case.terms.changes:
+    if is_party and case.state not in SIGNING and case.state is not NextAction.invalid:
         revisions = visit.call("reservation_revisions", reservation_id=case.reservation.id).revisions
-    proposal = case.proposal if case.state is NextAction.deploy else None
-    networks = [each for each in case.placements if each.kind == rules.WorkloadKind.network]
+    is_running = case.state is NextAction.deploy
+    proposal, reverted = case.proposal if is_running else None, [each for each in items if each.status.reverted]
+    counted = [each for each in revisions if each.number < case.revision and (each.since or each.number == 1)]
+    good = max((each.number for each in counted if each.outcome == "ok"), default=0)
+    runs = good if any(each.status.revision == case.revision for each in reverted) else case.revision
     return {
         "waiting": proposal and _waiting(visit, case, ahead, proposal, is_party=is_party),
-        "revisions": [_listed(case, each) for each in reversed(revisions)],
-        "peers_changed": max([case.stamp_of(*each.row).number for each in networks], default=1),
+        "versions": [_listed(case, each, runs if is_running else 0) for each in reversed(revisions)],
+        "reverted": reverted if is_running else [],
+        "earlier_images": dict(_earlier_images(visit, counted, reverted)),
+        "has_earlier": bool(counted),
+        "last_good": good,
     }
+
+
+def _earlier_images(visit: Visit, counted: Sequence[Any], reverted: Sequence[Item]) -> Iterator[tuple[str, str]]:
+    """Yield the image to which each container went back, where the revisions leave no doubt about it."""
+    texts = dict[int, Any]()
+    for item in reverted:
+        for revision in reversed(counted):
+            touched = [step.workload_id for step in revision.plan] or [item.number] * (revision.number == 1)
+            if revision.number >= item.status.revision or item.number not in touched:
+                continue
+            if revision.outcome == "reverted" and touched == [item.number]:
+                continue
+            if revision.outcome == "ok" and item.kind == "container":
+                if revision.number not in texts:
+                    reply = visit.call("reservation_revisions", reservation_id=visit.path_id, number=revision.number)
+                    texts[revision.number] = json.loads(reply.revisions[0].json)
+                for each in texts[revision.number].get("containers") or ():
+                    if each.get("workload_id") == item.number:
+                        yield item.id, as_typed(str(each.get("flist")))
+            break
 
 
 def _waiting(visit: Visit, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> Facts:
@@ -56,54 +75,31 @@ def _waiting(visit: Visit, case: Case, ahead: Case, proposal: Proposal, *, is_pa
         "number": proposal.number,
         "waits_for": rules.who_signs(case.agreed_on(requests=()), visit.person),
         "cost": cost,
-        "plan": [in_short(each.kind, str(each)) for each in rules.plan_of(case, proposal)] if is_party else [],
+        "plan": [_line(each.kind, each.fields, str(each)) for each in rules.plan_of(case, proposal) if is_party],
         "losses": losses_of(case, proposal) if is_party else [],
         "decline": sign_path(case.reservation.id, Purpose.decline, tid, proposal.number) if may_decline else "",
     }
 
 
-def _listed(case: Case, revision: Any) -> Facts:  # noqa: ANN401 - an object of a model
-    """Return a revision for the list."""
-    mark, word = _OUTCOMES[revision.outcome]
-    counts = revision.number == case.revision and case.state <= NextAction.deploy
-    if revision.outcome == "waiting" and case.state > NextAction.deploy:
-        mark, word = "open", "never counted"
-    lines = [in_short(each.kind, each.text) for each in revision.plan]
+def _line(kind: str, fields: Sequence[str], text: str) -> str:
+    """Return a step of a plan in the words of the pages."""
+    if kind == "network" and fields and all(each.startswith("peers") for each in fields):
+        return "change the devices"
+    return in_short(kind, text).replace("docker.io/library/", "")
+
+
+def _listed(case: Case, revision: Any, runs: int) -> Facts:  # noqa: ANN401 - an object of a model
+    """Return a revision for the list. ``runs`` is the number of the one that runs."""
+    outcome = revision.outcome
+    word = ("runs" if revision.number == runs else "") if outcome == "ok" else _OUTCOMES.get(outcome, outcome)
+    if outcome == "waiting" and case.state > NextAction.deploy:
+        word = "never counted"
+    lines = [_line(each.kind, each.fields, each.text) for each in revision.plan]
     lines = lines or ["the order" if revision.number == 1 else "no part changes"]
     return {
         "number": revision.number,
         "at": revision.epoch,
-        "mark": mark,
-        "word": "runs" if counts and revision.outcome == "ok" else word,
+        "look": "bad" if outcome in _BAD else "moved" if revision.number == runs else "",
+        "word": word,
         "lines": lines + [f"The farmer's reason: {revision.reason}"] * bool(revision.reason),
     }
-
-
-def revision_signings(visit: Visit, case: Case, ahead: Case) -> Iterator[Facts]:
-    """Yield the signers of the revision that waits, and who of them has signed."""
-    if case.proposal is None or case.state is not NextAction.deploy:
-        return
-    proposal, counted, customer = case.proposal, rules.quorum(case, Purpose.change), case.reservation.customer_tid
-    when = {customer: proposal.epoch} | {each.tid: each.epoch for each in proposal.agreed}
-    tids = dict.fromkeys((customer, *rules.signers_of(case, Purpose.change)))
-    signers = [_signer(visit, tid, when.get(tid), is_asked=tid in counted.missing) for tid in tids]
-    yield {"title": f"Revision {proposal.number}", "counted": _counted(counted), "signers": signers}
-    if growth := ahead.growth:
-        when, asked = {each.tid: each.epoch for each in growth.paid}, dict(rules.awaited_farmers(case))
-        by_rule = {each.tid for each in growth.accepted} - when.keys()
-        signers = [
-            _signer(visit, tid, when.get(tid), is_asked=tid in asked) | {"by_rule": tid in by_rule}
-            for tid in growth.ends
-        ]
-        title = "Acceptance" if growth.ends.keys() <= {*growth.free, *by_rule} else "Payment"
-        paid = rules.quorum(ahead, Purpose.change_paid)
-        yield {"title": f"{title} of the added room", "counted": _counted(paid), "signers": signers}
-
-
-def _counted(quorum: rules.Quorum) -> str:
-    return f"{len(quorum.signed)} of {quorum.needed}" if quorum.needed else ""
-
-
-def _signer(visit: Visit, tid: int, at: int | None, *, is_asked: bool) -> Facts:
-    mark = "ok" if at is not None else "wait" if is_asked else "open"
-    return {"name": visit.person(tid), "mark": mark, "by_rule": False, "at": at or 0}

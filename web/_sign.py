@@ -8,7 +8,6 @@ from ..errors import Conflict, InputError
 from ..rules import PURPOSE_OF, Answer, Answered, Case, PaymentState, Purpose
 from ..words import DAY, date
 from ._money import money_after, payments_in, without_proposal
-from ._reservation import signatures_wanted
 from ._reservations import can_extend
 from ._sign_revision import revision_page
 from ._sign_words import (
@@ -22,6 +21,7 @@ from ._sign_words import (
     terms_of_request,
     words_of,
 )
+from ._signings import signatures_wanted
 from ._site import CHANGING, EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path, task_path
 from ._words import line_of
 

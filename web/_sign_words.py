@@ -7,7 +7,7 @@ from .. import rules
 from ..rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
 from ..words import as_sentence, date, span
 from ._money import PAID_DAYS, foreseen, payments_in, price_words, without_proposal
-from ._reservation import items_of
+from ._parts import items_of
 from ._site import LATER, PAYMENTS, Facts, Visit
 from ._words import contents_of, image_of, present, site_in_words, title_of, variables_of
 

@@ -3,7 +3,8 @@
 from typing import NamedTuple
 
 from .. import rules
-from ..rules import SIGNING, Case, NextAction, WorkloadStatus
+from ..errors import Conflict
+from ..rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
 from ..words import span
 from ._site import Visit
 from ._words import in_a_line, part_name
@@ -57,7 +58,7 @@ def service_state(visit: Visit, case: Case, status: WorkloadStatus) -> State:
         return State(ENDED, "its machine has not removed it yet" * (status.status == "pending"))
     if status.status == "lost":
         return State(SILENT, f"the machine {visit.node(node_id)} was given up")
-    if status.status == "error":
+    if status.status == "error" and not (case.terms.sites and not can_retry(visit, case, number)):  # or only a name
         return State(FAILED, said or "its machine gave no reason")
     if status.status == "deleted":
         return State(FAILED, "its machine has removed it")
@@ -66,6 +67,14 @@ def service_state(visit: Visit, case: Case, status: WorkloadStatus) -> State:
     if status.status == "pending":
         return State(CHANGING if status.revision > 1 and not is_tried_again else STARTING, said)
     return State(DONE if status.done else RUNNING, "it went back to its earlier version" * status.reverted)
+
+
+def can_retry(visit: Visit, case: Case, workload_id: int) -> bool:
+    """Return whether the customer can let a part be tried again. A gateway tries its names again by itself."""
+    try:
+        return rules.apply(case, Retried(workload_id, delete_data=True), visit.deadline_time).changed
+    except Conflict:
+        return False
 
 
 def _why_ended(visit: Visit, case: Case) -> str:

@@ -216,7 +216,7 @@ def test_a_farmer_signs_with_a_key_that_never_leaves_the_browser(world, visit):
     expect(page.locator("#problem")).to_have_text("This is the key of somebody else.")
     add_key(page, world.frank)
     page.locator("#sign button").click()
-    expect(page.locator("[aria-current=step]")).to_contain_text("deploy")
+    expect(page.locator("h1")).to_contain_text("Starting")
     assert world.state(reservation) == "deploy"
     assert not [each for each in sent if world.frank.key.seed_hex() in each]
     another = world.bring("pay")
@@ -248,7 +248,7 @@ def test_an_order_is_extended_from_the_request_to_the_payment(world, visit):
     add_key(page, world.grace)
     page.get_by_label("Why, for the customer").fill("sold")
     page.get_by_role("button", name="Decline as grace.3bot").click()
-    expect(page.locator(".story")).to_contain_text("grace.3bot declined the later end: sold")
+    expect(page.locator("#history")).to_contain_text("grace.3bot declined the later end: sold")
     with world.manager.store.read() as reader:
         case = world.context().documents.case(reader.get(made.id))
     assert case.terms.ends == {world.frank.tid: NOW + 3 * 86400}
@@ -276,7 +276,7 @@ def test_an_order_is_made_signed_and_found_on_its_page(world, visit):
     add_key(page, world.alice)
     page.locator("#sign button").dblclick()
     expect(page.get_by_role("heading", name="Choir")).to_be_visible()
-    expect(page.locator("[aria-current=step]")).to_contain_text("pay")
+    expect(page.locator("main")).to_contain_text("to confirm payment")
     assert len(world.manager.reservation_list().reservations) == before + 1
     page.go_back()
     expect(page.get_by_label("Name", exact=True)).to_have_value("Choir")
@@ -344,10 +344,10 @@ def test_what_is_to_be_signed_stays_while_others_change_the_reservation(world, v
     other.goto(f"/reservations/{reservation.id}")
     expect(other.locator("#live")).to_have_text("live")
     world.sign(reservation, "farmer", world.grace)
-    expect(other.locator(".story")).to_contain_text("confirmed payment")
+    expect(other.locator("#history")).to_contain_text("confirmed payment")
     assert page.locator("main").inner_text() == shown
     button.click()
-    expect(page.locator("[aria-current=step]")).to_contain_text("deploy")
+    expect(page.locator("h1")).to_contain_text("Starting")
 
 
 def test_nothing_is_signed_but_the_text_on_the_page(browser):

@@ -70,9 +70,9 @@ def test_the_page_of_an_order_has_each_payment_with_the_present_account_where_it
     own.answer("extend", made, own.alice, until=NOW + 40 * DAY)
     own.call("farms_edit", farm_id=1, wallet_addresses=["NL91 ABNA"])
     page = read("/reservations/1")
-    assert "30.00 EUR to frank.3bot paid 08:00 “order 1”, 30 d until 2027-02-14 08:00 UTC 10.00 EUR" in page
-    assert "due “order 1 extension 1”, 10 d until 2027-02-24 08:00 UTC account NL91 ABNA" in page
-    assert "Pay 10.00 EUR to frank.3bot Account NL91 ABNA. Write “order 1 extension 1”" in page
+    assert "Order paid 08:00 “order 1”, 30 d until 14 Feb 30.00 EUR" in page
+    assert "Extension due “order 1 extension 1”, 10 d until 24 Feb 10.00 EUR" in page
+    assert "Pay 10.00 EUR to frank.3bot Account NL91 ABNA . Write “order 1 extension 1”" in page
     assert "BE68" not in page
 
 
@@ -104,7 +104,7 @@ def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(own, read
     made = ordered(own)
     page = read("/reservations/1")
     assert "frank.3bot accepted the order by a rule: the farmer trusts this customer" in page
-    assert "30.00 EUR to frank.3bot on credit “order 1”" in page
+    assert "Order on credit “order 1”, 30 d until 14 Feb 30.00 EUR" in page
     for days in (40, 50):
         own.answer("extend", made, own.alice, until=NOW + days * DAY)
     confirms = [read(link, FRANK) for link in read("/reservations/1", FRANK).links if "/sign?" in link]
@@ -181,11 +181,11 @@ def test_a_refund_is_shown_with_its_reason_until_it_is_returned(own, read, ask_a
 
 def test_an_order_on_an_offline_node_does_not_look_fine_to_its_customer(own, read):
     own.polled(own.north, paid(own))
-    assert "Everything runs" in read("/reservations/1")
+    assert "Running" in read("/reservations/1")
     own.clock.now += 20 * DAY
     assert "has not answered for 20 d Silent" in read("/apps")
     for path in ("/reservations", "/reservations/1"):
-        assert ("silent for 20 d" in read(path), "Everything runs" in read(path)) == (True, False)
+        assert ("for 20 d" in read(path), "Running" in read(path), "all run" in read(path)) == (True, False, False)
 
 
 def test_nobody_is_offered_to_extend_what_runs_only_on_lost_nodes(own, read):

@@ -1,6 +1,7 @@
 """What the pages say of containers: their options, their failures and the warnings, and to whom."""
 
 import json
+import re
 
 import pytest
 from option_orders import APP, DB, VOLUME, offer, order
@@ -48,19 +49,19 @@ def test_the_page_of_an_order_shows_options_to_parties_and_names_to_everybody(ow
     made = own.register(data)
     page = look_alone(f"/reservations/{made.id}")
     assert [each for each in SHOWN if each not in page] == []
-    assert "container db nginx:1.27, 0.25 cores" in page, "the image is not folded away"
+    assert re.search(r"db 0.25 cores[^/]* nginx:1.27 Waiting", str(page)), "the image is not folded away"
     for path in ("", f"/sign?purpose=customer&as={own.alice.tid}"):
         foreign = look_alone(f"/reservations/{made.id}{path}", secret=MALLORY)
         assert [each for each in SHOWN if each in foreign] == ["0.25 cores"]
-        assert "container db" in foreign
+        assert "service db" in foreign
 
 
 def test_a_failed_container_has_its_logs_and_only_parties_read_why(own, look_alone, data):
     made = own.bring("deploy", data)
     own.report(f"{made.id}-{DB}", own.north, "error", message="it ended, and said:\nhunter2")
     page = look_alone(f"/reservations/{made.id}")
-    assert f"The container {made.id}-{DB} (db) failed it ended, and said: hunter2" in page
-    assert ("How to reach it" in page, "answers at" in page) == (True, False)
+    assert "db failed it ended, and said: Its last lines: hunter2" in page
+    assert "db at" not in page
     assert f"http://10.1.1.1/{made.id}-{DB}/log?lines=100" in page.links
     assert "hunter2" in look_alone("/now")
     for path in ("/now", "/reservations", f"/reservations/{made.id}", f"/people/{own.alice.tid}"):
@@ -79,7 +80,7 @@ def test_a_database_gets_no_link_and_a_job_is_done(own, look_alone, data):
     own.report(f"{made.id}-{DB}", own.north, data_json=json.dumps({"ports": ["5432/tcp"], "image_digest": digest}))
     own.report(f"{made.id}-{APP}", own.north, data_json='{"done": true}')
     page = look_alone(f"/reservations/{made.id}")
-    assert ("it answers at: 10.1.1.2:5432 Last lines" in page, digest in page, "done" in page.words) == (True,) * 3
+    assert ("db at 10.1.1.2:5432 ." in page, digest in page, "Done" in page.words) == (True,) * 3
     assert not [each for each in page.links if "10.1.1.2" in each]
 
 

@@ -51,27 +51,24 @@ def test_a_guest_finds_the_way_to_a_first_order(world, look):
         ("create", "Waits for alice.3bot to sign"),
         ("sign", "Waits for 2 of bob.3bot, carol.3bot, dave.3bot to sign"),
         ("pay", "Waits for frank.3bot and grace.3bot to confirm payment"),
-        ("deploy", "to report"),
-        ("delete", "to report"),
+        ("deploy", "It is starting Waits for 2 machines to report."),
+        ("delete", "It is being deleted Waits for 2 machines to remove it."),
         ("deleted", "It is deleted"),
-        ("invalid", "It became invalid: not everybody signed in time"),
+        ("invalid", "It never started It was not signed or paid in time."),
     ],
 )
 def test_a_reservation_says_for_whom_it_waits(world, look, state, headline):
     reservation = world.bring(state, world.every_kind() if state != "deleted" else None)
     page = look(f"/reservations/{reservation.id}")
     assert headline in page
-    assert ("aria-current", "step") in [item for _, each in page.elements for item in each.items()] or state in (
-        "deleted",
-        "invalid",
-    )
-    assert headline.removeprefix("Waits for ") in look("/reservations") or state in ("deploy", "deleted", "invalid")
+    is_signing = state in ("create", "sign", "pay")
+    assert f"order {reservation.id} {'Waiting' if is_signing else 'Starting' if state == 'deploy' else 'Ended'}" in page
+    assert not is_signing or headline.removeprefix("Waits for ") in look("/reservations")
 
 
 def test_an_invalid_reservation_never_ran(world, look):
     page = look(f"/reservations/{world.bring('invalid').id}")
-    assert "Where it would have run" in page
-    assert "not deployed" in page
+    assert "It would have run at" in page
     assert "removed" not in page
 
 
@@ -81,7 +78,7 @@ def test_a_workload_that_failed_is_seen_on_the_first_page_and_in_the_list(world,
     assert "alice.3bot has a disk that failed the disk is broken" in look("/now")
     assert "1 part failed" in look("/reservations?state=look")
     page = look(f"/reservations/{reservation.id}")
-    assert f"The disk {reservation.id}-1 failed the disk is broken." in page
+    assert f"disk {reservation.id}-1 failed the disk is broken" in page
     assert f"reports that disk {reservation.id}-1 failed" in page
 
 
@@ -171,9 +168,9 @@ def test_what_was_deleted_before_it_ran_is_not_said_to_have_run(world, look):
     world.sign(reservation, "delete", world.bob, world.carol)
     page = look(f"/reservations/{reservation.id}")
     assert "It is deleted" in page
-    assert "Where it would have run" in page
+    assert "It would have run at" in page
     assert "removed" not in page
-    assert "Where it ran" in look(f"/reservations/{world.bring('deleted').id}")
+    assert "It ran at" in look(f"/reservations/{world.bring('deleted').id}")
 
 
 def test_what_still_has_to_be_removed_is_not_said_to_lack_a_report(own, look_alone):
@@ -182,8 +179,7 @@ def test_what_still_has_to_be_removed_is_not_said_to_lack_a_report(own, look_alo
     own.report(f"{made.id}-1", own.north)
     own.sign(made, "delete", own.bob, own.carol)
     page = look_alone(f"/reservations/{made.id}")
-    assert "not removed yet" in page
-    assert "no report yet" not in page
+    assert ("Not removed yet" in page, "to report" in page) == (True, False)
 
 
 def test_nobody_says_that_all_runs_while_a_node_is_silent(own, look_alone):
@@ -191,38 +187,35 @@ def test_nobody_says_that_all_runs_while_a_node_is_silent(own, look_alone):
     made = own.bring("deploy", own.order(expiration_reservation=NOW + 86400))
     own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource={"hru": 100})
     own.report(f"{made.id}-1", own.north)
-    assert "Everything runs" in look_alone(f"/reservations/{made.id}")
+    assert "Running" in look_alone(f"/reservations/{made.id}")
     assert "all run" in look_alone("/reservations")
     own.clock.now += 3600
     assert "Nobody No signature is missing, and no report of a node is late." in look_alone("/now")
-    for path in ("/reservations", f"/reservations/{made.id}"):
-        page = look_alone(path)
-        assert ", silent for 1 h" in page
-        assert "all run" not in page
-        assert "Everything runs" not in page
+    listed, page = look_alone("/reservations"), look_alone(f"/reservations/{made.id}")
+    assert (", silent for 1 h" in listed, "all run" in listed) == (True, False)
+    assert ("Silent" in page, "has not answered for 1 h" in page, "Running" in page) == (True, True, False)
 
 
 def test_a_pending_workload_says_what_its_node_is_doing(own, look_alone):
     made = own.bring("deploy")
     own.call("workload_progress", gwid=f"{made.id}-1", message="loading the image <nginx>", node_id=own.north.node_id)
     page = look_alone(f"/reservations/{made.id}")
-    assert f"{made.id}-1: loading the image <nginx>. Ends in" in page
-    assert ("in progress" in page, "no report yet" in page) == (True, False)
+    assert f"It is starting disk {made.id}-1: loading the image <nginx>." in page
 
 
 def test_who_ordered_reads_how_to_reach_what_runs(own, look_alone):
     """A computer that is a peer of the nodes has to be connected first."""
     order = own.every_kind()
     made = own.bring("deploy", order)
-    assert "How to reach it" not in look_alone(f"/reservations/{made.id}")
+    assert "http://10.1.1.10" not in look_alone(f"/reservations/{made.id}")
     own.report(f"{made.id}-2", own.north, data_json='{"http_ports": [80]}')
     own.report(f"{made.id}-4", own.south, data_json='{"IP": "10.1.2.1", "Port": 9900}')
     page = look_alone(f"/reservations/{made.id}")
-    assert "In its network, it answers at: http://10.1.1.10 10.1.2.1:9900" in page
+    assert f"service {made.id}-2 at http://10.1.1.10 , database {made.id}-4 at 10.1.2.1:9900" in page
     assert "http://10.1.1.10" in page.links
     own.report(f"{made.id}-2", own.north, data_json='{"public_ip6": "2001:db8::7", "http_ports": [80]}')
     page = look_alone(f"/reservations/{made.id}")
-    assert "It answers everybody at: http://[2001:db8::7] In its network, it answers at: http://10.1.1.10" in page
+    assert ("Starting http://[2001:db8::7] ↗" in page, "-2 at http://10.1.1.10" in page) == (True, True)
     guest = {"public_key": "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", "allowed_iprange": ["10.1.255.2/32"]}
     order["networks"][0] |= {"name": "second"}
     order["containers"][0]["network_connection"][0]["network_id"] = "second"
@@ -232,8 +225,7 @@ def test_who_ordered_reads_how_to_reach_what_runs(own, look_alone):
     made = own.bring("deploy", order)
     own.report(f"{made.id}-2", own.north)
     page = look_alone(f"/reservations/{made.id}")
-    assert "sudo wg-quick up FILE" in page
-    assert "Then it answers at: 10.1.1.10 Last lines of its output" in page
+    assert f"With WireGuard, they reach the private network: service {made.id}-2 at 10.1.1.10" in page
     assert f"http://10.1.1.1/{made.id}-2/log?lines=100" in page.links
 
 
@@ -259,10 +251,9 @@ def test_a_container_in_the_network_of_another_order_has_its_output(own, ask_alo
     assert f'data-from="http://10.1.1.1/{made.id}-1/log?lines=10"' in ask_alone("GET", f"/reservations/{made.id}").text
 
 
-@pytest.mark.parametrize(("number", "frames"), [(5, 5), (6, 0)])
-def test_with_more_than_five_containers_the_output_has_only_links(own, ask_alone, number, frames):
+def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(own, ask_alone):
     order = own.every_kind() | {"volumes": [], "zdbs": [], "kubernetes": []}
-    (container,), ids = order["containers"], range(2, number + 2)
+    (container,), ids = order["containers"], range(2, 8)
     (connection,) = container["network_connection"]
     order["containers"] = [
         container
@@ -272,8 +263,8 @@ def test_with_more_than_five_containers_the_output_has_only_links(own, ask_alone
     made = own.bring("deploy", order)
     for each in ids:
         own.report(f"{made.id}-{each}", own.north)
-    text = ask_alone("GET", f"/reservations/{made.id}").text
-    assert (text.count("/log?lines=100"), text.count("<iframe")) == (number, frames)
+    text = ask_alone("GET", f"/reservations/{made.id}?service={made.id}-7").text
+    assert (text.count("?service="), text.count("<iframe"), f"-7/log?lines=10\"" in text) == (7, 1, True)
 
 
 def test_output_in_a_network_of_ipv6_has_only_a_link(own, ask_alone):
@@ -312,7 +303,8 @@ def test_beside_a_failed_workload_only_those_run_that_were_reported(own, look_al
     made = own.bring("deploy", own.order(volumes=volumes))
     own.report(f"{made.id}-1", own.north, "error", message="the disk is broken")
     own.report(f"{made.id}-2", own.north)
-    assert "the disk is broken. 1 of 3 parts runs." in look_alone(f"/reservations/{made.id}")
+    page = look_alone(f"/reservations/{made.id}")
+    assert "1-1 10 GiB Failed hard disk disk 1-2 10 GiB hard disk disk 1-3 10 GiB Starting" in page
     assert "1 reservation needs a look." in look_alone("/now")
 
 

@@ -101,7 +101,7 @@ def test_a_co_signer_reads_who_gets_into_the_network_and_what_is_taken_away(shar
     assert ("setting no longer: MODE=plain" in page, "description Wiki before: order 1" in page) == (True, True)
     for person in (shared.world.bob, shared.world.carol):
         shared.answer("change", person)
-    assert "Revision 2 changed which devices can connect" in read(PAGE)
+    assert "Version 2 is starting Change the devices" in read(PAGE)
 
 
 def test_data_that_a_revision_deletes_comes_first(own, shared, read):
@@ -109,19 +109,19 @@ def test_data_that_a_revision_deletes_comes_first(own, shared, read):
     draft["containers"].append(container(own, 5, "cache:1", entrypoint="serve --all"))
     shared.change(draft)
     page = shown(read(f"{PAGE}/sign", "bob"))
-    assert page.index("It deletes data disk 1-2 (data), 10 GiB") < page.index("Removes container 1-3 (db)")
-    assert "Adds container 1-5 image registry.example/cache:1" in page
+    assert page.index("It deletes data disk 1-2 (data), 10 GiB") < page.index("Removes service 1-3 (db)")
+    assert "Adds service 1-5 image registry.example/cache:1" in page
     assert ("entrypoint serve --all" in page, "Agree, and delete the data" in page) == (True, True)
     assert "It deletes data: disk 1-2 (data)" in read(PAGE, "bob")
 
 
 def test_only_parties_see_what_revisions_do(own, shared, read):
     shared.change(shared.edited(4, flist=f"docker://{IMAGE}"))
-    assert "Revision 2 waits for bob.3bot and carol.3bot to sign change container web" in read(PAGE, "frank")
+    assert "Version 2 waits for bob.3bot and carol.3bot to sign Change service web" in read(PAGE, "frank")
     paths = (PAGE, f"{PAGE}/sign?purpose=change&as={own.bob.tid}", "/now", f"/people/{own.bob.tid}", "/order?again=1")
     assert [path for path in paths if "web:2" in read(path, "mallory").response.text] == []
     assert "Only participants can sign here" in read(paths[1], "mallory")
-    assert "Revisions" not in read(PAGE, "mallory")
+    assert "Versions" not in read(PAGE, "mallory")
 
 
 def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
@@ -136,7 +136,7 @@ def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
     assert "Did 2.00 EUR from alice.3bot arrive? Look for “order 1 revision 2”" in read("/", "frank")
     assert "Pay 2.00 EUR to frank.3bot" in read("/")
     page = read(PAGE)
-    assert "Pay 2.00 EUR to frank.3bot Account first bank. Write “order 1 revision 2”" in page
+    assert "Pay 2.00 EUR to frank.3bot Account first bank . Write “order 1 revision 2”" in page
     assert "bob.3bot agreed to version 2" in page
 
 
@@ -153,7 +153,7 @@ def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(own, app, read):
     own.call("sign_decline", signature=own.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
     page = read(PAGE)
     assert ("frank.3bot declined version 2" in page, "later end" in page) == (True, False)
-    assert "declined change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
+    assert "declined Change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
 
 
 def test_the_link_to_a_replaced_revision_says_so(own, shared, read):
@@ -197,7 +197,7 @@ def test_a_later_end_and_a_revision_wait_side_by_side(own, shared, read):
         own.answer("extend", shared.reservation, person, until=own.clock.now + 60 * DAY)
     shared.change(shared.edited(4, entrypoint="serve"))
     page = read(PAGE)
-    assert "Revision 3 waits for bob.3bot and carol.3bot to sign" in page
+    assert "Version 3 waits for bob.3bot and carol.3bot to sign" in page
     assert "UTC Waits for frank.3bot to confirm payment." in page
     assert "EUR" not in read("/", "bob")
     assert "Do you agree to this change?" in read(f"{PAGE}/sign", "bob")
@@ -205,12 +205,11 @@ def test_a_later_end_and_a_revision_wait_side_by_side(own, shared, read):
 
 def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
-    assert any(each.endswith("/1-4/log?lines=100") for each in read(PAGE).links), "the earlier version still runs"
+    assert f"{PAGE}?service=1-4#logs" in read(PAGE).links, "the earlier version still runs"
     app.work(message="it ended with code 1: no such table", reverted=True)
     page = read(PAGE)
-    assert "1-4 (web) went back to its earlier version it ended with code 1: no such table Data does not go" in page
-    assert ("Everything runs" in page, "Try again" in page, "container web an earlier version" in page) == (0, 0, 1)
-    assert "alice.3bot has a container that went back it ended with code 1" in read("/now")
+    assert "Version 2 of web, 08:00 : it ended with code 1: no such table Data does not go" in page
+    assert "alice.3bot has a service that went back it ended with code 1" in read("/now")
     assert "A change of order 1 failed web went back to its earlier version" in read("/")
     assert "1 part went back" in read("/reservations")
     assert not any("no such table" in read(path, "mallory") for path in (PAGE, "/now"))
@@ -222,15 +221,15 @@ def test_all_pages_have_what_the_revision_that_counts_says(app, read):
     draft["options"][1] |= {"command": ["serve", "--new"], "attempt": 1}
     app.change(draft)
     page = read(PAGE)
-    assert ("app For alice.3bot" in page, "1 container, 1 disk on 1 node. Revision 2." in page) == (True, True)
-    assert ("not removed yet" in page, any("/1-3/log" in each for each in page.links)) == (True, False)
+    assert ("app Changing" in page, "web:2 Changing" in page) == (True, True)
+    assert ("Not removed yet" in page, any("1-3" in each for each in page.links)) == (True, False)
     for path in (f"{PAGE}/sign?purpose=delete", f"{PAGE}/extend?days=3", "/order?again=1"):
         text = read(path).response.text.partition("The exact text")[0]
         assert [each in text for each in ("web:2", "serve --new", "web:1", "db:1")] == [True, True, False, False], path
     assert signed(read(f"{PAGE}/sign?purpose=delete")).endswith(app.reservation.json.encode())
     app.work()
     page = read(PAGE)
-    assert ("Everything runs" in page, "1-3" in page, "Revision 2 08:00 runs remove container db" in page) == (1, 0, 1)
+    assert ("app Running" in page, "1-3" in page, "Version 2 runs Remove service db" in page) == (1, 0, 1)
 
 
 def test_nothing_waits_in_an_order_that_is_deleted(own, app, read):
@@ -238,7 +237,7 @@ def test_nothing_waits_in_an_order_that_is_deleted(own, app, read):
     own.sign(app.reservation, "delete", own.alice)
     for _ in range(2):
         page = read(PAGE)
-        assert ("Revision 2 waits" in page, "Pay 2.00 EUR" in page) == (False, False)
+        assert ("Version 2 waits" in page, "Pay 2.00 EUR" in page) == (False, False)
         assert "too late" in read(f"{PAGE}/sign?purpose=change-paid&as={own.frank.tid}&revision=2", "frank")
         app.work()
 
@@ -261,7 +260,7 @@ def test_co_signers_read_the_names_of_an_order_and_those_that_a_revision_changes
     app = Website(own, site(own), signing_request_provision=signers)
     app.change(app.publishing(site(own, "band")))
     asked = shown(read(f"{PAGE}/sign?purpose=change", "bob"))
-    assert "https://band.gw.example: port 80 of container 1-4 (web)" in asked
+    assert "https://band.gw.example: port 80 of service 1-4 (web)" in asked
     assert "no longer: https://choir.gw.example" in asked
     own.register_signed(website(own, site(own, "jazz"), signing_request_provision=signers))
     assert "https://jazz.gw.example: port 80" in shown(read("/reservations/2/sign?purpose=provision", "bob"))

@@ -35,7 +35,7 @@ def test_each_signs_the_revision_that_the_page_showed_and_no_other(app, open_pag
     expect(page.get_by_role("heading", name="It deletes data")).to_be_visible()
     assert findings(page) == []
     page.get_by_role("button", name="Agree, and delete the data").click()
-    expect(page.locator("#waiting")).to_contain_text("Revision 3 waits for frank.3bot to confirm payment")
+    expect(page.locator("#waiting")).to_contain_text("Version 3 waits for frank.3bot to confirm payment")
     assert findings(page) == []
 
     page.get_by_role("link", name="Sign…").click()

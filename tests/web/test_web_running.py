@@ -65,7 +65,7 @@ def test_an_end_that_cannot_be_is_refused_beside_the_form(look_alone, path, aske
 def test_a_later_end_is_shown_with_those_for_whom_it_waits(own, look_alone, running, path):
     own.answer("extend", running, own.alice, until=NOW + 30 * DAY)
     page = look_alone(path)
-    assert f"Everything runs Ends in 10 d, on {END}." in page
+    assert "until 25 Jan : 10 more days." in page
     assert "alice.3bot asks to run it until 2027-02-14 08:00 UTC Waits for 2 of bob.3bot, carol.3bot, dave" in page
     assert "2 of bob.3bot, carol.3bot, dave.3bot to sign" in look_alone("/reservations")
     assert "bob.3bot is asked to agree to a later end" in look_alone("/now?all=1")
@@ -76,7 +76,7 @@ def test_a_later_end_is_shown_with_those_for_whom_it_waits(own, look_alone, runn
     assert "grace.3bot has to confirm the payment of a later end" in look_alone("/now")
     own.answer("extend-paid", running, own.grace, until=NOW + 30 * DAY)
     page = look_alone(path)
-    assert "Ends in 30 d, on 2027-02-14 08:00 UTC." in page
+    assert "until 14 Feb : 30 more days." in page
     assert "asks to run it" not in page
 
 
@@ -100,7 +100,7 @@ def test_a_farmer_declines_before_or_after_the_start(own, look_alone, running, p
     page = f"/reservations/{waiting.id}"
     assert "It never runs." in look_alone(f"{page}/sign?purpose=decline&as={own.frank.tid}")
     own.answer("decline", waiting, own.frank, reason="no disks left")
-    assert "It became invalid: it was declined by frank.3bot (no disks left)" in look_alone(page)
+    assert "It never started It was declined by frank.3bot (no disks left)" in look_alone(page)
 
 
 def test_money_that_comes_too_late_is_not_said_to_count(own, look_alone):
@@ -160,16 +160,16 @@ def test_who_ordered_is_told_before_the_end(own, look_alone, running, path):
     assert "alice.3bot should extend what ends soon, or copy its data" in page
     own.extend(running, NOW + 30 * DAY, own.frank)
     own.clock.now = NOW + 10 * DAY + 1
-    assert "Its end has passed. Without the payment, it is deleted in" in look_alone(path)
+    assert "Its end has passed Without the payment, it is deleted in" in look_alone(path)
 
 
 def test_a_node_that_was_given_up_is_named(own, look_alone, running, path):
     own.call("nodes_remove", caller=user(own.grace), node_id=own.south.node_id, lost=True)
     name = f"{own.south.node_id[:6]}…{own.south.node_id[-4:]}"
     page = look_alone(path)
-    assert f"The node {name} was given up" in page
+    assert f"The machine {name} was given up" in page
     assert "grace.3bot gave up a machine" in page
-    assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a node was given up." in page
+    assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a machine was given up." in page
     assert f"nothing: node {name} was given up" in look_alone("/reservations")
     back = look_alone(f"{path}/returned?from={own.grace.tid}", secret=SECRET)
     assert f"These parts are deleted, with their data: {running.id}-2." in back
@@ -188,10 +188,10 @@ def test_who_pays_and_who_was_paid_read_the_price(own, look_alone):
     path = f"/reservations/{made.id}"
     assert ("It costs 0.50 EUR." in look_alone(path), "BE68" in look_alone(path)) == (True, False), "not due yet"
     own.sign(made, "provision", own.bob, own.carol)
-    pay = "alice.3bot pays 0.50 EUR to frank.3bot Account BE68 5390. Write “order 1” beside the payment."
+    pay = "alice.3bot pays 0.50 EUR to frank.3bot Account BE68 5390 . Write “order 1” beside the payment."
     own.clock.now += 60
     assert pay in look_alone(path)
-    assert "Otherwise it becomes invalid in 7 d." in look_alone(path)
+    assert "Unless that happens within 7 d, it never starts." in look_alone(path)
     assert "Price 0.50 EUR to frank.3bot, account BE68 5390" in look_alone(f"{path}/sign", follow_redirects=True)
     own.sign(made, "farmer", own.frank)
     added = "Price 1.00 EUR to frank.3bot, account BE68 5390"
@@ -223,7 +223,7 @@ def test_after_the_part_of_one_farmer_has_ended_the_page_says_what_still_runs(ow
     own.clock.now = NOW + 10 * DAY
     own.gone(f"{running.id}-2", own.south)
     page = look_alone(path)
-    assert f"1 of 2 parts runs The part at grace.3bot ended on {END}. Ends in 20 d" in page
+    assert f"20 more days. Extend… The part at grace.3bot has ended It ran until {END}." in page
     assert "Waits for" not in page
     assert "1 of 2 parts run" in look_alone(f"/people/{own.alice.tid}")
 

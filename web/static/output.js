@@ -1,10 +1,13 @@
-// Shows the last lines of a container's output. Its node sends them through the customer's tunnel, not through the server.
+// Shows the last lines of a service's log. Its node sends them through the customer's tunnel, not through the server.
 // A frame shows them, and no script can read it. CORS would let every website read them.
 "use strict";
 
+// Only Chromium lets a page that came over https:// ask the local network over http://. Others keep the link and the command.
+const canFrame = location.protocol === "http:" || "userAgentData" in navigator;
+
 async function showOutput(place) {
-  const {from, order, isCustomer} = place.dataset, frame = $("iframe", place), hint = $(".soft", place);
-  if (document.hidden || !(isCustomer || localStorage[`order ${order}`])) return;  // other devices are not in its network
+  const {from, order, isCustomer} = place.dataset, frame = $("iframe", place), hint = $(".hint", place);
+  if (!canFrame || document.hidden || !(isCustomer || localStorage[`order ${order}`])) return;  // other devices are not in its network
   if (place.isAsking || frame.matches(":hover") || document.activeElement === frame) return;  // somebody reads
   place.isAsking = true;
   hint.hidden = !frame.hidden;
