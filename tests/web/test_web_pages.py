@@ -264,7 +264,7 @@ def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(own, ask_alon
     for each in ids:
         own.report(f"{made.id}-{each}", own.north)
     text = ask_alone("GET", f"/reservations/{made.id}?service={made.id}-7").text
-    assert (text.count("?service="), text.count("<iframe"), f"-7/log?lines=10\"" in text) == (7, 1, True)
+    assert (text.count("?service="), text.count("<iframe"), '-7/log?lines=10"' in text) == (7, 1, True)
 
 
 def test_output_in_a_network_of_ipv6_has_only_a_link(own, ask_alone):
