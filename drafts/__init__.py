@@ -4,12 +4,15 @@ The command line makes them on the customer's computer, and the dashboard on the
 """
 
 from ._app import App, NewOrder, check_order_file
+from ._devices import MAX_DEVICE_NAME, Device, devices_in
 from ._draft import Draft, draft_of
+from ._editing import Edit, Edits, add_device, edit, entrance, gateway_domains, may_be_sealed, remove_device, seal_for
 from ._file import DATA_MODEL, NAMED, OPTIONS, RESERVATION, own_registry
 from ._filling import DATA, PAYING, complete
 from ._images import Logins, check_images
+from ._keeping import Entry
 from ._names import farm_of, gwid_of, node_of, user_of
-from ._network import access_of, make_network
+from ._network import access_of, configuration_of, make_network
 from ._nodes import default_image, farms_with_room, is_silent
 from ._options import files_in
 from ._order import Order, Sources
@@ -17,7 +20,7 @@ from ._present import Customer, Present, data_in, read_present
 from ._project_draft import ProjectDraft
 from ._publication import Publication, label_from, port_in, publication_of, web_name
 from ._publishing import DnsRecord, Route, dns_records, route_of
-from ._revision import Change
+from ._revision import DELETE_DATA, Change
 from ._rollback import rollback
 from ._syntax import format_of, write_order_text
 from ._variables import split_command
@@ -54,6 +57,10 @@ __all__ += ["split_command"]
 # From a file to what runs, on the first day and on later ones:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "data_in"]
+# Changes without a file, and devices:
+__all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "gateway_domains", "may_be_sealed", "seal_for"]
+__all__ += ["MAX_DEVICE_NAME", "Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]
+__all__ += ["split_command"]
 # Publishing:
 __all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]
 # Names:

@@ -21,7 +21,11 @@ from nacl.public import PrivateKey
 from ..errors import Conflict, InputError
 from ..models.documents import Data, NodeEntry
 from ..rules import guests_of, is_endpoint, node_key
+from ..schema import to_dict
 from ..signing import seal
+
+NodeOf = Callable[[str], NodeEntry]
+"""Returns a node of the directory by its id."""
 
 PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"))
 """The ranges for networks. The second is only used if the first is full, as Docker often uses parts of it."""
@@ -144,26 +148,78 @@ def make_network(
     )
 
 
-def access_of(data: Data, seed: bytes, node_of: Callable[[str], NodeEntry]) -> str:
+def access_of(data: Data, seed: bytes, node_of: NodeOf) -> str:
     """Return the configuration of the customer's computer for a network that was made with a seed; else empty."""
-    guests = {guest.public_key: guest for guest in guests_of(data)}
     for resources in (network.network_resources for network in data.networks if network.network_resources):
         private_key, public_key = _new_keys(seed, resources[0].wireguard_public_key)
-        if public_key in guests:
-            knows = [any(peer.public_key == public_key for peer in each.peers) for each in resources]
-            nodes = [node_of(each.node_id) for each in resources]
-            hosts = [gateway_hosts(node) if is_peer else [] for node, is_peer in zip(nodes, knows, strict=True)]
-            ends = [
-                _end(each.node_id, IPv4Network(each.iprange), each.wireguard_listen_port, found)._replace(
-                    public_key=each.wireguard_public_key
-                )
-                for each, found in zip(resources, hosts, strict=True)
-            ]
-            if hub := _hub_of(ends):
-                subnet = IPv4Network(guests[public_key].iprange)
-                computer = _End("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4)
-                return _configuration(computer, computer.peers([*ends, computer], hub))
+        if text := configuration_of(data, public_key, node_of, private_key):
+            return text
     return ""
+
+
+def configuration_of(data: Data, public_key: str, node_of: NodeOf, private_key: str = "") -> str:
+    """Return the configuration of a device; empty if it is in no network, or can reach no node of it."""
+    guest = next((each for each in guests_of(data) if each.public_key == public_key), None)
+    subnet = ip_network(guest.iprange, strict=False) if guest and guest.iprange else None
+    for resources in (to_dict(network)["network_resources"] for network in data.networks if subnet):
+        knows = (any(peer["public_key"] == public_key for peer in each["peers"]) for each in resources)
+        pairs = zip(resources, knows, strict=True)
+        ends = _ends_in(resources, [gateway_hosts(node_of(each["node_id"])) if known else [] for each, known in pairs])
+        if isinstance(subnet, IPv4Network) and (hub := _hub_of(ends)):
+            computer = _End("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4)
+            return _configuration(computer, computer.peers([*ends, computer], hub))
+    return ""
+
+
+def entrance_of(network: Mapping[str, Any], node_of: NodeOf) -> tuple[str, bool]:
+    """Return the endpoint at which a new device would enter a network, or nothing; and whether it is in a LAN."""
+    hub = _hub_of(_present_ends(network, node_of))
+    return (f"{hub.ipv4 or hub.ipv6}:{hub.port}", _is_local(hub.ipv4 or hub.ipv6)) if hub else ("", False)
+
+
+def add_guest(network: dict[str, Any], public_key: str, node_of: NodeOf) -> None:
+    """Make a device a peer of the nodes that it reaches, and let the others reach it through the hub."""
+    ends = _present_ends(network, node_of)
+    hub = _hub_of(ends)
+    guest = _End("", _free_address(network), 0, public_key, "", has_ipv6=bool(hub and not hub.ipv4))
+    for end, resource in zip(ends, network["network_resources"], strict=True):
+        if end.is_peer_of(guest):
+            resource["peers"] += end.peers([guest], None)
+            continue
+        for peer in resource["peers"]:
+            peer["allowed_iprange"] += guest.allowed if hub and peer["public_key"] == hub.public_key else []
+
+
+def _present_ends(network: Mapping[str, Any], node_of: NodeOf) -> list[_End]:
+    """Return the nodes' ends of a network that exists. A node that others connect to counts as public."""
+    resources = network["network_resources"]
+    called = {peer["public_key"] for each in resources for peer in each["peers"] if peer["endpoint"]}
+    reached = [each["node_id"] for each in resources if each["wireguard_public_key"] in called]
+    return _ends_in(resources, _hosts_of([node_of(each["node_id"]) for each in resources], reached))
+
+
+def _ends_in(resources: Sequence[Mapping[str, Any]], hosts: Sequence[Sequence[str]]) -> list[_End]:
+    """Return the ends of nodes that are at some hosts; none in an IPv6 network, which has no tunnel addresses."""
+    ends = []
+    for each, found in zip(resources, hosts, strict=True):
+        if not isinstance(subnet := ip_network(each["iprange"], strict=False), IPv4Network):
+            return []
+        end = _end(each["node_id"], subnet, each["wireguard_listen_port"], found)
+        ends.append(end._replace(public_key=each["wireguard_public_key"]))
+    return ends
+
+
+def _free_address(network: Mapping[str, Any]) -> IPv4Network:
+    """Return an address in the last subnet that nothing uses, as its tunnel address follows from the subnet."""
+    resources, reach = network["network_resources"], IPv4Network(network["iprange"], strict=False)
+    texts = {text for each in resources for peer in each["peers"] for text in peer["allowed_iprange"]}
+    used = [ip_network(text, strict=False) for text in texts | {each["iprange"] for each in resources}]
+    for first in range(int(reach.broadcast_address) - 255, int(reach.network_address) - 1, -256)[:256]:
+        subnet = IPv4Network((first, 24))
+        wanted = [ip_network(text) for text in _End("", subnet, 0, "", "").allowed]
+        if not any(each.overlaps(other) for each in wanted for other in used):
+            return IPv4Network((subnet[2], 32))
+    raise Conflict(f"its network {reach} has no free subnet for another device")
 
 
 def is_behind_nat(node: NodeEntry) -> bool:

@@ -1,8 +1,9 @@
 """What a reservation is now: the text that counts, the one that waits, and what the next one has to respect."""
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import cached_property, partial
 from typing import Any, NamedTuple, Self
 
 import msgspec
@@ -10,6 +11,7 @@ import msgspec
 from ..rules import OPEN, Site, digest_of, is_name, members_of, options_of, parse_gwid, sites_of
 from ..schema import to_dict
 from ..signing import Key, verify
+from ._devices import Device, devices_in
 from ._file import DATA_MODEL
 from ._filling import KINDS
 from ._keeping import Entry
@@ -48,6 +50,7 @@ class Version:
     name: str = ""
     delete_data: tuple[int, ...] = ()
     sites: tuple[Site, ...] = ()
+    devices: tuple[Device, ...] = ()
 
     @classmethod
     def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
@@ -55,8 +58,9 @@ class Version:
         signed = json.loads(text)
         options = {each.workload_id: msgspec.to_builtins(each) for each in options_of(text)}
         name, deleted = signed.get("name"), signed.get("delete_data") if "revision" in signed else None
-        data = to_dict(data_in(manager, text))
-        return cls(number, text, data, options, name if is_name(name) else "", tuple(deleted or ()), sites_of(text))
+        data = data_in(manager, text)
+        beside = name if is_name(name) else "", tuple(deleted or ()), sites_of(text), devices_in(data, text)
+        return cls(number, text, to_dict(data), options, *beside)
 
     def of(self, kind: str) -> dict[int, Entry]:
         """Return the workloads of a list, each with its options, by id."""
@@ -80,8 +84,13 @@ class Present:
     next: int  # the number of the next revision
     base: str
     last_id: int
-    addresses: frozenset[tuple[str, str]]  # those in use, each after its network: also by what is being deleted
+    read_addresses: Callable[[], Iterator[tuple[str, str]]]
     is_own: bool  # whether the texts are signed with the customer's key
+
+    @cached_property
+    def addresses(self) -> frozenset[tuple[str, str]]:
+        """The addresses in use, each after its network: also by other reservations, and by what is being deleted."""
+        return frozenset(self.read_addresses())
 
     @property
     def id(self) -> int:
@@ -124,8 +133,8 @@ class Present:
         return {parse_gwid(each.workload_id).workload_id for each in statuses}
 
 
-def read_present(manager: Manager, reservation_id: int, customer: Customer) -> Present:
-    """Read a reservation of a customer."""
+def read_present(manager: Manager, reservation_id: int, customer: Customer | None) -> Present:
+    """Read a reservation of a customer. Without her, as on the server itself, its texts are taken to be hers."""
     while True:  # until no revision came between the calls
         reply = manager.reservation_get(reservation_id=reservation_id, status=True, current=True)
         history = manager.reservation_revisions(reservation_id=reservation_id, current=True)
@@ -135,8 +144,8 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer) -> P
     if reply.status.waiting:
         revisions += manager.reservation_revisions(reservation_id=reservation_id, number=reply.status.waiting).revisions
     counting, *waiting = (Version.read(manager, each.json, each.number) for each in revisions)
-    addresses = frozenset(_addresses(manager, reply, counting))
-    is_own = all(is_signed_by(customer, reservation_id, each) for each in revisions if each.signature)
+    addresses = partial(_addresses, manager, reply, counting)
+    is_own = all(is_signed_by(customer, reservation_id, each) for each in revisions if customer and each.signature)
     numbers = history.next, digest_of(revisions[0].json), history.last_id
     return Present(reply, counting, next(iter(waiting), None), *numbers, addresses, is_own)
 

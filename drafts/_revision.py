@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Collection, Iterable, Iterator
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -11,6 +12,7 @@ from ..errors import Conflict, InputError, Problem, printable
 from ..rules import SiteStatus, format_gwid
 from ..schema import near_miss
 from ..signing import sign
+from ._devices import copy_peer, remove_peer
 from ._keeping import Entry
 from ._nodes import Manager
 from ._present import Customer, Fields, Present, Version
@@ -75,8 +77,9 @@ def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[in
 def propose(manager: Manager, present: Present, data: Fields, deleted: Collection[int], now: int) -> Change:
     """Make the revision with some data, whose ``options`` are a list. Volumes that it lacks stay, unless deleted.
 
-    A volume that a container may still mount stays for now, too.
+    A volume that a container may still mount stays for now, too. Without ``devices``, those that have a name stay.
     """
+    data = data if "devices" in data else with_devices(present, data)
     own = {each["workload_id"] for each in data["volumes"]}
     lacking = {number: each for number, each in present.counting.of("volumes").items() if number not in own}
     if present.waiting and present.waiting.delete_data:  # which the option named, so a later run need not
@@ -94,6 +97,18 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
     return replace(change, postponed=[label_of(present, number) for number in later])
 
 
+def with_devices(present: Present, data: Fields) -> Fields:
+    """Return data with the devices that have a name, as the latest revision has them. No file knows of them."""
+    latest, networks = present.waiting or present.counting, deepcopy(data["networks"])
+    named, staying = [each for each in latest.devices if each.name], {each.public_key for each in latest.devices}
+    for device in present.counting.devices:
+        if device.name and device.public_key not in staying:
+            remove_peer(networks, device)
+    for device in named:
+        copy_peer(latest.data["networks"], networks, device)
+    return data | {"networks": networks, "devices": [each.as_dict() for each in named]}
+
+
 def _kept(present: Present, numbers: Iterable[int]) -> Iterator[str]:
     for number in sorted(numbers):
         fields, options = present.counting.of("volumes")[number]
@@ -109,9 +124,10 @@ def _text(present: Present, data: Fields, lacking: dict[int, Entry], deleted: Co
     kept = [each for number, each in lacking.items() if number not in deleted]
     there = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
     options = [each for each in (*data.get("options", ()), *(each.options for each in kept)) if len(each) > 1]
-    more = {"options": options, "name": present.counting.name, "delete_data": sorted({*deleted} - there)}
+    more = {"options": options, "name": present.counting.name, "devices": data["devices"]}
+    more["delete_data"] = sorted({*deleted} - there)
     return {
-        **{name: value for name, value in data.items() if name != "options"},
+        **{name: value for name, value in data.items() if name not in ("options", "devices")},
         "volumes": [*data["volumes"], *(each.fields for each in kept)],
         **{name: value for name, value in more.items() if value},
         "revision": present.next,

@@ -20,7 +20,13 @@ _COUNTERS = ("attempt", "pull")
 
 
 def rollback(
-    manager: Manager, present: Present, customer: Customer, now: int, *, to: int = 0, delete_data: Iterable[str] = ()
+    manager: Manager,
+    present: Present,
+    customer: Customer | None,
+    now: int,
+    *,
+    to: int = 0,
+    delete_data: Iterable[str] = (),
 ) -> tuple[int, Change]:
     """Return the number of the revision to go back to, and the change. By default it is the last that ran completely.
 
@@ -41,7 +47,7 @@ def rollback(
     data["options"] = [each.options for each in (*containers, *volumes.values())]
     deleted = ids_to_delete(present, delete_data, {*volumes, *(each.fields["workload_id"] for each in containers)})
     change = propose(manager, present, data, deleted, now)
-    if present.is_own and not is_signed_by(customer, present.id, revision):
+    if customer and present.is_own and not is_signed_by(customer, present.id, revision):
         change = replace(change, remarks=[*change.remarks, NOT_OWN.format(present.id)])
     return number, replace(change, sites=sites_after(manager, change))
 
@@ -80,8 +86,10 @@ def _check_mounts(present: Present, earlier: Version, container: Mapping[str, An
     for number in gone:
         if any(each["volume_id"] in (f"-{number}", f"{present.id}-{number}") for each in container["volumes"]):
             name = earlier.options.get(number, {}).get("name", number)
-            message = f"revision {earlier.number} mounts the volume {name}, which is deleted; use up with that file"
-            raise Conflict(message, next_step=f"reservation history {present.id}")
+            message = f"revision {earlier.number} mounts the volume {name}, which is deleted"
+            error = Conflict(message, next_step=f"reservation history {present.id}")
+            error.add_note("To get it with an empty volume, use up with that file.")
+            raise error
 
 
 def _without_version(image: str) -> str:

@@ -25,7 +25,9 @@ from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
 from ..words import date, span
 from ._apps import apps_page
+from ._change import change_page, rollback_page
 from ._decide import delete_page, retry_page, returned_page
+from ._devices import device_page
 from ._farm import earnings_file, farm_page, first_farm_page
 from ._farm_accept import accept_page, unaccept_page
 from ._farm_form import edit_page
@@ -90,6 +92,9 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}", "reservation", reservation_page),
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
+        pages.route("/reservations/{id}/change", "change", change_page, post=True),
+        pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
+        pages.route("/reservations/{id}/device", "device", device_page, post=True),
         pages.route("/reservations/{id}/delete", "decide", delete_page, post=True),
         pages.route("/reservations/{id}/retry", "decide", retry_page, post=True),
         pages.route("/reservations/{id}/returned", "decide", returned_page, post=True),

@@ -1,17 +1,19 @@
 """What the revision that waits does, in words, for the parties of its reservation. Secrets have only their names."""
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from .. import rules
+from ..drafts import Device
 from ..errors import printable
-from ..rules import Case, Difference, Found, Proposal, Room, Site, WorkloadKind, WorkloadOptions
+from ..rules import Case, Difference, Found, Peer, Proposal, Room, WorkloadKind, WorkloadOptions
 from ..schema import to_dict
-from ..words import count
-from ._words import noun_of, site_in_words
+from ..words import count, date
+from ._words import as_typed, isolated, noun_of, site_in_words
 
-_VERBS = {"add": "Adds", "change": "Changes", "remove": "Removes"}
+_MOST_STAYING = 6
+_HIDDEN = "It differs in a part that only the exact text has."
 _OPTIONS = (
     "aliases",
     "command",
@@ -33,22 +35,39 @@ _UNSHOWN = {
 
 
 class Row(NamedTuple):
-    """One field of a workload, before and after a revision."""
+    """One line of a field, before and after a revision."""
 
     label: str
-    after: Sequence[str]  # the lines that are new
-    before: Sequence[str] = ()  # those that go
+    before: str = ""
+    after: str = ""
+    note: str = ""  # what happens to it, if it has only one of them
+
+    @property
+    def stem(self) -> str:
+        """The start that both have in common, if only the tag of an image differs."""
+        stem = self.after.rpartition(":")[0]
+        return f"{stem}:" if self.label == "image" and stem and self.before.rpartition(":")[0] == stem else ""
 
 
 class Change(NamedTuple):
-    """What a revision does to one workload."""
+    """What a revision does to one part of an app."""
 
-    title: str  # as ``Changes container 7-4 (web)``
-    rows: Sequence[Row]  # what differs
-    same: Sequence[Row] = ()  # what stays
+    icon: str
+    name: str
+    effect: str  # as ``restarts``
+    rows: Sequence[Row]
 
 
-def changes_in(case: Case, proposal: Proposal) -> list[Change]:
+class _Field(NamedTuple):
+    label: str
+    lines: Sequence[str]
+
+
+Devices = tuple[Sequence[Device], Sequence[Device]]
+"""The devices before and after a revision."""
+
+
+def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]:
     """Return all that a revision changes, field by field."""
     before = _by_id(rules.workloads_of(case.reservation.data_reservation, case.options))
     after = _by_id(rules.workloads_of(proposal.data, proposal.options))
@@ -57,29 +76,121 @@ def changes_in(case: Case, proposal: Proposal) -> list[Change]:
         for number, each in (before | after).items()
         for name in (f"-{number}", rules.format_gwid(case.reservation.id, number))
     }
-    changes = []
+    failed, changes = {each.workload_id for each in case.failed()}, list[Change]()
     for step in rules.plan_of(case, proposal):
         old, new = before.get(step.workload_id), after.get(step.workload_id)
-        was, becomes = (_rows_of(each, disks) if each else {} for each in (old, new))
-        if step.kind == "network":
-            was, becomes = was | _site_rows(case, case.terms.sites), becomes | _site_rows(case, proposal.sites)
-        title = f"{_VERBS[step.action]} {noun_of(step.kind)} {_label(case, step)}"
+        if step.kind == "network" and old and new:
+            changes += _network_changes(case, proposal, step, (old, new), devices)
+            continue
+        was, becomes = (_fields_of(each, disks) if each else {} for each in (old, new))
         if old and new:
             fields = [field for field in dict.fromkeys((*becomes, *step.fields)) if field in step.fields]
-            rows = [_differing(field, was.get(field), becomes.get(field), old, new) for field in fields]
-            changes.append(Change(title, rows, [row for field, row in becomes.items() if field not in step.fields]))
+            rows = [row for each in fields for row in _differing(each, was.get(each), becomes.get(each), old, new)]
+            effect = "starts" if step.workload_id in failed else "restarts"
+            effect = effect if step.kind == "container" else "cannot shrink again" * ("size" in fields)
         else:
-            removed = [row for field, row in was.items() if field in ("flist", "size")]
-            changes.append(Change(title, removed or [row for field, row in becomes.items() if field != "name"]))
-    described = [printable(each.description) for each in (proposal.data, case.reservation.data_reservation)]
+            shown = [each for field, each in was.items() if field in ("flist", "size")]
+            shown = shown or [each for field, each in becomes.items() if field != "name"]
+            rows = [Row(label, after=line) for label, lines in shown for line in lines]
+            effect = "is added" if new else "is removed"
+        changes.append(Change(step.kind, _part(case, step.kind, step.workload_id, step.name), effect, rows))
+    described = [printable(each.description) for each in (case.reservation.data_reservation, proposal.data)]
     if described[0] != described[1]:
-        row = Row("description", *([text] * bool(text) for text in described))
-        changes.append(Change("Changes the description", [row]))
+        changes.append(
+            Change("list", "Description", "", _compared("text", *([text] * bool(text) for text in described)))
+        )
     return changes
 
 
-def _site_rows(case: Case, sites: Sequence[Site]) -> dict[str, Row]:
-    return {f"publish.{each.name}": Row("public at", [site_in_words(case, each)]) for each in sites}
+def _network_changes(
+    case: Case, proposal: Proposal, step: Difference, versions: tuple[Found, Found], devices: Devices
+) -> Iterator[Change]:
+    """Yield what changes about the web addresses, the devices and the other peers of a network."""
+    sites = [
+        {each for each in own if f"publish.{each.name}" in step.fields} for own in (case.terms.sites, proposal.sites)
+    ]
+    lines = [sorted(site_in_words(case, each) for each in own) for own in sites]
+    if lines[0] != lines[1]:
+        yield Change("network", "Web addresses", "", _compared("public at", *lines))
+    keys, rows, differing = [{each.public_key for each in own} for own in devices], list[Row](), list[Device]()
+    for found, own, others, note in zip(versions, devices, reversed(keys), ("removed", "added"), strict=True):
+        for device, name in zip(own, device_names(own), strict=True):
+            peers = [each for each in _peers(found) if each.public_key == device.public_key]
+            if peers and device.public_key not in others:
+                ranges = dict.fromkeys(text for each in peers for text in each.allowed_iprange)
+                rows += [
+                    Row("device", after=name, note=note),
+                    Row("its key", after=_key_for(device.public_key, ranges)),
+                ]
+                differing.append(device)
+    if rows:
+        yield Change("network", "Devices", "nothing restarts", rows)
+    was, becomes = (_other_peers(each, differing) for each in versions)
+    rows = [
+        row for label in becomes if was[label] != becomes[label] for row in _compared(label, was[label], becomes[label])
+    ]
+    if not (rows or differing) and any(field.startswith("peers.") for field in step.fields):
+        rows = [Row("peers", after=_HIDDEN)]
+    if rows:
+        yield Change("network", f"Network {printable(step.name)}", "", rows)
+
+
+def _peers(network: Found) -> list[Peer]:
+    return [each for resource in network.workload.network_resources for each in resource.peers]
+
+
+def _other_peers(network: Found, devices: Sequence[Device]) -> dict[str, list[str]]:
+    """Return the peers of each node by a label, without some devices and the ways to them."""
+    keys, ways = {each.public_key for each in devices}, {text for each in devices for text in each.ranges}
+    return {
+        f"who can connect to {resource.iprange}": [
+            _key_for(each.public_key, [text for text in each.allowed_iprange if text not in ways])
+            + f", at {printable(each.endpoint)}" * bool(each.endpoint)
+            for each in resource.peers
+            if each.endpoint or each.public_key not in keys
+        ]
+        for resource in network.workload.network_resources
+    }
+
+
+def _key_for(public_key: str, ranges: Iterable[str]) -> str:
+    return printable(f"{public_key}, for {', '.join(ranges)}")
+
+
+def device_names(devices: Sequence[Device]) -> list[str]:
+    """Return what pages call some devices. Those that came with the order have no name."""
+    unnamed = [each for each in devices if not each.name]
+    return [
+        isolated(printable(each.name)) or ("First device" if len(unnamed) == 1 else f"Device {unnamed.index(each) + 1}")
+        for each in devices
+    ]
+
+
+def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str:
+    """Return the parts of an app that a revision leaves alone, as a sentence."""
+    touched = {each.workload_id for each in rules.plan_of(case, proposal)}
+    found = [
+        each for each in rules.workloads_of(proposal.data, proposal.options) if each.kind is not WorkloadKind.network
+    ]
+    parts = [name_of(case, each.workload.workload_id) for each in found if each.workload.workload_id not in touched]
+    parts = parts if len(parts) <= _MOST_STAYING else [f"{len(parts)} other parts"]
+    names = {each.name for each in changes if each.icon == "network"}
+    if proposal.sites and "Web addresses" not in names:
+        parts.append("the web addresses" if len(proposal.sites) > 1 else "the web address")
+    parts += ["the devices"] * bool(rules.guests_of(proposal.data) and "Devices" not in names)
+    return f"The rest stays: {', '.join(parts)}{' and ' * bool(parts)}the end on {date(case.ends)}."
+
+
+def name_of(case: Case, number: int) -> str:
+    """Return what pages call a part of an app: ``web``, ``disk data`` or ``service 7-4``."""
+    kind = next(WorkloadKind(each.kind).name for each in case.placements if each.workload_id == number)
+    return _part(case, kind, number, next((each.name for each in case.options if each.workload_id == number), ""))
+
+
+def _part(case: Case, kind: str, number: int, name: str) -> str:
+    if name and kind == "container":
+        return printable(name)
+    return f"{noun_of(kind)} {printable(name) or rules.format_gwid(case.reservation.id, number)}"
 
 
 def in_short(kind: str, text: str) -> str:
@@ -97,16 +208,20 @@ def losses_of(case: Case, proposal: Proposal) -> list[str]:
         if number in sizes and step.action == "remove":
             lines.append(f"disk {label}, {sizes[number]:,} GiB, with all that is on it")
         elif step.action == "remove" and (number in proposal.delete_data or folders[number]):
-            lines.append(f"what container {label} keeps in {printable(', '.join(folders[number])) or 'its root'}")
+            lines.append(f"what service {label} keeps in {printable(', '.join(folders[number])) or 'its root'}")
     return lines
 
 
 def room_in_words(room: Room, names: int = 0) -> str:
     """Return an amount of room, as ``1 core, 20 GiB of hard disk, 2 web addresses``."""
-    parts = (count(room.cpu, "core"), f"{room.memory:,} MiB of memory")
+    parts = (count(room.cpu, "core"), f"{_memory(room.memory)} of memory")
     disks = (f"{room.hdd:,} GiB of hard disk", f"{room.ssd:,} GiB of SSD")
     listed = zip((*room, names), (*parts, *disks, f"{names} web address{'es' * (names > 1)}"), strict=True)
     return ", ".join(words for amount, words in listed if amount)
+
+
+def _memory(size: int) -> str:
+    return f"{size:,} MiB" if size % 512 or size < 1024 else f"{size / 1024:,g} GiB"
 
 
 def _by_id(workloads: Sequence[Found]) -> dict[int, Found]:
@@ -123,20 +238,28 @@ def _name_of(case: Case, found: Found) -> str:
     return f"{gwid} ({found.options.name})" if found.options and found.options.name else gwid
 
 
-def _differing(field: str, was: Row | None, becomes: Row | None, old: Found, new: Found) -> Row:
-    """Return the row of a field that changes. There is one even if its lines do not tell the values apart."""
+def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[Row]:
+    """Return the rows for the lines of a field that differ, or whose order does."""
+    gone, new = [each for each in before if each not in after], [each for each in after if each not in before]
+    if len(gone) == len(new) == 1:
+        return [Row(label, *gone, *new)]
+    rows = [Row(label, after=each, note="added") for each in new] + [Row(label, each, note="removed") for each in gone]
+    return rows or [Row(label, "; ".join(before), "; ".join(after))]
+
+
+def _differing(field: str, was: _Field | None, becomes: _Field | None, old: Found, new: Found) -> list[Row]:
+    """Return the rows of a field that changes. There is one even if its lines do not tell the values apart."""
     if field in _UNSHOWN:
-        return Row(_UNSHOWN[field][0], [_UNSHOWN[field][1]])
-    before, after = was.after if was else (), becomes.after if becomes else ()
-    label = (becomes or was or Row(field.replace("_", " "), ())).label
+        return [Row(_UNSHOWN[field][0], after=_UNSHOWN[field][1])]
+    before, after = was.lines if was else (), becomes.lines if becomes else ()
+    label = (becomes or was or _Field(field.replace("_", " "), ())).label
     if before != after:
-        row = Row(label, [each for each in after if each not in before], [each for each in before if each not in after])
-        return row if row.after or row.before else Row(label, after, before)
+        return _compared(label, before, after)
     if field == "sealed":
-        return Row(label, [f"new {after[0]}", *_other_secrets(old, new)])
+        return [Row(label, after=each, note="changed") for each in _other_secrets(old, new) or after]
     if field.startswith("secret_environment."):
-        return Row(label, [f"a new value of {after[0]}"])
-    return Row(label, [*after, "It differs in a part that only the exact text has."])
+        return [Row(label, after=after[0], note="changed")]
+    return [Row(label, after=each) for each in (*after, _HIDDEN)]
 
 
 def _other_secrets(old: Found, new: Found) -> list[str]:
@@ -147,33 +270,25 @@ def _other_secrets(old: Found, new: Found) -> list[str]:
     return [printable(name) for name in names if name.removeprefix("environment.") not in variables]
 
 
-def _rows_of(found: Found, disks: dict[str, str]) -> dict[str, Row]:
+def _fields_of(found: Found, disks: dict[str, str]) -> dict[str, _Field]:
     """Return the fields of a workload that are set, by the names that `Difference.fields` has."""
     workload, options = found.workload, found.options or WorkloadOptions()
     fields: list[tuple[str, str, Sequence[str]]] = [("name", "name", [options.name] * bool(options.name))]
     if found.kind is WorkloadKind.container:
         fields += [*_container(found, options, disks), *_options(found, options)]
-    elif found.kind is WorkloadKind.network:
-        for resource in workload.network_resources:
-            peers = [
-                f"key {each.public_key}, for {', '.join(each.allowed_iprange)}"
-                + f", at {each.endpoint}" * bool(each.endpoint)
-                for each in resource.peers
-            ]
-            fields.append((f"peers.{resource.node_id}", f"who can connect to {resource.iprange}", peers))
     else:
         fields.append(("size", "size", [f"{workload.size:,} GiB"]))
-    return {field: Row(label, [*map(printable, lines)]) for field, label, lines in fields if lines}
+    return {field: _Field(label, [*map(printable, lines)]) for field, label, lines in fields if lines}
 
 
 def _container(found: Found, options: WorkloadOptions, disks: dict[str, str]) -> Iterator[tuple[str, str, list[str]]]:
     """Yield the name, the label and the lines of each field of a container's model."""
     container = found.workload
     room = rules.container_room(to_dict(container.capacity), options.millicores)
-    yield "flist", "image", [container.flist.removeprefix("docker://")]
+    yield "flist", "image", [as_typed(container.flist)]
     yield "hub_url", "hub", [container.hub_url] * bool(container.hub_url)
     yield "cpu", "cores", [f"{room.cpu:g}"]
-    yield "memory", "memory", [f"{room.memory:,} MiB"]
+    yield "memory", "memory", [_memory(room.memory)]
     mounts = [f"disk {disks.get(each.volume_id, each.volume_id)} at {each.mountpoint}" for each in container.volumes]
     yield "volumes", "mounts", mounts
     addresses = [each.ipaddress + ", and a public one" * each.public_ip6 for each in container.network_connection]
@@ -183,7 +298,7 @@ def _container(found: Found, options: WorkloadOptions, disks: dict[str, str]) ->
     for name, value in container.environment.items():
         yield f"environment.{name}", "setting", [f"{name}={value if isinstance(value, str) else json.dumps(value)}"]
     for name in container.secret_environment:
-        yield f"secret_environment.{name}", "secret", [f"{name}, which only its node can read"]
+        yield f"secret_environment.{name}", "password", [name]
 
 
 def _options(found: Found, options: WorkloadOptions) -> Iterator[tuple[str, str, list[str]]]:

@@ -1,16 +1,17 @@
-"""The pages on which co-signers agree to a revision, and farmers confirm or decline the room that it adds."""
+"""The review of a version: its customer signs it, co-signers agree, and farmers confirm or decline its added room."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 
-from .. import rules
+from .. import drafts, rules
 from ..actors import sees_secrets
 from ..errors import Conflict
-from ..rules import Answer, Case, Growth, NextAction, Purpose, RevisionAnswered, Room
-from ..words import date, span
-from ._money import foreseen, payments_in, price_words
-from ._revision_words import changes_in, losses_of, room_in_words
-from ._sign_words import heading, signing, who_else
+from ..rules import Answer, Case, Growth, NextAction, Proposal, Purpose, RevisionAnswered, Room
+from ._calls import calls_of
+from ._revision_terms import price_of, signers_of
+from ._revision_words import Change, Row, changes_in, losses_of, name_of, room_in_words, what_stays
+from ._sign_words import signing
 from ._site import Facts, Redirect, Visit, sign_path
+from ._words import line_of, title_of
 
 _QUESTIONS = {
     Purpose.change: ("Do you agree to this change?", "Agree"),
@@ -19,7 +20,41 @@ _QUESTIONS = {
 }
 _FREE_QUESTION = ("Give this more room, for free?", "Accept")
 
-_Words = Iterator[tuple[str, Iterable[str]]]
+
+def own_review(
+    visit: Visit,
+    change: drafts.Change,
+    verb: str,
+    typed: Sequence[tuple[str, str]],
+    *,
+    after: str = "",
+    back_to: int = 0,
+) -> Facts:
+    """Return the data of the page on which a customer signs a version that is not stored yet.
+
+    ``typed`` has the fields of the form that it comes from, and ``after`` is the path to go on to.
+    """
+    case, text, number, now = visit.case, change.text, change.present.next, visit.deadline_time
+    tid, data = case.reservation.customer_tid, drafts.data_in(calls_of(visit), text)
+    proposal = Proposal(number, rules.digest_of(text), now, data, rules.options_of(text), sites=rules.sites_of(text))
+    known = visit.site.context.parties((), {each.node_id for each in case.placements})
+    ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
+    remarks = (
+        [f"It replaces version {case.proposal.number}, which waits. Do not pay for that one."] if case.growth else []
+    )
+    if case.proposal and not remarks:
+        remarks = [f"It replaces version {case.proposal.number}, which waits for signatures."]
+    like = f", with the services of version {back_to}" * bool(back_to)
+    return {
+        **_review(visit, ahead, number, (Purpose.change, tid), text, proposal),
+        "question": f"{verb} {line_of(case)}?",
+        "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
+        "remarks": remarks,
+        "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
+        "button": "Sign the change",
+        "typed": typed,
+        "after": (after or f"/reservations/{case.reservation.id}").removeprefix("/"),
+    }
 
 
 def revision_page(visit: Visit, purpose: Purpose) -> Facts:
@@ -33,34 +68,66 @@ def revision_page(visit: Visit, purpose: Purpose) -> Facts:
     tid, number, after = _asked(visit, case, purpose)
     proposal = case.proposal if case.proposal and case.proposal.number == number else None
     waits = proposal is not None and case.state is NextAction.deploy and not _is_accepted(case, purpose, tid)
-    growth = next((each for each in rules.changes_of(case).growths if each.revision == number), None)
+    growth, text = _growth(case, number), text_of(visit, case, number)
     is_free = purpose is Purpose.change_paid and growth is not None and tid in growth.free
     question, button = _FREE_QUESTION if is_free else _QUESTIONS[purpose]
-    json = _text_of(visit, number)
-    text = json and rules.signed_bytes(
-        "bound", json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number
-    )
-    about = ("Changed by", [visit.person(case.reservation.customer_tid)]), ("Revision", [str(number)])
-    words = [*about, *_terms(visit, purpose, tid, growth), *_remarks(visit, purpose, number)]
-    shown = proposal if json and purpose is Purpose.change else None
-    losses = losses_of(case, shown) if shown else []
-    closing = _afterwards(visit, after, purpose) if waits else _too_late(visit, growth, tid)
+    shown = proposal if text and purpose is Purpose.change else None
+    facts = _review(visit, case, number, (purpose, tid), text, shown)
+    if not waits:
+        closing = list(_too_late(visit, growth, tid))
+    elif purpose is Purpose.decline:
+        closing = [f"Nothing changes: version {after.revision} stays."]
+    else:
+        closing = (
+            list(_afterwards(case, shown)) if shown else ["Once all have signed, its machines change what differs."]
+        )
     others = [each for each in rules.can_sign(case, purpose, visit.deadline_time) if each != tid and waits]
-    verb = "decline" if purpose is Purpose.decline else f"sign {purpose}"
+    verb, customer = "decline" if purpose is Purpose.decline else f"sign {purpose}", case.reservation.customer_tid
     return {
-        **heading(visit, question, words),
-        **signing(visit, purpose, tid, text or b""),
-        "template": "sign_revision",
-        "changes": changes_in(case, shown) if shown else [],
-        "losses": losses,
-        "afterwards": list(closing),
-        "button": "Agree, and delete the data" if losses else button,
+        **facts,
+        "question": question,
+        "lead": f"{visit.person(customer)} changes {line_of(case)} to version {number}."
+        + " Nothing changes before everybody has signed." * waits,
+        "remarks": _remarks(visit, purpose, number),
+        "afterwards": closing,
+        "button": "Agree, and delete the data" if facts["losses"] else button,
         "others": [(visit.person(other), sign_path(reservation_id, purpose, other, number)) for other in others],
-        "revision": number,
         "waits": waits,
         "can_decline": waits and purpose is Purpose.change_paid,
+        **({} if waits else {"signers": []}),
         **visit.command(f"reservation {verb} {reservation_id} --revision {number} --key KEY", tid),
     }
+
+
+def _review(
+    visit: Visit, ahead: Case, number: int, who: tuple[Purpose, int], text: str, shown: Proposal | None
+) -> Facts:
+    """Return what all reviews have. ``ahead`` is the app with the version. Unless that is ``shown``, its room is."""
+    case, (purpose, tid), growth = visit.case, who, _growth(ahead, number)
+    about = {"json": text, "purpose": purpose, "reservation_id": case.reservation.id, "tid": tid, "number": number}
+    farmer = 0 if purpose is Purpose.change else tid
+    if shown:
+        before = drafts.devices_in(case.reservation.data_reservation, text_of(visit, case, case.revision))
+        changes = changes_in(case, shown, (before, drafts.devices_in(shown.data, text)))
+    else:
+        changes = list(_added_room(visit, growth, farmer)) if growth else []
+    return {
+        **signing(visit, purpose, tid, rules.signed_bytes("bound", **about) if text else b""),  # type: ignore[arg-type]
+        "template": "sign_revision",
+        "id": case.reservation.id,
+        "title": title_of(case),
+        "revision": number,
+        "changes": changes,
+        "stays": what_stays(case, shown, changes) if shown else "",
+        "losses": losses_of(case, shown) if shown else [],
+        "price": price_of(visit, ahead, growth, tid, farmer),
+        "signers": list(signers_of(visit, ahead, growth, tid, farmer)),
+        "can_decline": False,
+    }
+
+
+def _growth(case: Case, number: int) -> Growth | None:
+    return next((each for each in rules.changes_of(case).growths if each.revision == number), None)
 
 
 def _asked(visit: Visit, case: Case, purpose: Purpose) -> tuple[int, int, Case]:
@@ -90,58 +157,61 @@ def _is_accepted(case: Case, purpose: Purpose, tid: int) -> bool:
     return any(each.tid == tid for each in accepted)
 
 
-def _text_of(visit: Visit, number: int) -> str:
+def text_of(visit: Visit, case: Case, number: int) -> str:
     """Return the text of a revision; empty for users who are not a party."""
-    if not sees_secrets(visit.caller, visit.case):
+    if not sees_secrets(visit.caller, case):
         return ""
-    reply = visit.call("reservation_revisions", reservation_id=visit.case.reservation.id, number=number)
-    return str(reply.revisions[0].json)
+    if number == 1:
+        return str(case.reservation.json)
+    return str(visit.call("reservation_revisions", reservation_id=case.reservation.id, number=number).revisions[0].json)
 
 
-def _terms(visit: Visit, purpose: Purpose, tid: int, growth: Growth | None) -> _Words:
-    """Yield the added room with its time and price. A farmer gets her part."""
-    case, farmer = visit.case, 0 if purpose is Purpose.change else tid
-    if growth is None:
-        yield "Price", ["nothing more, as it needs no more room"]
-        return
-    shares = {node_id: each for node_id, each in growth.shares.items() if farmer in (0, case.owner_of(node_id))}
-    rooms = {node_id: room_in_words(Room.of(each.room), each.names) for node_id, each in shares.items()}
-    yield "Added room", [f"{room}, at node {visit.node(node_id)}" for node_id, room in rooms.items()]
-    if case.proposal and case.proposal.number == growth.revision and farmer:
-        sites = [each for each in case.proposal.sites if each.node_id in shares and each not in case.terms.sites]
-        yield from [("Public at", [f"https://{each.name}" for each in sites])] * bool(sites)
-    ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
-    yield "How long", [f"{span(end - growth.begins)}, until {date(end)}" for end in ends]
-    payments = payments_in(visit, case if farmer else foreseen(visit, case), 0, farmer, growth.revision)
-    if farmer and not payments:  # nobody asks for it any more, so only its confirmation makes it a payment
-        event = RevisionAnswered(purpose, Answer(tid, growth.revision, "?", visit.deadline_time))
-        payments = payments_in(visit, rules.apply(case, event, visit.deadline_time).case, 0, farmer, growth.revision)
-    yield from price_words(visit, payments)
-
-
-def _remarks(visit: Visit, purpose: Purpose, number: int) -> _Words:
-    """Yield a remark if the link was for an earlier revision, which the signer may have read, or been paid for."""
-    if 1 < (was := visit.number("was")) < number:
-        remarks = [f"Revision {was} no longer waits. This page is about revision {number}."]
-    elif purpose is Purpose.change_paid and visit.case.growth and visit.case.growth.revision == number:
-        earlier = [each for each in rules.changes_of(visit.case).growths[-2:-1] if each.prices and not each.since]
-        remarks = [f"Revision {each.revision} asked for room before. Check the reference." for each in earlier]
-    else:
-        remarks = []
-    yield from [("Keep in mind", remarks)] * bool(remarks)
-
-
-def _afterwards(visit: Visit, after: Case, purpose: Purpose) -> Iterator[str]:
-    """Yield what happens after the signature of a revision that waits."""
+def _added_room(visit: Visit, growth: Growth, farmer: int) -> Iterator[Change]:
+    """Yield the added room on each machine. A farmer gets her own, with the web addresses that they publish."""
     case = visit.case
-    if purpose is Purpose.decline:
-        yield f"Nothing changes: revision {after.revision} stays."
-        return
-    yield from who_else(visit, after, purpose)
-    yield "Then its nodes change what differs, and nothing else."
-    plan = rules.plan_of(case, case.proposal) if case.proposal and purpose is Purpose.change else ()
-    if any((each.kind, each.action) == ("container", "change") for each in plan):
-        yield "A changed container starts anew. If it fails, it goes back to its earlier version; its data does not."
+    sites = case.proposal.sites if farmer and case.proposal and case.proposal.number == growth.revision else ()
+    for node_id, share in growth.shares.items():
+        if farmer in (0, case.owner_of(node_id)):
+            names = [each.name for each in sites if each.node_id == node_id and each not in case.terms.sites]
+            rows = [Row("room", after=room_in_words(Room.of(share.room), share.names), note="added")]
+            rows += [Row("public at", after=f"https://{name}", note="added") for name in names]
+            yield Change("node", f"Machine {visit.node(node_id)}", "", rows)
+
+
+def _remarks(visit: Visit, purpose: Purpose, number: int) -> list[str]:
+    """Return a remark if the link was for an earlier revision, which the signer may have read, or been paid for."""
+    if 1 < (was := visit.number("was")) < number:
+        return [f"Version {was} no longer waits. This page is about version {number}."]
+    if purpose is Purpose.change_paid and visit.case.growth and visit.case.growth.revision == number:
+        earlier = [each for each in rules.changes_of(visit.case).growths[-2:-1] if each.prices and not each.since]
+        return [f"Version {each.revision} asked for room before. Check the reference." for each in earlier]
+    return []
+
+
+def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) -> Iterator[str]:
+    """Yield what happens once everybody has signed a revision."""
+    plan, failed = rules.plan_of(case, proposal), {each.workload_id for each in case.failed()}
+    changed = [each for each in plan if (each.kind, each.action) == ("container", "change")]
+    if is_rollback:
+        yield "Data does not go back: disks keep their size and all that was written since. Web addresses stay, too."
+    if running := [each for each in changed if each.workload_id not in failed]:
+        fetched = "The new image is fetched while the old one serves. " * any(
+            "flist" in each.fields for each in running
+        )
+        names = [name_of(case, each.workload_id) for each in running]
+        yield f"{fetched}Then {' and '.join(names)} {'are' if names[1:] else 'is'} away for a moment."
+        yield "If the new version fails to start, the old one starts again by itself. Data does not go back."
+    yield from (f"Then {name_of(case, each.workload_id)} starts anew." for each in changed if each not in running)
+    keys = [
+        {each.public_key for each in rules.guests_of(data)}
+        for data in (case.reservation.data_reservation, proposal.data)
+    ]
+    if keys[1] - keys[0]:
+        yield "A new device reaches all services in the private network, with its WireGuard file."
+    if keys[0] - keys[1]:
+        yield "The file of a removed device stops working."
+    if not changed:
+        yield "No service restarts." if plan else "Everything runs on as it is."
 
 
 def _too_late(visit: Visit, growth: Growth | None, tid: int) -> Iterator[str]:
@@ -150,4 +220,4 @@ def _too_late(visit: Visit, growth: Growth | None, tid: int) -> Iterator[str]:
         yield "It no longer counts as credit. Nothing else changes."
     else:
         customer = visit.person(visit.case.reservation.customer_tid)
-        yield f"This revision no longer waits, so its payment comes too late to count. Return the money to {customer}."
+        yield f"This version no longer waits, so its payment comes too late to count. Return the money to {customer}."
