@@ -60,7 +60,6 @@ __all__ += ["access_of", "data_in"]
 # Changes without a file, and devices:
 __all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "gateway_domains", "may_be_sealed", "seal_for"]
 __all__ += ["MAX_DEVICE_NAME", "Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]
-__all__ += ["split_command"]
 # Publishing:
 __all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]
 # Names:

@@ -35,7 +35,7 @@ class Edit:
     millicores: int | None = None
     memory: int | None = None  # MiB
     command: Sequence[str] | None = None  # empty for that of the image
-    environment: Mapping[str, object] | None = None  # all of it
+    environment: Mapping[str, str] | None = None  # all of it
     secret_environment: Mapping[str, str] | None = None  # all of it, sealed
     publish: Sequence[Publication] | None = None  # all its names
 
@@ -182,6 +182,8 @@ def add_device(manager: Manager, present: Present, name: str, public_key: str, n
         raise InputError(f"give the device a name of up to {MAX_DEVICE_NAME} letters, such as Phone", path="name")
     if any(each.name.casefold() == name.casefold() for each in known):
         raise InputError("another device has this name; choose a new one, or remove that device first", path="name")
+    if not public_key:  # the server checks its form
+        raise InputError("the device has no key; send the form again, with JavaScript on", path="public_key")
     if any(each.public_key == public_key for each in (*known, *present.counting.devices)):
         raise InputError("this device is added already", path="public_key")
     number, data = entrance(manager, present)[0], with_devices(present, _unchanged(present))

@@ -16,13 +16,12 @@ from ..drafts import Edit, Edits, Entry, Present, Publication
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..rules import container_room
 from ..words import as_sentence
-from ._order_form import number_of
+from ._order_form import size_of
 from ._words import as_typed
 
 _FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "command": "command"}
 _FIELDS |= {"cpu": "cpu", "millicores": "cpu", "memory": "memory", "size": "size"}
 """The field of the form for each field of a workload that can be wrong."""
-_LAST_PORT = 65535
 
 
 class ChangeForm:
@@ -94,7 +93,7 @@ class ChangeForm:
         edits = Edits({number: self._edit(number) for number in self.services})
         for number, disk in self.disks.items():
             with self._field(f"size-{number}") as text:
-                edits.sizes[number] = number_of(text) if self.is_touched(f"size-{number}") else disk.fields["size"]
+                edits.sizes[number] = size_of(text, "GiB") if self.is_touched(f"size-{number}") else disk.fields["size"]
                 if edits.sizes[number] < disk.fields["size"]:
                     raise InputError(f"a disk cannot shrink: type {disk.fields['size']} or more")
         return edits
@@ -104,7 +103,7 @@ class ChangeForm:
         readers = {
             "image": ("image", drafts.image_address),
             "cpu": ("millicores", _millicores),
-            "memory": ("memory", lambda text: number_of(text, unit=1024)),
+            "memory": ("memory", lambda text: size_of(text, "MiB")),
             "command": ("command", lambda text: drafts.split_command("\n".join(text.splitlines()))),
         }
         for name, (field, read) in readers.items():
@@ -139,7 +138,7 @@ class ChangeForm:
     def _publication(self, row: str) -> Iterator[Publication]:
         port = 0
         with self._field(f"port-{row}") as text:
-            port = number_of(text, most=_LAST_PORT) if text else 0
+            port = drafts.port_in(text)
         with self._field(f"address-{row}") as text:
             if text:
                 yield Publication(text, port, place=Problem("", f"address-{row}"))
@@ -162,9 +161,9 @@ def _fields_of(service: Entry) -> dict[str, str]:
     }
 
 
-def _fits(name: str, value: object = "") -> bool:
+def _fits(name: str, value: str = "") -> bool:
     """Return whether a variable is read from its line as it is."""
-    is_plain = isinstance(value, str) and f"{name}{value}".isprintable() and value == value.strip()
+    is_plain = f"{name}{value}".isprintable() and value == value.strip()
     return is_plain and re.fullmatch(r"[^\s=]+", name) is not None
 
 

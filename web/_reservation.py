@@ -7,6 +7,7 @@ from .. import rules
 from ..actors import Role, sees_secrets
 from ..rules import SIGNING, Case, NextAction, Purpose
 from ..words import DAY, as_sentence, count, date
+from ._devices import devices_of
 from ._history import lines_of, together
 from ._money import costs_nothing, foreseen, without_proposal
 from ._output import log_facts
@@ -50,7 +51,7 @@ def reservation_page(visit: Visit) -> Facts:
         "quoted": _quoted,
         "can_retry": lambda item: can_retry(visit, case, item.number),
         "items": items,
-        "devices": [],
+        "devices": devices_of(visit, case),
         **_addresses(case, items, reply.status.sites),
         **_may(visit, case),
         **part_facts(visit, case, items),

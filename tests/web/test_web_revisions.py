@@ -60,12 +60,12 @@ def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(own,
     shared.change(draft)
     page = read(link(read("/", "bob"), "/sign?"), "bob")
     for words in (
-        f"image {IMAGE} before: registry.example/web:1",
-        "entrypoint env",
-        "command rm -r /db",
-        "mounts disk 1-2 (data) at /db",
-        r"setting MODE=a\u202eb before: MODE=plain",
-        "Afterwards carol.3bot must sign, too.",
+        f"Image registry.example/web:1 → {IMAGE}",
+        "Entrypoint env added",
+        "Command rm -r /db",
+        "Mounts disk 1-2 (data) at /db",
+        r"Setting MODE=plain → MODE=a\u202eb",
+        "alice.3bot has signed You now carol.3bot as co-signer",
     ):
         assert words in shown(page)
     assert ("db:1" in shown(page), "deletes data" in page) == (False, False)
@@ -82,12 +82,12 @@ def test_secrets_are_only_named_and_no_change_goes_unmentioned(shared, read):
         return shown(read(f"{PAGE}/sign", "bob"))
 
     first = revise("ab", "/w==")
-    assert ("secret TOKEN, which only its node can read" in first, "abab" in first) == (True, False)
+    assert ("Password TOKEN added" in first, "abab" in first) == (True, False)
     for person in (shared.world.bob, shared.world.carol):
         shared.answer("change", person)
     second = revise("cd", "/g==")
-    assert ("a new value of TOKEN" in second, "cdcd" in second) == (True, False)
-    assert "file /etc/key (1 byte, mode 644) It differs in a part that only the exact text has." in second
+    assert ("Password TOKEN changed" in second, "cdcd" in second) == (True, False)
+    assert "File /etc/key (1 byte, mode 644) File It differs in a part that only the exact text has." in second
     assert "its tag is looked up again" in first
 
 
@@ -97,11 +97,19 @@ def test_a_co_signer_reads_who_gets_into_the_network_and_what_is_taken_away(shar
     draft["networks"][0]["network_resources"][0]["peers"] = [peer]
     shared.change(draft)
     page = read(f"{PAGE}/sign", "bob")
-    assert f"who can connect to 10.1.1.0/24 key {key}, for 10.1.9.0/24" in page
-    assert ("setting no longer: MODE=plain" in page, "description Wiki before: order 1" in page) == (True, True)
+    assert f"Device First device added Its key {key}, for 10.1.9.0/24" in page
+    assert ("Setting MODE=plain removed" in page, "Description Text order 1 → Wiki" in page) == (True, True)
     for person in (shared.world.bob, shared.world.carol):
         shared.answer("change", person)
     assert "Version 2 is starting Change the devices" in read(PAGE)
+
+
+def test_a_co_signer_reads_a_peer_that_is_no_device(shared, read):
+    draft, key = shared.draft(), "A" * 43 + "="
+    peer = {"public_key": key, "allowed_iprange": ["10.1.9.0/24"], "endpoint": "192.0.2.9:51820"}
+    draft["networks"][0]["network_resources"][0]["peers"] = [peer]
+    shared.change(draft)
+    assert f"connect to 10.1.1.0/24 {key}, for 10.1.9.0/24, at 192.0.2.9:51820 added" in read(f"{PAGE}/sign", "bob")
 
 
 def test_data_that_a_revision_deletes_comes_first(own, shared, read):
@@ -109,9 +117,9 @@ def test_data_that_a_revision_deletes_comes_first(own, shared, read):
     draft["containers"].append(container(own, 5, "cache:1", entrypoint="serve --all"))
     shared.change(draft)
     page = shown(read(f"{PAGE}/sign", "bob"))
-    assert page.index("It deletes data disk 1-2 (data), 10 GiB") < page.index("Removes service 1-3 (db)")
-    assert "Adds service 1-5 image registry.example/cache:1" in page
-    assert ("entrypoint serve --all" in page, "Agree, and delete the data" in page) == (True, True)
+    assert page.index("It deletes data disk 1-2 (data), 10 GiB") < page.index("db is removed")
+    assert "service 1-5 is added Image registry.example/cache:1" in page
+    assert ("Entrypoint serve --all" in page, "Agree, and delete the data" in page) == (True, True)
     assert "It deletes data: disk 1-2 (data)" in read(PAGE, "bob")
 
 
@@ -143,9 +151,9 @@ def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
 def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(own, app, read):
     app.change(app.edited(2, size=30))
     page = read(link(read("/", "frank"), "/sign?"), "frank")
-    assert "Added room 20 GiB of hard disk" in page
-    assert "until 2027-02-14 08:00 UTC Price 2.00 EUR to frank.3bot, account first bank" in page
-    assert "Reference order 1 revision 2 Afterwards" in page
+    assert "Room 20 GiB of hard disk added" in page
+    assert ("alice.3bot pays you once 2.00 EUR" in page, "until 2027-02-14 08:00 UTC" in page) == (True, True)
+    assert "Reference “order 1 revision 2”, account first bank." in page
     assert signed(page).startswith(f"tfgrid.workloads/2 change-paid 1 {own.frank.tid} 2\n".encode())
     decline = read(link(page, "purpose=decline"), "frank")
     assert "reservation decline 1 --revision 2 --key KEY" in decline
@@ -160,9 +168,9 @@ def test_the_link_to_a_replaced_revision_says_so(own, shared, read):
     for size in (30, 40):
         shared.change(shared.edited(2, size=size))
     page = read(f"{PAGE}/sign?purpose=change&as={own.bob.tid}&revision=2", "bob")
-    assert "Revision 2 no longer waits. This page is about revision 3." in page
+    assert "Version 2 no longer waits. This page is about version 3." in page
     late = read(f"{PAGE}/sign?purpose=change-paid&as={own.frank.tid}&revision=2", "frank")
-    assert "Price 2.00 EUR" in late
+    assert "pays you once 2.00 EUR" in late
     assert "too late to count. Return the money to alice.3bot." in late
     shared.answer("change-paid", own.frank, number=2)
     assert "has to return 2.00 EUR to alice.3bot It was for “order 1 revision 2”" in read(PAGE)
@@ -178,7 +186,7 @@ def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(
     assert "frank.3bot accepted version 2 by a rule" in page
     order, room = (shown(read(each, "frank")) for each in page.links if "/sign?" in each)
     assert ("Price 1.00 EUR" in order, "2.00 EUR" in order) == (True, False)
-    assert ("Price 2.00 EUR" in room, "1.00 EUR" in room, "no longer counts as credit" in room) == (True, False, True)
+    assert ("once 2.00 EUR" in room, "1.00 EUR" in room, "no longer counts as credit" in room) == (True, False, True)
 
 
 def test_free_room_does_not_make_a_paid_order_look_free(own, app, read):
@@ -261,6 +269,6 @@ def test_co_signers_read_the_names_of_an_order_and_those_that_a_revision_changes
     app.change(app.publishing(site(own, "band")))
     asked = shown(read(f"{PAGE}/sign?purpose=change", "bob"))
     assert "https://band.gw.example: port 80 of service 1-4 (web)" in asked
-    assert "no longer: https://choir.gw.example" in asked
+    assert "Public at https://choir.gw.example: port 80 of service 1-4 (web) →" in asked
     own.register_signed(website(own, site(own, "jazz"), signing_request_provision=signers))
     assert "https://jazz.gw.example: port 80" in shown(read("/reservations/2/sign?purpose=provision", "bob"))

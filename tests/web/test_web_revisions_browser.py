@@ -1,11 +1,17 @@
-"""A change is signed in Chromium, with the keys of its co-signer and its farmer."""
+"""Changes are signed in Chromium, with the keys of their customer, their co-signer and their farmer."""
+
+import base64
+import re
+from urllib.parse import unquote
 
 import pytest
+from nacl.public import PrivateKey
 from support.money import set_prices
 from support.revisions import App
 from world import World
 
-from .browsers import browser, expect, findings, open_page
+from .browsers import browser, download, expect, findings, open_page, read_code
+from .choir import Choir
 from .test_web_browser import add_key
 
 __all__ = ["browser", "open_page"]
@@ -52,3 +58,61 @@ def test_each_signs_the_revision_that_the_page_showed_and_no_other(app, open_pag
     page.get_by_role("button", name="Decline").click()
     expect(page.locator("#revision-4")).to_contain_text("no disks left")
     assert [each.outcome for each in app.history().revisions] == ["ok", "replaced", "ok", "declined"]
+
+
+@pytest.fixture
+def choir():
+    """An app that `up` ordered, in a grid whose dashboard is served."""
+    with World(settings={"http": "127.0.0.1:0"}) as world:
+        yield Choir(world)
+
+
+def test_a_customer_changes_an_app_and_rolls_it_back_with_her_key(choir, open_page):
+    page = open_page(choir.world.manager.addresses[0], "/reservations/1/change")
+    web = page.get_by_role("group", name="web")
+    web.get_by_label("Image").fill("registry.example/a-team-with-a-long-name/a-project-with-a-long-name/songbook:2.5")
+    web.get_by_text("Command, settings and passwords").click()
+    web.get_by_label("Passwords").fill("TOKEN=\nMODE=\nMAIL=hunter2")
+    assert findings(page) == []
+    for button in ("Review the change", "Back to the form", "Review the change"):
+        page.get_by_role("button", name=button).click()
+    add_key(page, choir.world.alice)
+    expect(page.get_by_role("button", name="Sign the change")).to_be_visible()
+    assert findings(page) == []
+    page.get_by_role("button", name="Sign the change").click()
+    page.wait_for_url("**/reservations/1")
+    assert choir.history().revisions[1].plan[0].fields == ["flist", "secret_environment.MAIL"]
+    choir.work()
+
+    page.goto("/reservations/1/rollback")
+    assert findings(page) == []
+    page.get_by_role("button", name="Review the change").click()
+    page.get_by_role("button", name="Sign the change").click()
+    page.wait_for_url("**/reservations/1")
+    assert (choir.history().current, choir.up()) == (3, [])
+    assert not [each for each in page.sent if choir.world.alice.key.seed_hex() in each]
+
+
+def test_a_new_device_gets_a_file_whose_private_key_never_leaves_the_browser(choir, open_page):
+    page = open_page(choir.world.manager.addresses[0], "/reservations/1/device")
+    page.get_by_label("Name of the device").fill("Phone")
+    assert findings(page) == []
+    page.get_by_role("button", name="Review the change").click()
+    add_key(page, choir.world.alice)
+    page.get_by_role("button", name="Sign the change").click()
+    file = download(page)
+    assert (read_code(page), findings(page)) == (file, [])
+    secret = re.search(r"PrivateKey = (\S+)", file)[1]
+    (device,) = choir.text()["devices"]
+    assert base64.b64decode(device["public_key"]) == bytes(PrivateKey(base64.b64decode(secret)).public_key)
+    assert not [each for each in page.sent if secret in unquote(each)]
+
+    other = open_page(choir.world.manager.addresses[0], page.url)
+    expect(other.get_by_text("Only the browser or the computer that added")).to_be_visible()
+    other.evaluate("file => { localStorage['order 1'] = file; }", file)  # as after ordering
+    other.reload()
+    assert download(other) == file
+    page.get_by_role("button", name="Remove…").click()
+    page.get_by_role("button", name="Sign the change").click()
+    page.wait_for_url("**/reservations/1")
+    assert "devices" not in choir.text()
