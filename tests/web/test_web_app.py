@@ -116,10 +116,11 @@ def test_who_has_to_pay_a_farmer_without_an_account_reads_how_to_reach_her(own, 
     page = read()
     assert "Waiting It will run at north farm." in page
     assert "Pay 1.00 EUR to frank.3bot frank.3bot has named no account: ask where to pay. Write “order 1”" in page
-    assert "frank.3bot’s contact: <b>0470 12</b>" in page
+    assert "Contact: <b>0470 12</b>" in page
 
 
-def test_a_private_app_leads_to_its_port(own, app, read):
+def test_a_private_app_leads_to_its_port(own, read):
+    App(own)
     own.report("1-4", own.north, data_json='{"ports": ["8000/tcp"], "http_ports": [8000]}')
     assert "app Running http://10.1.1.14:8000 ↗ only for your devices" in read()
     assert "db at 10.1.1.13 , web at http://10.1.1.14:8000" in read()
@@ -161,7 +162,8 @@ def test_a_shell_is_named_only_where_the_machine_gives_one(own, read):
     assert ("workload logs 1-4" in web, "workload exec" in web, "It has no shell" in web) == (True, False, True)
 
 
-def test_nobody_is_offered_a_change_that_no_machine_takes(own, app, read):
+def test_nobody_is_offered_a_change_that_no_machine_takes(own, read):
+    App(own)
     offer_change(own, own.north, ["options", "networks"])
     assert (f"{PAGE}/change" in read().links, f"{PAGE}/extend" in read().links) == (False, True)
 
