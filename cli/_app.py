@@ -16,30 +16,13 @@ from typer import Option
 from typer.main import get_command
 
 from ..errors import InputError, Internal, Unavailable, WorkloadManagerError, in_words, printable
-from ._command import COMPLETE, NOUNS, PROGRAM, REFUSED, USAGE, VERBS, Group, Misuse, shared_by
+from ._command import COMPLETE, NOUNS, PROGRAM, REFUSED, ROLES, USAGE, VERBS, Group, Misuse, shared_by
 from ._lazy import bcdb
 from ._text import json_text, mistakes, repeated
 
 DEBUG = "WORKLOADMANAGER_DEBUG"
 INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT
 CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 128 + SIGPIPE
-
-ALONE = (
-    "up",
-    "down",
-    "explain",
-    "login",
-    "whoami",
-    "logout",
-    "serve",
-    "attention",
-    "demo",
-    "doctor",
-    "shell",
-    "completion",
-    "metrics",
-)
-"""The commands without a noun."""
 
 MODULES = {"whoami": "login", "logout": "login"}
 MODULES |= dict.fromkeys(("attention", "clock", "completion", "demo", "doctor", "metrics", "shell"), "top")
@@ -58,11 +41,7 @@ EXAMPLE = """workloadmanager user add alice
 workloadmanager farm add north --farmer alice
 workloadmanager node run --farm north
 workloadmanager up compose.yaml
-workloadmanager reservation new shop.yaml --customer alice
-workloadmanager reservation sign farmer 2 --key alice
-workloadmanager reservation list --state deploy --json
-workloadmanager serve
-workloadmanager reservation list --connect tcp://127.0.0.1:8901"""
+workloadmanager reservation get 1"""
 
 
 def application() -> Group:
@@ -71,20 +50,20 @@ def application() -> Group:
         cls=Group,
         callback=_begin,
         invoke_without_command=True,
-        help="Reservations and workloads of a decentralised grid.",
+        help="Rent containers, storage and networks on a decentralised grid, offer machines to it, or run one.",
         epilog=EXAMPLE,
         context_settings={"help_option_names": ["-h", "--help"]},
     )
     program: Any = get_command(tree)
     program.params += shared_by("")
-    program.commands |= {word: partial(_load, word) for word in (*ALONE, *NOUNS)}
+    program.commands |= {word: partial(_load, word) for words in ROLES.values() for word in words}
     return cast("Group", program)
 
 
 def _load(word: str) -> Any:  # noqa: ANN401 - typer's type has no public name
     """Return typer's command for the first word of a command line."""
     import_module(f"._{MODULES.get(word, word)}", __package__)
-    if word in ALONE:
+    if word not in NOUNS:
         return VERBS[""][word]()
     commands: Any = VERBS[word]
     return Group(name=word, help=NOUNS[word], commands=commands, params=shared_by(word), invoke_without_command=True)

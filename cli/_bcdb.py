@@ -102,7 +102,7 @@ def copy(session: Session, source: Source, target: Target, *, replace: Replace =
         raise typer.Exit(REFUSED)
 
 
-@command("bcdb backup", "backups/monday", "backups/tuesday --compact", "backups --keep 7")
+@command("bcdb backup", "backups/monday", "backups/tuesday --compact", "backups --keep 7 --config serve.toml")
 def backup(
     session: Session, folder: Folder, *, compact: Compact = False, no_verify: NoVerify = False, keep: Last = None
 ) -> None:

@@ -16,7 +16,7 @@ from typer.core import TyperCommand, TyperGroup
 from typer.main import get_command
 
 from ..errors import WorkloadManagerError
-from ._session import REMOTE, Session
+from ._session import LOCAL, REMOTE, Session
 from ._text import Column, Look, on_screen, paint, table
 
 PROGRAM = "workloadmanager"
@@ -26,10 +26,10 @@ REFUSED, USAGE, OTHERS_SIGN = 1, 2, 3  # exit statuses
 NOUNS = {
     "key": "Your keys, and secrets for logging in: create, show, import, export, sign with, delete.",
     "user": "Users and their public keys: the phonebook.",
-    "farm": "Farms and their farmers.",
-    "node": "Nodes: add, find, edit, simulate.",
-    "reservation": "Reservations: write, register, sign, watch, roll back, delete.",
-    "workload": "Workloads: logs, a shell and the data of containers; what nodes run and report.",
+    "farm": "Farms: prices, accounts and earnings.",
+    "node": "Machines: join a farm, run, approve, pause, find.",
+    "reservation": "Reservations: get, sign, extend, roll back, delete.",
+    "workload": "Containers and disks: logs, a shell, copies of their data.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",
@@ -38,8 +38,26 @@ NOUNS = {
 SUMMARIES = {
     "up": "Run a Compose file or an order file, or change what runs to what the file says now.",
     "down": "Delete the reservation of a file, with its volumes and their data.",
+    "setup": "Make this machine the server of a grid, with TLS, mail and backups.",
 }
 """The first line of the help of commands that are slow to load. Their docstrings have the rest."""
+ROLES = {
+    "For customers": ("up", "down", "workload", "reservation", "explain"),
+    "For farmers": ("node", "farm"),
+    "For operators": ("setup", "serve", "doctor", "bcdb", "metrics", "clock"),
+    "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "completion"),
+    "For developers": ("shell", "package"),
+}
+"""The first words of all commands, by who needs them."""
+
+BEGINNINGS = [
+    ("Try it", f"{PROGRAM} demo --web"),
+    ("Join a grid", f"{PROGRAM} user add NAME --connect https://HOST"),
+    ("Run an app", f"{PROGRAM} up compose.yaml"),
+    ("Offer a machine", "Open https://HOST/offer, which has the command for it."),
+    ("Set up a grid", f"sudo {PROGRAM} setup HOST"),
+]
+"""The first step for each goal."""
 
 Function = TypeVar("Function", bound=Callable[..., None])
 
@@ -55,6 +73,7 @@ class Misuse(WorkloadManagerError):
 
 
 STORE = "The folder of the store, or the address of a database; by default WORKLOADMANAGER_STORE, or your own store."
+CONFIG = "A server's configuration file, with its store; by default WORKLOADMANAGER_CONFIG."
 SET = "A setting of the workload manager, as unknown_nodes=declared; can be repeated."
 KEYS = "The folder of your key files; by default WORKLOADMANAGER_KEYS, or the one in your user data."
 CONNECT = """Use the server at this address, as tcp://127.0.0.1:8901, or at that of its dashboard; by default
@@ -76,6 +95,7 @@ def _typer_command(function: Callable[..., None], **about: Any) -> Any:  # noqa:
 def _take(
     *,
     store: Annotated[str | None, _shared(STORE, "PATH")] = None,
+    config: Annotated[str | None, _shared(CONFIG, "FILE")] = None,
     settings: Annotated[list[str] | None, _shared(SET, "NAME=VALUE", "--set")] = None,
     keys: Annotated[str | None, _shared(KEYS, "DIR")] = None,
     as_json: Annotated[bool, _shared("Print one JSON document, for programs.", None, "--json")] = False,
@@ -99,10 +119,10 @@ SHARED: dict[str, Any] = {str(option.name): option for option in _typer_command(
 for _name, _option in SHARED.items():  # typer would load pydantic to check texts, which is a third of a short command
     _option.handle_parse_result = partial(_keep, _name)
 
-TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": ("store", "as_json")}
+TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": ("store", "config", "as_json")}
 """The shared options of nouns that do not take all of them."""
-NO_JSON = ("store", "settings", "keys", *REMOTE)
-NO_SETTINGS = ("store", "keys", "as_json", *REMOTE)
+NO_JSON = ("store", "config", "settings", "keys", *REMOTE)
+NO_SETTINGS = ("store", "config", "keys", "as_json", *REMOTE)
 
 LISTS = frozenset({"list", "find", "attention", "earnings"})
 """The verbs of commands that take ``--csv``."""
@@ -175,11 +195,15 @@ class _Common:
         It looks like typer's own, but does not load rich, which takes longer than most commands.
         """
         command, width = ctx.command, shutil.get_terminal_size().columns
-        boxes: dict[str, list[tuple[str, str]]] = {"Arguments": [], "Options": [], "Shared options": []}
+        boxes: dict[str, list[tuple[str, str]]] = {"Commands": [], "Arguments": [], "Options": [], "Shared options": []}
         for each in command.get_params(ctx):
             title = "Arguments" if each.param_type_name == "argument" else "Options"
             boxes[getattr(each, "rich_help_panel", None) or title].append(each.get_help_record(ctx))
         boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
+        if ctx.parent is None:
+            about = dict(boxes["Commands"])
+            groups = ([(role, ""), *((name, about[name]) for name in names)] for role, names in ROLES.items())
+            boxes = {"Where to begin": BEGINNINGS, **boxes, "Commands": [row for group in groups for row in group]}
         paragraphs = (ctx.get_usage(), *command.help.split("\n\n"))
         page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
         page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]
@@ -190,7 +214,12 @@ class _Common:
 
 def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
     _, *lines = table(HELP_COLUMNS, rows, width=width - 4).split("\n")
-    inside = (FLAG.sub(lambda flag: paint(Look.NAME, flag[0]), f"{line:{width - 4}}") for line in lines)
+    inside = list[str]()
+    for line in (f"{each:{width - 4}}" for each in lines):
+        if line.strip() in ROLES:
+            inside += [*[" " * len(line)] * bool(inside), paint(Look.HEADING, line)]
+        else:
+            inside.append(FLAG.sub(lambda flag: paint(Look.NAME, flag[0]), line))
     top, bottom = f"╭─ {title} {'─' * (width - len(title) - 5)}╮", f"╰{'─' * (width - 2)}╯"
     return "\n".join((top, *(f"│ {line} │" for line in inside), bottom))
 
@@ -267,14 +296,14 @@ def _wrong_form(session: Session) -> str:
 def _wrong_place(session: Session) -> str:
     """Return what is wrong with the options that choose a store or a server; empty if nothing is."""
     taken = {option.name for option in session.command.params}
-    places, remote = {"store", "connect"} & session.obj.keys(), sorted({*REMOTE} & session.obj.keys())
+    places, remote = {*LOCAL, "connect"} & session.obj.keys(), sorted({*REMOTE} & session.obj.keys())
     if remote and "store" in taken and "connect" not in taken:
         return f"{session.command_path} works on the store itself, and does not take --{remote[0]}"
     if "connect" not in taken:
         return ""
-    if len(places) > 1:
-        return "--store opens a store here, --connect uses a server; give only one of them"
-    if not places and session.option("store") and session.option("connect"):
+    if "connect" in places and len(places) > 1:
+        return f"--{max(places - {'connect'})} opens a store here, --connect uses a server; give only one of them"
+    if not places and session.given("store") and session.option("connect"):
         return "WORKLOADMANAGER_STORE and WORKLOADMANAGER_CONNECT are both set; choose with --store or --connect"
     if session.server and "settings" in session.obj:
         return "--set has no effect on a server, which has its own settings; leave it out"

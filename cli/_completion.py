@@ -147,7 +147,9 @@ def _may_ask(session: Session) -> bool:
     signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
     signal.setitimer(signal.ITIMER_REAL, PATIENCE)
     login = session.option("login")
-    return not login or session.key_file(login).lock is None
+    if not login:
+        return not session.option("role") or bool(session.given("secret")) or "@" in session.server
+    return session.key_file(login).lock is None
 
 
 def _nodes(manager: host.WorkloadManager) -> Items:

@@ -114,7 +114,7 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
 
 
 def next_signature(session: Session, reply: Record) -> str:
-    """Return the command for the next signature, with one of the user's keys if possible; empty if none is needed."""
+    """Return the command for the next signature, if the reader can give it; else an empty text."""
     tasks = [each for each in told(reply, "tasks") if each.does.startswith("sign_")]
     if session.as_json or not tasks:
         return ""
@@ -122,12 +122,15 @@ def next_signature(session: Session, reply: Record) -> str:
     for tid in sorted(int(each.who) for each in tasks if each.does == tasks[0].does):
         with suppress(WorkloadManagerError):
             own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
+            own = own or ((session.option("login") or "KEY") if session.role == f"user:{tid}" else "")
+    if not own:
+        return ""
     purpose, which = tasks[0].does.removeprefix("sign_").replace("_", "-"), ""  # so it signs what is shown now
     if purpose.startswith(("extend", "change")):
         which = (
             f" {naming(reply.status.asked)}" if purpose.startswith("extend") else f" --revision {reply.status.waiting}"
         )
-    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own or 'KEY')}{which}"
+    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own)}{which}"
 
 
 def naming(until: int, payments: Sequence[Record] = ()) -> str:

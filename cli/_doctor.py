@@ -106,7 +106,9 @@ def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
         sentence = f"the server has refused {count(refused, 'connection')} since it started"
         advice = "see its log, and raise maximum_connections if it needs more clients"
         yield Check("connections", WARNING, sentence, advice)
-    yield from _health(remote)
+    for check in _health(remote):
+        is_for_operator = check.next and role.startswith(("user:", "node:"))
+        yield replace(check, next="tell the operator of the grid") if is_for_operator else check
 
 
 def _release_of(remote: client.Client, told: str) -> str:
@@ -148,7 +150,7 @@ def look_at_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Itera
     try:
         if not (folder / "data.mdb").exists():
             what = f"there is no store in {folder}" if folder.exists() else f"there is no folder {folder}"
-            advice = "name the folder of the store with --store; workloadmanager serve creates a new one"
+            advice = "name the folder of the store with --store or --config; workloadmanager serve creates a new one"
             yield Check("folder", WRONG, what, advice)
             return
         yield from _folder(folder)

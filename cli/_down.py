@@ -59,7 +59,7 @@ def down(
     signers = found.data_reservation.signing_request_delete.signers
     if signers and run.customer.tid not in signers:
         message = f"only {', '.join(map(session.name_of, signers))} can sign the deletion of reservation {found.id}"
-        raise PermissionDenied(message, next_step=f"reservation delete {found.id} --key KEY")
+        raise PermissionDenied(f"{message}; ask them to")
     _show(run, app.name, reply)
     if not run.ends_here(found.id):
         confirm(session, "Delete it?", yes=yes)
@@ -87,6 +87,6 @@ def _delete(run: Run, reservation: Record) -> None:
         session.said(
             document, f"{counted_signatures(session, answer)}; reservation {reservation.id} goes on until then."
         )
-        session.next_step(f"reservation delete {reservation.id} --key KEY")
+        session.note(f"Ask its other signers to sign the deletion of reservation {reservation.id}.")
         raise typer.Exit(OTHERS_SIGN)
     session.said(document, f"Reservation {reservation.id} {is_in(answer.next_action)}.")

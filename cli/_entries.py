@@ -44,8 +44,10 @@ def signer_of(session: Session, key: str, tid: str) -> tuple[int, signing.Key]:
     users = session.manager.phonebook.list()
     holders = [user.id for user in users if user.pubkey == pair.public_key]
     if not holders and any(user.name == key for user in users):
-        message = f"this is not the key that the phonebook has of {key}; if that one is lost, replace it"
-        raise NotFound(message, next_step=f"user edit {quote(key)} --key {quote(key)}")
+        message = f"this is not the key that the phonebook has of {key}; if that one is lost"
+        if not session.may_act_as("operator"):
+            raise NotFound(f"{message}, ask the operator to replace it")
+        raise NotFound(f"{message}, replace it", next_step=f"user edit {quote(key)} --key {quote(key)}")
     if not holders:
         message = "no user in the phonebook has this key; name the signer with --tid, or add the user first"
         raise NotFound(message, next_step="user add NAME --key KEY")

@@ -90,6 +90,13 @@ def log_in(
     session.said({"name": name, **login}, f"Commands now use {_described(name, login)}.")
     if replaced and not _is_same(replaced, login):
         session.note(f"It replaces {_described(name, replaced)}.", Look.WARNING)
+    _say_limits(session, login)
+
+
+def _say_limits(session: Session, login: Grid) -> None:
+    """Say what later commands need beside a login, and what wins over it."""
+    if login["role"] and not login["login"]:
+        session.note("The secret is not stored: give it to each command, or set WORKLOADMANAGER_SECRET.")
     for variable in ("WORKLOADMANAGER_STORE", "WORKLOADMANAGER_CONNECT"):
         if os.environ.get(variable):
             session.note(f"But {variable} is set, and wins: unset {variable}")

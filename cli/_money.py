@@ -119,7 +119,8 @@ def say_refunds(session: Session, reply: Record) -> None:
     for farmer, owed in _refunds(told(reply, "refunds")):
         name = session.name_of(farmer)
         session.note(f"The farmer {name} has to return {owed}.")
-        session.next_step(f"reservation returned {reply.reservation.id} --from {_typed(name, farmer)}")
+        if session.may_act_as(f"user:{reply.reservation.customer_tid}"):
+            session.next_step(f"reservation returned {reply.reservation.id} --from {_typed(name, farmer)}")
 
 
 def _typed(name: str, tid: int) -> str:

@@ -39,7 +39,7 @@ from ._reservation_running import State, answer_request, say_warnings, wait_unti
 from ._revision_signing import Revision, sign_revision
 from ._session import Session
 from ._sites import Gateway, naming_places, say_site_status, say_sites
-from ._text import COLUMNS, NOT_SET, Column, Look, Record, is_in, minute, table
+from ._text import COLUMNS, NOT_SET, Column, Look, Record, is_in, minute, paint, table
 
 Purpose = StrEnum(
     "Purpose",
@@ -159,29 +159,32 @@ def _with_remarks(reservation: Record, remarks: list[str]) -> Record:
 
 @command("reservation get", "12 --history")
 def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
-    """Show a reservation, with its secrets hidden; --json shows all of it."""
+    """Show how a reservation is doing and where it answers, then its parts. Only --json shows its secrets."""
     reply = as_it_is(session.manager.reservation_get, reservation_id=reservation, history=history, status=True)
     if session.as_json:
         session.result(reply if history else _with_status(reply.reservation, reply.status))
         return
+    payments = payments_in(reply)
+    session.show(paint(Look.HEADING, _state_of(reply.reservation, reply)))
+    say_how_to_reach(session, reply)
+    say_end(session, reply)
+    say_warnings(session, reply)
+    say_costs(session, [each for each in payments if each.number and each.state == "due"], "The added time")
+    say_costs(session, [each for each in payments if revision_of(each) and each.state == "due"], "The added room")
+    say_how_to_pay(session, reply)
+    session.show("")
+    has = {"name": any(each.name for each in reply.status.workloads), "revision": 1 < reply.status.revision < NOT_SET}
+    session.show(table([each for each in WORKLOADS if has.get(each.title, True)], reply.status.workloads))
+    say_site_status(session, reply)
+    if payments:
+        session.show(payments_table(session, payments))
+    say_containers(session, reply.reservation.data_reservation.containers, present_text(session, reply))
+    session.show("")
     session.result(reply.reservation)
     if history:
         texts: dict[str, Callable[[Any], str]] = {"what": what_happened, "who": partial(who_did, session)}
         columns = COLUMNS["tfgrid.workloads.reservation.history.entry.1"]
         session.show(table([each._replace(text=texts.get(each.title, each.text)) for each in columns], reply.history))
-    if payments := payments_in(reply):
-        session.show(payments_table(session, payments))
-    say_containers(session, reply.reservation.data_reservation.containers, present_text(session, reply))
-    has = {"name": any(each.name for each in reply.status.workloads), "revision": 1 < reply.status.revision < NOT_SET}
-    session.show(table([each for each in WORKLOADS if has.get(each.title, True)], reply.status.workloads))
-    say_site_status(session, reply)
-    session.note(_state_of(reply.reservation, reply))
-    say_end(session, reply)
-    say_warnings(session, reply)
-    say_how_to_reach(session, reply)
-    say_costs(session, [each for each in payments if each.number and each.state == "due"], "The added time")
-    say_costs(session, [each for each in payments if revision_of(each) and each.state == "due"], "The added room")
-    say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
     session.next_step(next_signature(session, reply))
 
@@ -351,4 +354,12 @@ def _state_of(reservation: Record, reply: Record) -> str:
     waits = f": {printable(reply.status.summary)}" if reply else ""
     name = f" ({printable(reply.status.name)})" if reply and reply.status.name else ""
     revision = f", as revision {reply.status.revision}" if reply and 1 < reply.status.revision < NOT_SET else ""
-    return f"Reservation {reservation.id}{name} {is_in(reservation.next_action)}{revision}{waits}."
+    return f"Reservation {reservation.id}{name} {_doing(reservation, reply)}{revision}{waits}."
+
+
+def _doing(reservation: Record, reply: Record) -> str:
+    """Return a verb for how a reservation is doing. Once it is deployed, that depends on its workloads."""
+    if not reply or str(reservation.next_action) != "deploy":
+        return is_in(reservation.next_action)
+    found = {each.status for each in reply.status.workloads}
+    return "has failed" if "error" in found else "runs" if found == {"ok"} else "is starting"

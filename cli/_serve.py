@@ -7,8 +7,10 @@ import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import StrEnum
+from functools import partial
 from inspect import Parameter, signature
 from typing import Annotated, Any
+from urllib.parse import urlsplit
 
 import typer
 from typer import Option
@@ -58,13 +60,12 @@ def _take_configuration(function: Callable[..., None]) -> Callable[..., None]:
     "--http 127.0.0.1:8900",
     "--config /etc/workloadmanager/serve.toml --check-config",
     "--config /etc/workloadmanager/serve.toml --check-config --notify mail",
-    shared=("store", "settings", "as_json"),
+    shared=("store", "config", "settings", "as_json"),
 )
 @_take_configuration
 def serve(
     session: Session,
     *,
-    config: Annotated[str | None, _option("config", "The configuration file, TOML.", "FILE")] = None,
     check_config: Annotated[bool, Option("--check-config", help="Check the configuration, and start nothing.")] = False,
     notify: Annotated[
         str, Option(metavar="NAME", help="With --check-config, try a service for notifications, as mail or ntfy:bob.")
@@ -78,12 +79,13 @@ def serve(
     """
     import logging
 
+    config = session.given("config")
     configuration, problems = (Configuration(), []) if config is None else server.read_configuration(config)
     sources = {flag: session.get_parameter_source(flag) for flag in ("insecure", "closed")}
     typed = {flag: source is not None and source.name == "COMMANDLINE" for flag, source in sources.items()}
     if any(typed.values()):  # a flag on the command line wins over a variable for the other
         given |= typed
-    given |= {"store": session.option("store"), "settings": session.settings()}
+    given |= {"store": session.given("store"), "settings": session.typed_settings()}
     configuration = configuration.with_options(given)
     if check_config:
         checked = server.check(configuration, problems)
@@ -95,7 +97,7 @@ def serve(
         raise Misuse("--notify needs --check-config")
     with server.logging_to(form=configuration.log_format, level=configuration.log_level):
         try:
-            server.serve(server.check(configuration, problems), lambda ready: _announce(session, ready))
+            server.serve(server.check(configuration, problems), partial(_announce, session, configuration))
         except WorkloadManagerError as error:
             if configuration.log_format != "json":
                 raise
@@ -103,7 +105,7 @@ def serve(
             raise typer.Exit(REFUSED) from error
 
 
-def _announce(session: Session, ready: server.Ready) -> None:
+def _announce(session: Session, configuration: Configuration, ready: server.Ready) -> None:
     """Print the addresses of the service, and what to type next."""
     gedis, http = (
         [{"address": str(address), "open": is_open} for address, is_open in found]
@@ -113,25 +115,34 @@ def _announce(session: Session, ready: server.Ready) -> None:
     document |= {name: found for name, found in (("http", http), ("metrics", list(ready.metrics))) if found}
     lines = [paint(Look.HEADING, f"Serving {printable(ready.store)}")]
     lines += (f"  {paint(Look.NAME, printable(place))}  {paint(Look.DIM, how)}" for place, how, _ in ready.described())
-    first, *more = _first_steps(ready)
+    first, *more = _first_steps(ready, configuration)
     lines += (f"{paint(Look.DIM, 'Next')}  {first}", *(f"      {each}" for each in more))
     lines.append(f"{paint(Look.DIM, 'Stop')}  Ctrl-C, or kill {os.getpid()}")
     session.result(document, "\n".join(lines))
 
 
-def _first_steps(ready: server.Ready) -> Iterator[str]:
-    """Yield commands that work at the easiest address. If all are closed, they begin with a login."""
+def _first_steps(ready: server.Ready, configuration: Configuration) -> Iterator[str]:
+    """Yield commands that work at the easiest address. If all are closed, say how others and the operator get in."""
     easiest, is_open = min(ready.addresses, key=lambda each: (not each[1], EASIEST.index(each[0].scheme)))
-    first = _reached(easiest)
+    first, name = _reached(easiest), urlsplit(configuration.url).hostname
+    webs = sorted(ready.http, key=lambda each: not each[1])[:1]
     if is_open:
         yield f"redis-cli {_redis_cli(first)} {TRY}"
         yield f"workloadmanager reservation list --connect {shlex.quote(str(first))}"
+    for web, has_guests in webs:
+        if has_guests:
+            yield f"curl {_reached(web)}/api/v2/reservations"
+        else:
+            yield f"Hand out {configuration.url or _reached(web)}: there people join, order, and offer machines."
+    if is_open:
+        return
+    place = shlex.quote(str(replace(easiest, host=name) if name and easiest.host in ANYWHERE else first))
+    if not webs:
+        yield f"People join with: workloadmanager user add NAME --connect {place}"
+    if ready.has_operator:
+        yield f"You log in with: workloadmanager login {place} --operator"
     else:
-        yield f"workloadmanager user add NAME --connect {shlex.quote(str(first))}"
-        yield f"workloadmanager login {shlex.quote(str(first))} --user NAME --key NAME"
-        yield "workloadmanager reservation list"
-    for web, is_open in sorted(ready.http, key=lambda each: not each[1])[:1]:
-        yield f"curl {_reached(web)}/api/v2/reservations" if is_open else f"or in a browser: {_reached(web)}"
+        yield "Nobody can log in as the operator. For a file of --secrets: workloadmanager key secret operator"
 
 
 def _reached(address: address.Address) -> address.Address:

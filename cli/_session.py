@@ -16,10 +16,11 @@ import typer
 
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
 from ._files import read_logins, read_private, write_logins
-from ._lazy import actors, address, bcdb, client, host, launcher, signing
+from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
 from ._text import Column, Look, Record, csv_text, describe, is_terminal, json_text, on_screen, paint, repeated, table
 
 if TYPE_CHECKING:
+    from ..configuration import Configuration
     from ._key_files import KeyFile, Keyring
 
 FIRST = frozenset({"user add"})
@@ -27,6 +28,9 @@ FIRST = frozenset({"user add"})
 
 READING = frozenset({"list", "get", "show", "find", "watch", "history", "logs", "attention", "earnings"})
 """The verbs that only read. They find the user's own store empty until a first command creates it."""
+
+LOCAL = ("store", "config")
+"""The shared options that name a store."""
 
 REMOTE = ("connect", "role", "login")
 """The shared options for a server, which `workloadmanager login` stores."""
@@ -49,12 +53,24 @@ class Session(typer.Context):
         return "as_json" in self.obj
 
     def option(self, name: str) -> str | None:
-        """Return a shared option, from the command line, the environment or the stored login."""
-        value = self._given(name)
+        """Return a shared option, from the command line, the environment, the configuration or the stored login."""
+        value = self.given(name)
+        if value is None and name == "store":
+            return self.configuration and self.configuration.store
         return self.grid.get(name) if value is None and name in REMOTE else value
 
-    def _given(self, name: str) -> str | None:
+    def given(self, name: str) -> str | None:
+        """Return a shared option, from the command line or the environment."""
         return cast("str | None", self.obj.get(name, os.environ.get(f"WORKLOADMANAGER_{name.upper()}") or None))
+
+    @cached_property
+    def configuration(self) -> Configuration | None:
+        """The configuration in the file of ``--config``, if there is one. A file with a mistake is refused."""
+        if (file := self.given("config")) is None:
+            return None
+        found, problems = server.read_configuration(file)
+        InputError.raise_if_any(problems)
+        return found
 
     @property
     def logins(self) -> Path:
@@ -67,22 +83,27 @@ class Session(typer.Context):
     @property
     def grid(self) -> Mapping[str, str]:
         """The stored login that applies: its name, and the options for it. Whatever is given wins over it."""
-        if any(self._given(name) is not None for name in ("store", "connect")):
+        if "config" in self.obj or any(self.given(name) is not None for name in ("store", "connect")):
             return {}
         logins = read_logins(self.logins)
         found: dict[str, Any] = {"name": logins["current"], **logins["grids"].get(logins["current"], {})}
         found["role"] = found.pop("identity", "") or found.get("role")
-        other = any(self._given(name) for name in ("role", "login", "secret"))
+        other = any(self.given(name) for name in ("role", "login", "secret"))
         return {name: str(text) for name, text in found.items() if text and not (other and name in ("role", "login"))}
 
     @property
     def server(self) -> str | None:
         """The address of the server; None if the store is opened here."""
-        given = None if "store" in self.obj and "connect" not in self.obj else self.option("connect")
+        given = None if self.obj.keys() & LOCAL and "connect" not in self.obj else self.option("connect")
         return given and address.server_beside(given)
 
     def settings(self) -> dict[str, Any]:
-        """Return the settings by their names, as `workloadmanager.start` takes them, or refuse all that are wrong."""
+        """Return the settings of the configuration and of ``--set``, as `workloadmanager.start` takes them."""
+        configured = self.configuration.settings if self.configuration else {}
+        return {**{name: value for name, value in configured.items() if name not in NO_TEXTS}, **self.typed_settings()}
+
+    def typed_settings(self) -> dict[str, Any]:
+        """Return the settings of ``--set`` by their names, or refuse all that are wrong."""
         settings, problems = dict[str, Any](), []
         for text in self.obj.get("settings", ()):
             name, equals, value = text.partition("=")
@@ -105,7 +126,7 @@ class Session(typer.Context):
         settings = self.settings()
         if self.command_path.partition(" ")[2] in FIRST:
             place = self.place()
-        elif self.option("store") is None and self.info_name in READING and not bcdb.store_exists(self.place()):
+        elif not any(map(self.given, LOCAL)) and self.info_name in READING and not bcdb.store_exists(self.place()):
             place = ":memory:"
         else:
             place = self._existing_place()
@@ -120,7 +141,28 @@ class Session(typer.Context):
             raise InputError("name the owner of the key: operator, node:NODE_ID or user:TID", path="--role")
         key = self.key(login) if login else None
         secret = None if key is not None or named.secret else os.environ.get("WORKLOADMANAGER_SECRET") or None
+        if role and key is None and not (secret or named.secret):
+            secret = self._ask_for_secret(role)
         return self.with_resource(client.connect(str(self.server), secret=secret, role=role, key=key))
+
+    def _ask_for_secret(self, role: str) -> str:
+        """Ask the operator at a terminal for her secret. Tell others how to give theirs, or a key."""
+        from ._key_files import ask_secret
+
+        asks = role == "operator" and sys.stdin.isatty() and sys.stderr.isatty()
+        if asks and (secret := ask_secret("The operator's secret: ", "WORKLOADMANAGER_SECRET").strip(' "')):
+            return secret
+        flag = "--key" if self.info_name == "login" else "--login"
+        raise InputError(f"to log in as {role}, set WORKLOADMANAGER_SECRET to its secret, or name its key with {flag}")
+
+    @cached_property
+    def role(self) -> str:
+        """The role that the server gives this session, as ``user:3``. Whoever opens the store is the operator."""
+        return "operator" if self.server is None else self.client.role
+
+    def may_act_as(self, role: str) -> bool:
+        """Tell whether a hint for a role fits the reader. A guest may be anybody."""
+        return self.role in (role, "operator", "guest")
 
     def update_login(self) -> None:
         """Give the stored login its identity, if it has none and the command has just used it."""
@@ -151,8 +193,10 @@ class Session(typer.Context):
         """Return where the store is, for a command that creates none. The path may be mistyped."""
         place = self.place()
         if not bcdb.store_exists(place):
-            message = f"there is no store at {place}; name another one with --store"
-            raise NotFound(message, next_step="user add NAME")
+            if self.given("store") is None and (file := self.given("config")):
+                raise NotFound(f"there is no store at {place}; check store in {file}, or start the server once")
+            message = f"there is no store at {place}; name another one with --store, or a server's with --config"
+            raise NotFound(message, next_step="" if " bcdb " in self.command_path else "user add NAME")
         return place
 
     def place(self) -> str | Path:
@@ -263,7 +307,7 @@ class Session(typer.Context):
         program: Any = self.find_root().command
         noun = program.get_command(self, words.partition(" ")[0])  # None if only the server's version has it
         taken = {option.name for option in getattr(noun, "params", ())}
-        names = [name for name in ("store", "keys", *REMOTE) if name in taken and name in self.obj]
+        names = [name for name in (*LOCAL, "keys", *REMOTE) if name in taken and name in self.obj]
         return " ".join(("workloadmanager", words, *(f"--{name} {repeated(self.obj[name])}" for name in names)))
 
     def _write(self, text: str) -> None:

@@ -85,13 +85,13 @@ def run(session: Session, code: str) -> int:
     ``wm`` is a client of the session's server. Without a server, it is a workload manager that starts here if a store
     or settings are given.
     """
-    names, store, settings = names_at_hand(), session.option("store"), session.settings()
+    names = names_at_hand()
     with ExitStack() as stack:
         stack.callback(package.stop)
         if session.server is not None:
             names["wm"] = session.manager
-        elif store is not None or settings:
-            names["wm"] = package.workloadmanager.start(store, **settings)
+        elif session.option("store") is not None or session.configuration or session.settings():
+            names["wm"] = package.workloadmanager.start(session.option("store"), **session.settings())
         if code:
             return _run(code, names, "<command>", show_last=True)
         if not sys.stdin.isatty():

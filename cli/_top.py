@@ -91,7 +91,7 @@ def attention(session: Session) -> None:
     session.rows(reply, reply.actors, columns=COLUMNS, empty="Nobody has to act.")
     if reply.clock:
         session.note(reply.clock)
-        session.next_step("clock confirm")
+        session.next_step("clock confirm" * session.may_act_as("operator"))
     elif waiting := [each for each in reply.actors if each.does == "nodes_approve"]:
         session.next_step(f"node show {shlex.quote(_nodes(waiting[0])[0])}")
 
@@ -136,7 +136,7 @@ def demo(
 @command(
     "doctor",
     "",
-    "--store /var/lib/workloadmanager/bcdb --full",
+    "--config /etc/workloadmanager/serve.toml --full",
     "--store postgresql://grid@db1,db2,db3/grid",
     "--connect tcp://127.0.0.1:8901 --json",
     shared=NO_SETTINGS,
@@ -162,8 +162,8 @@ def doctor(session: Session, *, full: Full = False) -> None:
 def shell(session: Session, *, code: Code = "") -> None:
     """Open a Python prompt with package, j, errors, signing and the models.
 
-    With --store or --set, wm is a workload manager that starts here; with --connect, wm is a client of that server.
-    Without a terminal, the code on stdin runs. Leaving the shell stops everything that it started.
+    With --store, --config or --set, wm is a workload manager that starts here; with --connect, wm is a client of that
+    server. Without a terminal, the code on stdin runs. Leaving the shell stops everything that it started.
     """
     from ._shell import run
 

@@ -10,7 +10,7 @@ from ..errors import Conflict, InputError, NotFound, PermissionDenied
 from ..words import date
 from ._command import NoPassphrase, command
 from ._entries import refuse_nothing
-from ._lazy import drafts, signing
+from ._lazy import address, drafts, signing
 from ._session import Session
 from ._text import COLUMNS, Record
 
@@ -40,7 +40,11 @@ def add_user(
         session.result(_add(session, name, tid, key, public_key))
     else:
         session.result(_add_with_own_key(session, name, tid, no_passphrase=no_passphrase))
-    session.next_step(f"farm add {quote(f'{name}-farm')} --farmer {quote(name)}")
+    if session.role == "operator":
+        session.next_step(f"farm add {quote(f'{name}-farm')} --farmer {quote(name)}")
+    elif not public_key:
+        place = address.parse_address(str(session.server))  # without a secret
+        session.next_step(f"login {quote(str(place))} --user {quote(name)} --key {quote(key or name)}")
 
 
 def _add(session: Session, name: str, tid: int | None, key: str, public_key: str = "") -> Record:
@@ -68,7 +72,9 @@ def _add_with_own_key(session: Session, name: str, tid: int | None, *, no_passph
     except (Conflict, InputError, PermissionDenied) as error:
         keyring.remove(name)
         if isinstance(error, Conflict) and _exists(session, name):  # the key was probably lost
-            error.next_step = f"user edit {quote(name)} --key NEW"
+            error.next_step = f"user edit {quote(name)} --key NEW" * (session.role == "operator")
+            if not error.next_step:
+                error.add_note("Is it you? Log in with your key file. If it is lost, ask the operator to replace it.")
         raise
     finally:
         if path.exists():  # also after an error that leaves open whether the user was added

@@ -38,11 +38,13 @@ class Ready:
 
     ``addresses`` and ``http`` say for each whether clients that are not logged in are guests there, ``metrics`` has
     those that serve only metrics, and ``legacy`` those for clients of the successor system, which do not log in.
+    ``has_operator`` says whether a secret or a key logs in as the operator.
     """
 
     def __init__(self, checked: Checked, manager: WorkloadManager) -> None:
         place = checked.configuration.store
         self.store = without_password(default_path() if place is None else place)
+        self.has_operator = "operator" in checked.gedis.secrets or bool(checked.gedis.operator_keys)
         web = [address for address in manager.addresses if address.startswith("http")]
         self.metrics = tuple(each.removesuffix(PAGES) for each in web if each.endswith(PAGES))
         gedis = [parse_address(address) for address in manager.addresses if address not in web]

@@ -282,7 +282,7 @@ REFUSED = {
     "reservation get 7 --store store": "reservation list --store store",
     "workload get 7-1": "workload list",
     "node show nordlys": "node list",
-    "bcdb stats --store nowhere": "user add NAME --store nowhere",
+    "metrics --store nowhere": "user add NAME --store nowhere",
     "key show emil": "key new emil",
     "reservation sign farmer 1 --key emil --store store --keys keys": "key new emil --keys keys",
     "reservation sign farmer 1 --key stranger": "user add NAME --key KEY",
@@ -294,7 +294,7 @@ REFUSED = {
     "serve --packages nowhere": "package new NAME",
     "reservation register $disk.yaml": "reservation new '$disk.yaml'",
     "user list --connect tcp://NOBODY": "doctor --connect tcp://NOBODY",
-    "bcdb stats --store grid@home": "user add NAME --store grid@home",
+    "metrics --store grid@home": "user add NAME --store grid@home",
 }
 MISTYPED = {
     "reservations list": "reservation list",

@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import time
+from contextlib import contextmanager
 from itertools import takewhile
 
 import pytest
@@ -260,17 +261,38 @@ def test_a_secret_is_shown_once_or_as_a_line_of_the_file(cli):
     assert cli("key", "secret", "root").status == 1
 
 
+@contextmanager
+def closed_server(folder, *options):
+    """Run a closed server for a block, and yield what it said first."""
+    arguments = ("serve", "--closed", "--store", ":memory:", "--listen", "tcp://127.0.0.1:0", *options)
+    with subprocess.Popen([*COMMAND, *arguments], stdout=subprocess.PIPE, text=True, cwd=folder) as server:
+        try:
+            yield "".join(takewhile(lambda line: not line.startswith("Stop"), server.stdout))
+        finally:
+            server.terminate()
+
+
 @pytest.mark.slow
 @pytest.mark.usefixtures("ctrl_c")
 def test_what_to_type_next_works_at_a_closed_server(cli, folder, monkeypatch):
-    arguments = ("serve", "--closed", "--store", ":memory:", "--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0")
-    with subprocess.Popen([*COMMAND, *arguments], stdout=subprocess.PIPE, text=True, cwd=folder) as server:
-        try:
-            said = "".join(takewhile(lambda line: not line.startswith("Stop"), server.stdout))
-            monkeypatch.delenv("WORKLOADMANAGER_STORE")
-            monkeypatch.setenv("WORKLOADMANAGER_PASSPHRASE", "correct horse battery staple")
-            lines = re.findall(r" workloadmanager (.*)", said)
-            assert [cli(*line.replace("NAME", "olga").split()).err for line in lines] == ["", "", ""]
-            assert ("curl" in said, "redis-cli" in said) == (False, False)
-        finally:
-            server.terminate()
+    with closed_server(folder) as said:
+        monkeypatch.delenv("WORKLOADMANAGER_STORE")
+        monkeypatch.setenv("WORKLOADMANAGER_PASSPHRASE", "correct horse battery staple")
+        joining, secret = re.findall(r" workloadmanager (.*)", said)
+        login = cli(*joining.replace("NAME", "olga").split()).out.rpartition("Next: workloadmanager ")[2]
+        assert [cli(*line.split()).status for line in (login, "reservation list", secret)] == [0, 0, 0]
+        assert (login.split()[0], "redis-cli" in said) == ("login", False)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("ctrl_c")
+def test_a_closed_server_names_the_address_to_hand_out_and_the_login_of_its_operator(cli, folder, monkeypatch):
+    secret = cli("key", "secret").out.strip()
+    (folder / "secrets.toml").touch(mode=0o600)
+    (folder / "secrets.toml").write_text(f'operator = "{secret}"')
+    options = ("--http", "127.0.0.1:0", "--url", "https://grid.example", "--secrets", "secrets.toml")
+    with closed_server(folder, *options) as said:
+        monkeypatch.setenv("WORKLOADMANAGER_SECRET", secret)
+        (login,) = re.findall(r" workloadmanager (.*)", said)
+        assert "as operator" in cli(*login.split()).out
+        assert ("Hand out https://grid.example: " in said, "curl" in said) == (True, False)
