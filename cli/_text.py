@@ -4,7 +4,6 @@
 command line have the full values.
 """
 
-import io
 import json
 import os
 import re
@@ -17,6 +16,7 @@ from textwrap import wrap
 from typing import Any, NamedTuple, TextIO, TypeAlias
 
 from ..errors import WorkloadManagerError, printable
+from ..text_files import csv_of
 from ..words import count, duration, moment
 from ._lazy import schema
 
@@ -27,7 +27,6 @@ GAP = "  "
 NARROWEST = 10
 NOT_SET = 2**31 - 1  # the value of an unset number in the models, as in `workloadmanager.schema`, which is slow to load
 STYLED = re.compile(r"\x1b\[[0-9;]*m")
-FORMULA = re.compile(r"^(?=[=+@-])(?!-[0-9]+(?:\.[0-9]+)?\Z)")  # a negative number is none
 ASCII = str.maketrans("╭╮╰╯─│✓✗→", "++++-|+x>")
 UNSET: tuple[object, ...] = (None, "", [], {}, b"", NOT_SET)
 SIGNATURES = frozenset({"customer_signature", "signature"})
@@ -120,13 +119,8 @@ def table(columns: Sequence[Column], rows: Sequence[object], *, width: int | Non
 
 def csv_text(columns: Sequence[Column], rows: Sequence[object]) -> str:
     """Return a table for spreadsheets. They run a text that begins with ``=``, so that gets an apostrophe."""
-    import csv
-
-    cells = [[column.title for column in columns]]
-    cells += ([FORMULA.sub("'", printable(column.text(row))) for column in columns] for row in rows)
-    csv.writer(stream := io.StringIO(), lineterminator="\n").writerows(cells)
-    text = stream.getvalue().removesuffix("\n")
-    return text if text.isascii() or not is_unicode(sys.stdout) else f"\ufeff{text}"  # without it, Excel reads Latin-1
+    cells = ([column.text(row) for column in columns] for row in rows)
+    return csv_of([[column.title for column in columns], *cells], is_unicode=is_unicode(sys.stdout)).removesuffix("\n")
 
 
 def repeated(argument: str) -> str:

@@ -19,6 +19,8 @@ from ..rules import (
     is_free,
     plan_of,
     refunds_of,
+    site_statuses,
+    statuses_of,
 )
 from ..schema import brief
 from ..web import FREE_TASK_WORDS, TASK_WORDS, WENT_BACK, task_path
@@ -35,13 +37,13 @@ _IF_PAID = "If you have paid for it, ask the farmer to confirm that: it is then 
 _NEWS = {
     RUNS: "It runs",
     DELETED: "{who} deleted it",
-    LOST: "One of its nodes is lost, with the data on it",
+    LOST: "One of its machines is lost, with the data on it",
     DECLINED: "The farmer declined it",
     EXPIRED: "It was not signed and {paid} in time",
     NOT_EXTENDED: "The later end was declined",
-    CHANGED: "Revision {revision} runs",
-    NOT_CHANGED: "Revision {revision} was declined",
-    ON_CREDIT: "Pay for the room that revision {revision} added",
+    CHANGED: "Version {revision} runs",
+    NOT_CHANGED: "Version {revision} was declined",
+    ON_CREDIT: "Pay for the room that version {revision} added",
 }
 
 
@@ -53,6 +55,7 @@ class Part(NamedTuple):
     path: str  # of its page in the dashboard
     details: Sequence[str] = ()  # lines with names, accounts or reasons
     waits: bool = True  # whether the reader has to act
+    command: str = ""  # that the last of the details introduces, without the address of the server
 
 
 def task_part(context: Context, case: Case, task: Task) -> Part:
@@ -75,13 +78,18 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
     if task.does in ("sign_extend", "sign_extend_paid"):
         details.append(f"New end: {date(case.terms.requests[-1].until)}")
     title = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
-    return Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
+    part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
+    if task.does == "end" and case.reservation.data_reservation.containers:
+        how = "Its data is deleted at its end. To copy a folder of a service to your computer, with your key file:"
+        command = f"workload export {number}/SERVICE FOLDER data.tar --role user:{tid} --login ./KEY-FILE"
+        return part._replace(details=[how], command=command)
+    return part
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
     """Yield what a revision does, in short. It names variables and files, and never has their values."""
     plan = plan_of(case, proposal)
-    yield f"Revision {proposal.number}:"
+    yield f"Version {proposal.number}:"
     yield from (f"- {brief(str(each), 1000)}" for each in plan[:_MAX_STEPS])
     yield from [f"- and {len(plan) - _MAX_STEPS} more"] * (len(plan) > _MAX_STEPS)
     if lost := [
@@ -125,9 +133,9 @@ def node_part(context: Context, task: NodeTask) -> Part:
     name = brief(context.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
     path = f"/nodes/{quote(task.node_id, safe='')}"
     if task.does == APPROVE:
-        return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], path)
+        return Part(f"Machine {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
     facts = [f"Last poll: {date(task.seen)}", f"It should run {count(len(task.reservations), 'order')}."]
-    return Part(f"Node {name}: It is offline", facts, path)
+    return Part(f"Machine {name}: It is silent", facts, path)
 
 
 def news_part(context: Context, case: Case, news: News) -> Part:
@@ -139,7 +147,10 @@ def news_part(context: Context, case: Case, news: News) -> Part:
     if news.kind in (DECLINED, NOT_EXTENDED):
         reasons = [each.reason for each in case.terms.declined if str(each.tid) == news.who]
         details += [f"The farmer's reason: {brief(reason)}" for reason in reasons[-1:] if reason]
-    if news.kind != RUNS:
+    if news.kind == RUNS:
+        served = (each for each in site_statuses(case, statuses_of(case), {}) if each.status == "ok")
+        details += [f"Web address: {each.url}" for each in served]
+    else:
         facts += _money_after(case, payments, news.kind) if costs else ["It cost nothing."]
         details += _refunds(context, case, 0)
     details += _credit(context, payments)
@@ -191,7 +202,10 @@ def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator
 def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     """Return the title and the text of a message. ``url`` is that of the dashboard."""
     base, more = url.rstrip("/"), len(parts) - _MOST_PARTS
-    texts = ["\n".join((each.title, *each.facts, *each.details, base + each.path)) for each in parts[:_MOST_PARTS]]
+    texts = list[str]()
+    for each in parts[:_MOST_PARTS]:
+        command = [f"workloadmanager {each.command} --connect {base}"] * bool(each.command)
+        texts.append("\n".join((each.title, *each.facts, *each.details, *command, base + each.path)))
     texts += [f"and {more} more\n{base}/"] * (more > 0)
     several = f"{len(parts)} things {'wait for you' if all(each.waits for each in parts) else 'that you should know'}"
     return parts[0].title if len(parts) == 1 else several, "\n\n".join(texts)
@@ -210,5 +224,5 @@ def request_of(parts: Sequence[Part], url: str, grid: str, tid: int, wish: Wishe
     )
     if not parts:
         return f"Confirm your address for {grid}", request
-    title, text = message_of([each._replace(details=()) for each in parts], url)
+    title, text = message_of([each._replace(details=(), command="") for each in parts], url)
     return title, f"{text}\n\n{request}"

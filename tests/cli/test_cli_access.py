@@ -32,7 +32,8 @@ def shop(cli, grid, served):
 
 def test_a_running_order_says_how_to_reach_it(cli, grid, shop):
     shop()
-    *_, connect, where = cli("reservation", "get", "1").out.splitlines()
+    state, connect, where, *_ = cli("reservation", "get", "1").out.splitlines()
+    assert state == "Reservation 1 runs: 2 of 2 ok."
     assert connect.endswith(f"sudo wg-quick up {grid / 'keys' / 'shop.conf'}")
     assert where.startswith("It answers in its network, at 10.")
 
@@ -42,7 +43,7 @@ def test_a_public_address_needs_no_tunnel(cli, grid, shop):
     shop()
     data = ("--state", "ok", "--key", str(grid / "node.seed"), "--data", '{"public_ip6": "2001:db8::7"}')
     assert cli("workload", "result", "1-1", *data).status == 0
-    public, connect, where = cli("reservation", "get", "1").out.splitlines()[-3:]
+    public, connect, where = cli("reservation", "get", "1").out.splitlines()[1:4]
     assert (public, "wg-quick" in connect) == ("It answers everybody at [2001:db8::7]", True)
     assert where.startswith("It answers in its network, at 10.")
 

@@ -36,7 +36,7 @@ def test_the_login_is_stored_in_a_file_for_its_owner_without_any_secret(alice, r
     assert (stored.stat().st_mode & 0o777, SECRET in stored.read_text()) == (0o600, False)
     assert alice("metrics").status == 0
     monkeypatch.delenv("WORKLOADMANAGER_SECRET")
-    assert "to log in as operator, give its secret or its key" in alice("metrics").err
+    assert "to log in as operator, set WORKLOADMANAGER_SECRET" in alice("metrics").err
 
 
 def test_several_grids_have_names(alice, running, monkeypatch):

@@ -101,14 +101,14 @@ def test_json_is_the_wire_form(cli, registered):
 @pytest.mark.usefixtures("asked")
 def test_a_person_reads_names_and_what_is_missing(cli):
     lines = cli("reservation", "get", "1", "--history").out.splitlines()
-    assert lines[0] == "reservation 1"
+    assert lines[0] == "Reservation 1 is starting: 0 of 1 ok, 1 pending."
+    assert "reservation 1" in lines
     assert "  next_action         deploy" in lines
     assert [line.split()[2:] for line in lines if "sign_provision" in line] == [
         ["sign_provision", "bob", "sign", "sign"],
         ["sign_provision", "carol", "sign", "pay"],
     ]
-    assert next(line.split() for line in lines if "pending" in line)[::2] == ["1-1", "pending"]
-    assert lines[-1] == "Reservation 1 is in deploy: 0 of 1 ok, 1 pending."
+    assert next(line.split() for line in lines[1:] if "pending" in line)[::2] == ["1-1", "pending"]
     assert cli("reservation", "list").out.splitlines()[1].endswith("0 of 1 ok, 1 pending")
     document = cli("reservation", "get", "1", "--history", "--json").document
     assert (document["reservation"]["id"], document["history"][-1]["call"]) == (1, "sign_farmer")

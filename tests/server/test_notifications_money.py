@@ -121,7 +121,7 @@ def test_a_customer_hears_that_her_signers_deleted_it_and_that_the_rest_is_gone(
 def test_a_customer_hears_that_a_node_is_lost(grid, running, told):  # noqa: ARG001 - the order
     grid.call("nodes_remove", node_id=grid.north.node_id, lost=True)
     (text,) = told()
-    assert text.startswith("Order 1: One of its nodes is lost, with the data on it\nThe farmer owes you 6.00 EUR")
+    assert text.startswith("Order 1: One of its machines is lost, with the data on it\nThe farmer owes you 6.00 EUR")
 
 
 def test_a_customer_hears_why_an_order_was_declined_and_how_to_get_money_back(grid, told):
@@ -158,7 +158,8 @@ def test_a_deletion_by_another_server_is_told(new_database, mail):
 def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, told):
     grid.wish(grid.frank)
     grid.call("nodes_approve", node_id="node-1", approved=False)
-    assert told() == [f"Node node-1: Approve it, if it is yours\nIt gets no orders until then.\n{GRID}/nodes/node-1"]
+    link = f"{GRID}/nodes/node-1/approve"
+    assert told() == [f"Machine node-1: Approve it, if it is yours\nIt gets no orders until then.\n{link}"]
     assert told() == []
 
 
@@ -172,6 +173,6 @@ def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_afte
         grid.clock.now += 4 * 3600
         look(grid.notifier(mail=mail.url))
         assert mail.is_empty()
-        assert [text.splitlines()[0] for text in told()] == ["Node node-1: It is offline"]
+        assert [text.splitlines()[0] for text in told()] == ["Machine node-1: It is silent"]
         look(grid.notifier(mail=mail.url))
         assert told() == []

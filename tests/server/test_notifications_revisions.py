@@ -5,6 +5,7 @@ from receivers import serving_mail
 from support.money import DAY, set_prices
 from support.notifying import GRID, Grid, look
 from support.revisions import App
+from support.sites import Website, offer_gateway, site
 
 PAYMENT = "Amount: 2.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1 revision 2\n"
 
@@ -72,7 +73,7 @@ def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_ru
         app.answer("change", person)
     assert told() == []
     app.work()
-    assert titles(told()) == ["Order 1: Revision 2 runs"]
+    assert titles(told()) == ["Order 1: Version 2 runs"]
     assert told() == []
 
 
@@ -82,7 +83,7 @@ def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(
     told()
     app.change(app.without(2, 3, delete_data=[2]))
     (text,) = told()
-    assert "Revision 3:\n" in text
+    assert "Version 3:\n" in text
     assert "It deletes the data of volume data.\n" in text
     assert told() == []
 
@@ -97,7 +98,7 @@ def test_customer_and_farmer_get_the_payment_of_the_added_room_alone(grid, runni
     assert ["Reference: order 1 revision 3\n" in text for text in told()] == [True, True]
     app.answer("change-paid", grid.frank)
     app.work()
-    assert titles(told()) == ["Order 1: Revision 3 runs"]
+    assert titles(told()) == ["Order 1: Version 3 runs"]
 
 
 def test_no_message_about_free_room_speaks_of_paying(grid, running, told):
@@ -107,7 +108,7 @@ def test_no_message_about_free_room_speaks_of_paying(grid, running, told):
     texts = told()
     app.answer("decline", grid.frank)
     texts += told()
-    assert titles(texts) == ["Order 1: Accept that the customer uses more room", "Order 1: Revision 2 was declined"]
+    assert titles(texts) == ["Order 1: Accept that the customer uses more room", "Order 1: Version 2 was declined"]
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.partition("https:")[0].lower()]
 
 
@@ -116,7 +117,7 @@ def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running
     app.change(app.edited(2, size=30))
     app.answer("decline", grid.frank, reason="no disks left")
     (text,) = told()
-    assert text.startswith("Order 1: Revision 2 was declined\n")
+    assert text.startswith("Order 1: Version 2 was declined\n")
     assert ("no disks left" in text, "ask the farmer to confirm" in text) == (True, True)
     grid.answer("extend", app.reservation, grid.alice, until=grid.clock.now + 40 * DAY)
     grid.answer("decline", app.reservation, grid.frank)
@@ -139,7 +140,7 @@ def test_room_on_credit_is_told_with_its_payment_also_after_the_next_revision(gr
     app.change(app.edited(2, size=30))
     app.change(app.edited(4, entrypoint="serve"))
     (text,) = told()
-    assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the room that revision 2 added"], True)
+    assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the room that version 2 added"], True)
     app.work()
     assert told() == []
 
@@ -161,3 +162,16 @@ def test_ten_deployments_that_need_nobody_are_no_message(running, told):
         app.work()
         texts += told()
     assert texts == []
+
+
+def test_a_customer_hears_where_it_runs_and_before_its_end_how_to_copy_its_data(grid, told):
+    offer_gateway(grid, grid.south)
+    grid.wish(grid.alice)
+    app = Website(grid, site(grid))
+    (text,) = told()
+    assert text.startswith("Order 1: It runs\n")
+    assert "\nWeb address: https://choir.gw.example\n" in text
+    grid.clock.now = app.status().ends - DAY
+    (text,) = told()
+    login = f"--role user:{grid.alice.tid} --login ./KEY-FILE --connect {GRID}"
+    assert f"\nworkloadmanager workload export 1/SERVICE FOLDER data.tar {login}\n" in text
