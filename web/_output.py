@@ -5,6 +5,7 @@ from itertools import islice
 
 from .. import rules
 from ..actors import Role
+from ..address import is_loopback
 from ..bcdb import Filter
 from ..rules import Case, Data, NextAction, WorkloadStatus
 from ._parts import Item
@@ -19,6 +20,7 @@ def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
     """Return the services that have a log, and the ways into the chosen one. They are for the customer alone.
 
     ``frames`` has the origins that the page may load from, also before anything runs, as it stays open until then.
+    It loads nothing if no device can connect, as Chrome would ask for the local network in vain.
     """
     is_own = visit.caller.role is Role.guest or 0 < visit.caller.tid == case.reservation.customer_tid
     found = [each for each in items if each.kind == "container" and each.number not in case.removed]
@@ -28,20 +30,24 @@ def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
     frames = frames if len(frames) <= _MOST_ORIGINS else []
     begun = [each for each in containers if _has_begun(case, each.status)]
     offers = visit.site.context.parties((), {each.node_id for each in begun}).availability if begun else {}
-    with_ssh = {node_id for node_id, offer in offers.items() if "ssh" in offer.features}
+    tid, data = case.reservation.customer_tid, case.reservation.data_reservation
+    has_commands = not visit.command("", tid)["is_near"] or is_loopback(visit.request.url.hostname or "")
+    with_ssh = {node_id for node_id, offer in offers.items() if "ssh" in offer.features and has_commands}
     logged = [each for each in begun if origins[each.id] or each.node_id in with_ssh]
     if not logged:
         return {"frames": frames, "logged": []}
     chosen = _chosen(visit, case, logged)
-    tid, has_ssh = case.reservation.customer_tid, chosen.node_id in with_ssh
+    has_ssh = chosen.node_id in with_ssh
+    follow = visit.command(f"workload logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid)
     has_shell, is_open = has_ssh and chosen.state.word == RUNNING, _is_open(case, chosen)
     return {
         "frames": frames,
         "logged": logged,
         "chosen": chosen,
         "origin": origins[chosen.id],
+        "is_framed": origins[chosen.id] in frames and bool(rules.guests_of(data) or not data.networks),
         "has_ssh": has_ssh,
-        "follow": visit.command(f"workload logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid),
+        "follow": follow if has_commands else None,
         "shell": visit.command(f"workload exec {chosen.id} --key KEY", tid) if has_shell and is_open else None,
         "is_shut": has_shell and not is_open,
     }

@@ -34,7 +34,7 @@ def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
         cost = f"{cost} {PAID_DAYS}".lstrip() if case.terms.prices else cost
     return {
         "payments": rows,
-        "monthly": _monthly(case),
+        "monthly": monthly_price(case),
         "is_free": costs_nothing(ahead),
         "farmers": [(visit.person(tid), of_farmer.get(tid, "")) for tid in case.farmers],
         "contact_at": lambda node_id: of_farmer.get(case.owner_of(node_id), ""),
@@ -44,7 +44,7 @@ def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
     }
 
 
-def _monthly(case: Case) -> str:
+def monthly_price(case: Case) -> str:
     """Return what 30 more days of an app cost as it is now; empty if it has ended, or has no price."""
     farmers = case.running_farmers() if case.state <= NextAction.deploy else []
     prices = {tid: rules.added_prices(case, case.end_of(tid) + 30 * DAY) for tid in farmers}

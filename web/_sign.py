@@ -8,6 +8,7 @@ from ..errors import Conflict, InputError
 from ..rules import PURPOSE_OF, Answer, Answered, Case, PaymentState, Purpose
 from ..words import DAY, date
 from ._money import money_after, payments_in, without_proposal
+from ._payments import monthly_price
 from ._reservations import can_extend
 from ._sign_revision import revision_page
 from ._sign_words import (
@@ -197,6 +198,7 @@ def extend_page(visit: Visit) -> Facts:
     except (Conflict, InputError) as error:
         problem = f"{error.message}."
     words = [("Now", [f"it ends {date(case.ends)}, in {visit.left(case.ends)}"])]
+    words += [("Price", [f"{price} for 30 days"])] if (price := monthly_price(case)) else []
     return {**heading(visit, "How long should this app run?", words), "days": days, "day": day, "problem": problem}
 
 

@@ -12,6 +12,7 @@ from .conftest import looking
 
 PAGE = "/reservations/1"
 PEOPLE = ("alice", "bob", "frank", "mallory")
+DEVICE = {"public_key": "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", "allowed_iprange": ["10.1.255.2/32"]}
 CRASH = "it ended with code 1; its last output: starting | error: <MAIL_FROM> is not set"
 
 
@@ -21,7 +22,7 @@ def read(own):
     secrets = {name: f"{name}-0123456789-abcdef" for name in PEOPLE}
     users = {f"user:{getattr(own, name).tid}": secret for name, secret in secrets.items()}
     server, secrets = Server(own, secrets={"operator": SECRET, **users}), {**secrets, "operator": SECRET, "guest": ""}
-    yield lambda name="alice", path=PAGE: looking(server)(path, secret=secrets[name], follow_redirects=True)
+    yield lambda name="alice", path=PAGE, **more: looking(server)(path, secret=secrets[name], **more)
     server.stop()
 
 
@@ -40,6 +41,14 @@ def unfolded(page):
 def buttons(page):
     """The words of what leads to an act, as they end with three dots."""
     return {word for word in str(page).partition("Keyboard /")[0].split() if word.endswith("…")}
+
+
+def add_device(app):
+    """Let a device into the network of an app."""
+    draft = app.draft()
+    draft["networks"][0]["network_resources"][0]["peers"] = [DEVICE]
+    app.change(draft)
+    app.work()
 
 
 def with_ssh(own):
@@ -66,6 +75,7 @@ def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(own, a
     protocol = ("deploy", "not needed", "0 of 1", "10.1.1.0/24", "eservation", "container", "node", "evision")
     assert [each for each in protocol if each in unfolded(page).partition("Apps / ")[2]] == []
     assert "1, revision 1, state deploy" in page
+    assert "Price 1.00 EUR for 30 days" in read(path=f"{PAGE}/extend")
 
 
 @pytest.mark.parametrize(
@@ -160,6 +170,21 @@ def test_a_shell_is_named_only_where_the_machine_gives_one(own, read):
     (other,) = (each for each in read().links if "service=1-4" in each)
     web = read(path=other)
     assert ("workload logs 1-4" in web, "workload exec" in web, "It has no shell" in web) == (True, False, True)
+
+
+def test_a_customer_far_away_gets_no_command_that_works_only_beside_the_server(own, read):
+    App(own)
+    with_ssh(own)
+    page = read(at="https://10.0.0.1:8443")
+    assert ("open the log of db" in page, "workloadmanager " in page) == (True, False)
+
+
+def test_the_page_asks_for_the_log_only_if_a_device_can_connect(app, read):
+    assert "<iframe" not in read().response.text
+    add_device(app)
+    page = read()
+    assert ("<iframe" in page.response.text, "Version 2 runs Change the devices" in page) == (True, True)
+    assert [each for each in page.links if "/device?key=J6Fr" in each]
 
 
 def test_nobody_is_offered_a_change_that_no_machine_takes(own, read):

@@ -17,6 +17,7 @@ from workloadmanager.server import Address, Gedis
 from workloadmanager.signing import verify
 
 from .conftest import looking, serving
+from .test_web_app import DEVICE
 
 MALLORY = "mallory-0123456789-abcdef"
 PAGES = ("/now", "/reservations", "/nodes", "/people", "/health-checks")
@@ -216,12 +217,11 @@ def test_who_ordered_reads_how_to_reach_what_runs(own, look_alone):
     own.report(f"{made.id}-2", own.north, data_json='{"public_ip6": "2001:db8::7", "http_ports": [80]}')
     page = look_alone(f"/reservations/{made.id}")
     assert ("Starting http://[2001:db8::7] ↗" in page, "-2 at http://10.1.1.10" in page) == (True, True)
-    guest = {"public_key": "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", "allowed_iprange": ["10.1.255.2/32"]}
     order["networks"][0] |= {"name": "second"}
     order["containers"][0]["network_connection"][0]["network_id"] = "second"
     order["kubernetes"][0]["network_id"] = "second"
     for resource in order["networks"][0]["network_resources"]:
-        resource |= {"peers": [guest], "wireguard_listen_port": 2001}
+        resource |= {"peers": [DEVICE], "wireguard_listen_port": 2001}
     made = own.bring("deploy", order)
     own.report(f"{made.id}-2", own.north)
     page = look_alone(f"/reservations/{made.id}")
@@ -254,6 +254,7 @@ def test_a_container_in_the_network_of_another_order_has_its_output(own, ask_alo
 def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(own, ask_alone):
     order = own.every_kind() | {"volumes": [], "zdbs": [], "kubernetes": []}
     (container,), ids = order["containers"], range(2, 8)
+    order["networks"][0]["network_resources"][0]["peers"] = [DEVICE]
     (connection,) = container["network_connection"]
     order["containers"] = [
         container

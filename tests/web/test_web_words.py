@@ -10,7 +10,7 @@ from world import NOW
 ALICE = {"authorization": "Bearer alice-0123456789-abcdef"}
 DAYS = {"expiration_provisioning": NOW + 86400, "expiration_reservation": NOW + 30 * 86400}
 ORDER = {"image": "https://hub.example/shop.flist", "size": "1", "room": "1", "signer": "bob.3bot", "do": "review"}
-APART = '<p class="crumbs">.*?</p>|<details id="terminal".*?</details>|<pre.*?</pre>'
+APART = '<p class="crumbs">.*?</p>|<details id="(?:terminal|technical)".*?</details>|<pre.*?</pre>'
 WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines": "1", "ssh_keys": "none", "signer": ""}
 
 
@@ -25,7 +25,7 @@ def glossary(repository):
 
 @pytest.fixture
 def read(own):
-    """Read a page as alice, without the menu, and without what is folded away for terminals."""
+    """Read a page as alice, without the menu, and without what is folded away."""
     server = Server(own, secrets={f"user:{own.alice.tid}": ALICE["authorization"].removeprefix("Bearer ")})
 
     def words(path, **form):
