@@ -61,8 +61,8 @@ def paid(own, **changes):
 
 
 def main_of(page):
-    """The words of a page, without its menu and what is signed."""
-    return str(page).partition("Keyboard /")[0].partition("The exact text")[0]
+    """The words of a page, without its menu, what is signed, and the protocol's name for its state."""
+    return str(page).replace(", state pay", "").partition("Keyboard /")[0].partition("The exact text")[0]
 
 
 def test_the_page_of_an_order_has_each_payment_with_the_present_account_where_it_is_due(own, read):

@@ -218,7 +218,7 @@ def test_a_container_that_went_back_is_shown_with_its_reason(app, read):
     page = read(PAGE)
     assert "Version 2 of web, 08:00 : it ended with code 1: no such table Data does not go" in page
     assert "alice.3bot has a service that went back it ended with code 1" in read("/now")
-    assert "A change of order 1 failed web went back to its earlier version" in read("/")
+    assert "A change of app failed web went back to its earlier version" in read("/")
     assert "1 part went back" in read("/reservations")
     assert not any("no such table" in read(path, "mallory") for path in (PAGE, "/now"))
 
