@@ -7,7 +7,7 @@ from ..errors import Conflict
 from ..rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
 from ..words import span
 from ._site import Visit
-from ._words import in_a_line, part_name
+from ._words import in_a_line, number_of_part, part_name
 
 WAITING, STARTING, RUNNING, CHANGING = "Waiting", "Starting", "Running", "Changing"
 FAILED, SILENT, ENDED = "Failed", "Silent", "Ended"
@@ -49,7 +49,7 @@ def app_state(visit: Visit, case: Case) -> State:
 
 def service_state(visit: Visit, case: Case, status: WorkloadStatus) -> State:
     """Return how a service, or another part of an app, is doing on its machine."""
-    node_id, number = status.node_id, rules.parse_gwid(status.workload_id).workload_id
+    node_id, number = status.node_id, number_of_part(status)
     said = in_a_line(status.message.strip().partition("\n")[0], _MOST_REASON).removesuffix(".")
     is_tried_again = (node_id, number) in case.terms.retries and case.state is NextAction.deploy
     if case.state in SIGNING:

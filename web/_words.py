@@ -11,7 +11,6 @@ from ..rules import (
     WorkloadStatus,
     describe_options,
     label_of,
-    parse_gwid,
     without_workloads,
     workloads_of,
 )
@@ -37,9 +36,14 @@ def noun_of(kind: str) -> str:
     return _NOUNS.get(kind, kind)
 
 
+def number_of_part(status: WorkloadStatus) -> int:
+    """Return the id of a workload within its reservation, also before that is registered and has an id."""
+    return int(status.workload_id.rpartition("-")[2])
+
+
 def part_name(case: Case, status: WorkloadStatus) -> str:
     """Return the name of a service or another part of an app, or else its kind and id, as ``disk 7-2``."""
-    number = parse_gwid(status.workload_id).workload_id
+    number = number_of_part(status)
     kind = next(WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
     return status.name or f"{noun_of(kind.name)} {status.workload_id}"
 
