@@ -182,7 +182,10 @@ class ComposeForm(OrderForm):
         if self._draft is None:
             raise InputError("correct the file first")
         draft = self._draft.make(tid, self.wish, more)
-        return draft._replace(remarks=[*self.notes(), *draft.remarks])
+        name = self.wish.network
+        is_renamed = self.project and self.project.name != name
+        finding = [f"To change it from your file later, write name: {name} at its top."] if is_renamed else []
+        return draft._replace(remarks=[*self.notes(), *draft.remarks, *finding])
 
     def placing(self) -> AbstractContextManager[None]:
         """Add the line of the file to the mistakes that a ``with`` block raises."""

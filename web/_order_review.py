@@ -1,6 +1,7 @@
 """The whole order in words before it is signed. Nothing is stored before the customer agrees."""
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator
 from itertools import count
 from secrets import token_urlsafe
 from typing import Any
@@ -59,7 +60,7 @@ def review(visit: Visit, calls: Any, form: OrderForm, place: Offer, seconds: int
             *words_of(visit, case, is_whole=True),
             *_records(calls, checked.status.sites),
             *terms_of_order(visit, case),
-            *keep_in_mind(checked.status.warnings, [*_limits(form, place), *map(in_page_words, draft.remarks)]),
+            *keep_in_mind(checked.status.warnings, [*_limits(form, place), *_worded(visit, place, draft.remarks)]),
             ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
         ],
         "button": "Sign the order",
@@ -106,6 +107,13 @@ def _limits(form: OrderForm, place: Offer) -> Iterator[str]:
         yield "It has no web address: only the devices that you connect to it reach it."
     if form.wish.containers and not all("change" in each.features for each in place.nodes):
         yield "Its machine has an earlier version, so you cannot change what runs there."
+
+
+def _worded(visit: Visit, place: Offer, remarks: Iterable[str]) -> Iterator[str]:
+    """Yield the remarks of a draft with the words and the short ids that pages have for nodes."""
+    node_ids = {*place.route.gateways, *(each.node_id for each in place.nodes)}
+    for remark in map(in_page_words, remarks):
+        yield re.sub(r"\w{20,}", lambda word: visit.node(word[0]) if word[0] in node_ids else word[0], remark)
 
 
 def _case_of(visit: Visit, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
