@@ -6,7 +6,7 @@ The command line makes them on the customer's computer, and the dashboard on the
 from ._app import App, NewOrder, check_order_file
 from ._devices import MAX_DEVICE_NAME, Device, devices_in
 from ._draft import Draft, draft_of
-from ._editing import Edit, Edits, add_device, edit, entrance, gateway_domains, may_be_sealed, remove_device, seal_for
+from ._editing import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
 from ._file import DATA_MODEL, NAMED, OPTIONS, RESERVATION, own_registry
 from ._filling import DATA, PAYING, complete
 from ._images import Logins, check_images
@@ -58,7 +58,7 @@ __all__ += ["split_command"]
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "data_in"]
 # Changes without a file, and devices:
-__all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "gateway_domains", "may_be_sealed", "seal_for"]
+__all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "may_be_sealed", "seal_for"]
 __all__ += ["MAX_DEVICE_NAME", "Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]
 # Publishing:
 __all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]

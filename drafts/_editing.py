@@ -80,12 +80,6 @@ def may_be_sealed(container: Entry, option: str) -> bool:
     return "sealed" in container.options and (option in container.digests or is_unknown)
 
 
-def gateway_domains(manager: Manager, present: Present) -> list[str]:
-    """Return the domains of the gateways in the networks of a reservation."""
-    gateways = Gateways(manager, (), "")
-    return [*filter(None, map(gateways.domain_of, members_in(present.counting.data)))]
-
-
 def _unchanged(present: Present) -> Fields:
     """Return the data of the revision that counts, with the fields that a customer's program has added to its text."""
     counting = present.counting

@@ -78,8 +78,15 @@ def change_page(visit: Visit) -> Facts:
         "is_sent": is_sent,
         "names": {number: name_of(visit.case, number) for number in (*form.services, *form.disks)},
         "failures": {number: statuses[number] for number in present.unsuccessful()},
-        "domains": drafts.gateway_domains(manager, present) if form.services else [],
+        "domains": _domains(visit),
     }
+
+
+def _domains(visit: Visit) -> list[str]:
+    """Return the domains of the gateways in the networks of an app."""
+    networks = visit.case.reservation.data_reservation.networks
+    known = visit.site.context.parties((), {each.node_id for one in networks for each in one.network_resources})
+    return sorted({each.gateway for each in known.availability.values()} - {""})
 
 
 def rollback_page(visit: Visit) -> Facts:
@@ -108,5 +115,7 @@ def _versions(manager: Any, present: Present) -> Iterator[Facts]:  # noqa: ANN40
     found = manager.reservation_revisions(reservation_id=present.id).revisions
     earlier = [each for each in found if each.number < present.counting.number and (each.since or each.number == 1)]
     for each in reversed([*earlier[:1], *earlier[1:][-_MOST_VERSIONS:]]):
-        lines = [in_short(step.kind, step.text) for step in each.plan] or ["the order"] * (each.number == 1)
+        lines = [in_short(step.kind, step.text, step.fields) for step in each.plan] or ["the order"] * (
+            each.number == 1
+        )
         yield {"number": each.number, "at": each.epoch, "outcome": _OUTCOMES.get(each.outcome, ""), "lines": lines}

@@ -54,7 +54,7 @@ def price_of(visit: Visit, ahead: Case, growth: Growth | None, tid: int, farmer:
     rooms = ", ".join(room_in_words(Room.of(each.room), each.names) for each in shares)
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
     times = " and ".join(f"{span(end - growth.begins)}, until {date(end)}" for end in ends)
-    return Cost(amounts, [f"For {rooms} more, over the remaining {times}.", *later, *details])
+    return Cost(amounts, [" ".join((f"For the added {rooms}, over the remaining {times}.", *later)), *details])
 
 
 def _signed(visit: Visit, case: Case, purpose: Purpose, tid: int, number: int) -> Case:
@@ -66,8 +66,9 @@ def _new_price(visit: Visit, ahead: Case, farmer: int) -> list[str]:
     """Return what 30 more days cost once everybody has signed, if that differs."""
     with suppress(WorkloadManagerError):  # it cannot count any more
         for purpose in (Purpose.change, Purpose.change_paid):
-            while ahead.proposal and (missing := rules.quorum(ahead, purpose).missing):
-                ahead = _signed(visit, ahead, purpose, missing[0], ahead.proposal.number)
+            for tid in rules.quorum(ahead, purpose).missing:
+                if ahead.proposal and not rules.quorum(ahead, purpose).reached:
+                    ahead = _signed(visit, ahead, purpose, tid, ahead.proposal.number)
         before, after = _month(visit.case, farmer), _month(ahead, farmer)
         if before != after:
             return [f"After that, 30 days cost {after or 'nothing'} instead of {before or 'nothing'}."]

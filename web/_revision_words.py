@@ -193,9 +193,11 @@ def _part(case: Case, kind: str, number: int, name: str) -> str:
     return f"{noun_of(kind)} {printable(name) or rules.format_gwid(case.reservation.id, number)}"
 
 
-def in_short(kind: str, text: str) -> str:
+def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
     """Return the line of a plan about a workload, with what people call its kind."""
-    return text.replace(kind, noun_of(kind), 1)
+    if fields and all(each.startswith("peers.") for each in fields):
+        return "change the devices"
+    return text.replace(kind, noun_of(kind), 1).replace("docker.io/library/", "")
 
 
 def losses_of(case: Case, proposal: Proposal) -> list[str]:

@@ -104,7 +104,7 @@ def read_code(page):
     """Return the text of the QR code on a page."""
     page.evaluate(script(*READER))
     return page.evaluate("""() => {
-        const canvas = document.querySelector("#shown canvas, #device canvas"), {width, height} = canvas;
+        const canvas = document.querySelector("#shown canvas"), {width, height} = canvas;
         const big = new OffscreenCanvas(width * 4 + 40, height * 4 + 40), context = big.getContext("2d");
         context.fillStyle = "white";
         context.fillRect(0, 0, big.width, big.height);

@@ -303,3 +303,8 @@ def test_co_signers_sign_devices_and_no_later_version_loses_one(own, visit):
     sign_review(choir, visit(CHANGE, {f"image-{choir.number('web')}": "nginx:2"}))
     choir.answer("change", own.bob)
     assert touched(sign_review(choir, visit(ROLLBACK, to="1"))) == ["flist"]
+
+
+def test_more_than_the_machine_has_is_refused_in_the_form(choir, visit):
+    field = f"memory-{choir.number('web')}"
+    assert field in wrong(visit(CHANGE, {field: "64 GB"}))

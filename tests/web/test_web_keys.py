@@ -247,39 +247,8 @@ def test_a_session_that_ends_while_somebody_orders_loses_nothing(device):
     expect(page.get_by_role("link", name="Cancel…")).to_be_visible()
 
 
-GUEST = {"public_key": "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", "allowed_iprange": ["10.1.255.2/32"]}
-"""The customer's own computer in a network."""
-
-
-def test_the_page_of_an_order_shows_the_file_that_connects_a_device(world, device, tmp_path):
-    """Also as a code for a phone. The server does not get it, and it stays when the page updates itself."""
-    order = world.every_kind()
-    for resource in order["networks"][0]["network_resources"]:
-        resource["peers"] = [GUEST]
-    made = world.bring("deploy", order)
-    world.report(f"{made.id}-2", world.north)
-    page = device(f"/reservations/{made.id}")
-    page.get_by_text("Log in with a key of another device").click()
-    page.get_by_label("Your name").fill("alice.3bot")
-    page.get_by_role("textbox", name="Your key").fill(world.alice.key.seed_hex())
-    page.locator("#add-key").get_by_role("button", name="Log in").click()
-    expect(page.get_by_role("link", name="Last lines of its output")).to_have_attribute(
-        "href", f"http://10.1.1.1/{made.id}-2/log?lines=100"
-    )
-    file = tmp_path / "shop.conf"
-    file.write_text("[Interface]\nPrivateKey = 6JWnp3mGFBmVkZr1Ca0e3sBUmIWYnZwwWWpPHUMtZ3A=\nAddress = 10.1.255.2/32\n")
-    page.get_by_label("Show it for a phone…").set_input_files(file)
-    expect(page.get_by_role("img", name="A code with the file")).to_be_visible()
-    assert read_code(page) == file.read_text()
-    world.report(f"{made.id}-4", world.south, data_json='{"IP": "10.1.2.1", "Port": 9900}')
-    expect(page.get_by_text("10.1.2.1:9900").first).to_be_visible()
-    assert read_code(page) == file.read_text()
-    assert download(page) == file.read_text()
-    assert not [each for each in page.sent if "6JWnp3mG" in each]
-
-
 def test_who_orders_in_the_browser_has_a_file_whose_private_key_nobody_else_saw(world, device):
-    """The page of the order has it as soon as the order runs."""
+    """The page of her device has it, also as a code for a phone."""
     machines = {world.north: world.frank, world.south: world.grace, world.named: world.frank}
     for number, machine in enumerate(machines, 1):
         public = {"master": "eth0", "ipv4": f"192.0.2.{number}/24"}
@@ -299,7 +268,9 @@ def test_who_orders_in_the_browser_has_a_file_whose_private_key_nobody_else_saw(
     world.sign(made, "farmer", machines[machine])
     for place in world.status(made).workloads:
         world.report(place.workload_id, machine)
+    page.get_by_role("region", name="Devices").get_by_role("link", name="First device").click()
     file = download(page)
+    assert read_code(page) == file
     private = re.search("PrivateKey = (\\S+)", file)[1]
     (peer,) = made.data_reservation.networks[0].network_resources[0].peers
     assert b64encode(bytes(PrivateKey(b64decode(private)).public_key)).decode() == peer.public_key

@@ -191,22 +191,6 @@ const offer = () => canSign && keepTunnel().catch(() => {});  // for older brows
 addEventListener("page", offer);
 offer();
 
-// On the page of an order, show the file that connects a device to its network. Only the browser that ordered has it.
-async function showDevice() {
-  const place = $("#device"), name = `order ${place?.dataset.id}`;
-  if (!place) return;
-  const choose = $("label", place), save = $("a[download]", place), picture = $("figure", place), file = localStorage[name];
-  choose.hidden = !!file;
-  save.hidden = !file;
-  $("input", choose).onchange = async event => { localStorage[name] = await event.target.files[0].text(); showDevice(); };
-  if (!file) return;
-  save.href = URL.createObjectURL(new Blob([file]));
-  await draw($("canvas", place), file);
-  picture.hidden = false;
-}
-addEventListener("page", showDevice);
-showDevice();
-
 if (canSign && $("#enter")) list().then(number => {
   const form = $("#add-key"), more = $("#more");
   if ($("#join")) $("#join").hidden = !!number;

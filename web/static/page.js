@@ -21,7 +21,7 @@ function localize() {
 }
 
 Idiomorph.defaults.callbacks.beforeAttributeUpdated = (name, place) => name !== "value" && !(name === "open" && place.matches(".stays"));  // updates keep typed text, what was opened,
-Idiomorph.defaults.callbacks.beforeNodeMorphed = place => !place.matches?.("#device, .output");  // and what only this browser knows
+Idiomorph.defaults.callbacks.beforeNodeMorphed = place => !place.matches?.(".output");  // and what only this browser knows
 
 // Browsers have six connections for a server. So one window has the stream, and tells the others what it notices.
 const others = new BroadcastChannel(`events of ${root}`);
