@@ -4,6 +4,10 @@ from datetime import UTC, datetime
 
 HOUR, DAY = 3600, 86400
 
+# To a farmer, these words never mean a user: anybody could join under one, and wait to be trusted by mistake.
+EVERYBODY = frozenset({"everybody", "everyone", "anybody", "anyone", "all", "*"})
+NOBODY = frozenset({"nobody", "no one", "no-one", "none", ""})
+
 _UNITS = {DAY: "d", HOUR: "h", 60: "min", 1: "s"}
 _NOT_SET = 2**31 - 1  # as in `workloadmanager.schema`, which is slow to load
 

@@ -9,7 +9,7 @@ from typer import Option
 
 from ..amounts import duration_in, millicores_in, size_in
 from ..errors import InputError, NotFound, printable
-from ..words import duration, size
+from ..words import EVERYBODY, NOBODY, duration, size
 from ._farm_prices import costs_something
 from ._lazy import drafts, rules
 from ._session import Session
@@ -26,9 +26,6 @@ MaxMemory = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the memory
 MaxDisk = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the disk space of one customer, as 50GiB"))]
 MaxTime = Annotated[str, Option(metavar="DURATION", help=_LIMIT.format("how far ahead an order can end, as 7d"))]
 
-# These words never mean a user: anybody could join under one, and wait to be trusted by mistake.
-_EVERYBODY = frozenset({"everybody", "everyone", "anybody", "anyone", "all", "*"})
-_NOBODY = frozenset({"nobody", "no one", "no-one", "none", ""})
 _NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
 
 
@@ -68,20 +65,20 @@ def customer_arguments(
     add = [_customer(session, text, "--accept") for text in _names(accept)]
     gone = {str(tid): tid for tid in trusted}  # a user who was removed has only her id
     remove = [gone.get(text) or _customer(session, text, "--no-accept") for text in _names(no_accept)]
-    if set(add) & set(remove) or (wanted & _EVERYBODY and unwanted & _EVERYBODY):
+    if set(add) & set(remove) or (wanted & EVERYBODY and unwanted & EVERYBODY):
         raise InputError("names somebody whom --accept names, too; give only one of them", path="--no-accept")
-    if unwanted & _NOBODY:
+    if unwanted & NOBODY:
         raise InputError("needs a customer, or everybody; --accept nobody takes all of it back", path="--no-accept")
-    if wanted & _NOBODY:
+    if wanted & NOBODY:
         remove += [tid for tid in trusted if tid not in add]
     arguments: dict[str, Any] = {name: tids for name, tids in (("add", add), ("remove", remove)) if tids}
-    if wanted & (_EVERYBODY | _NOBODY) or unwanted & _EVERYBODY:
-        arguments["everybody"] = bool(wanted & _EVERYBODY)
+    if wanted & (EVERYBODY | NOBODY) or unwanted & EVERYBODY:
+        arguments["everybody"] = bool(wanted & EVERYBODY)
     return arguments
 
 
 def _names(texts: Sequence[str]) -> list[str]:
-    return [text.strip() for text in texts if text.strip().lower() not in _EVERYBODY | _NOBODY]
+    return [text.strip() for text in texts if text.strip().lower() not in EVERYBODY | NOBODY]
 
 
 def _customer(session: Session, text: str, option: str) -> int:

@@ -52,7 +52,7 @@ def _facts(visit: Visit, farm: FarmEntry) -> Facts:
     page = min(max(visit.number("page"), 1), pages)
     shown = nodes[(page - 1) * _MOST_MACHINES :][:_MOST_MACHINES]
     visit.nodes([each.node_id for each in shown])  # one query is much faster than one for each node
-    running = _reservations(visit, shown, NextAction.deploy)
+    running = _running(visit, shown)
     apps = sorted(set[int]().union(*running.values()), reverse=True)
     is_asked = "earnings" in visit.request.query_params
     earnings = _read_earnings(visit, farm) if is_asked or _is_small(visit, nodes) else None
@@ -79,9 +79,9 @@ def _facts(visit: Visit, farm: FarmEntry) -> Facts:
     }
 
 
-def _reservations(visit: Visit, nodes: Sequence[NodeRoom], *states: NextAction) -> Mapping[str, list[int]]:
-    """Return the ids of the newest reservations on each of some nodes."""
-    wanted = partial(Filter, states=tuple(map(int, states)), newest=True)
+def _running(visit: Visit, nodes: Sequence[NodeRoom]) -> Mapping[str, list[int]]:
+    """Return the ids of the newest reservations that run on each of some nodes."""
+    wanted = partial(Filter, states=(int(NextAction.deploy),), newest=True)
     with visit.site.context.store.read() as reader:
         found = ((each.node_id, reader.find_ids(wanted(node_id=each.node_id))) for each in nodes)
         return {node_id: list(islice(ids, _MOST_READ)) for node_id, ids in found}
@@ -89,7 +89,9 @@ def _reservations(visit: Visit, nodes: Sequence[NodeRoom], *states: NextAction) 
 
 def _is_small(visit: Visit, nodes: Sequence[NodeRoom]) -> bool:
     """Return whether the earnings of a farm can be added up each time its page is shown."""
-    return len(nodes) < _MOST_READ and sum(map(len, _reservations(visit, nodes).values())) < _MOST_READ
+    with visit.site.context.store.read() as reader:
+        ids = (number for each in nodes for number in reader.find_ids(Filter(node_id=each.node_id)))
+        return len(nodes) < _MOST_READ and len(list(islice(ids, _MOST_READ))) < _MOST_READ
 
 
 def _read_earnings(visit: Visit, farm: FarmEntry, *, with_payments: bool = False) -> Earnings:

@@ -9,7 +9,7 @@ from ..drafts import user_of
 from ..errors import InputError, NotFound
 from ..rules import cores_of
 from ..schema import NOT_SET
-from ..words import DAY, as_sentence, count, duration, size
+from ..words import DAY, EVERYBODY, NOBODY, as_sentence, count, duration, size
 from ._calls import calls_of
 from ._farms import own_farm
 from ._site import Facts, Redirect, Visit
@@ -78,6 +78,9 @@ def _texts_of(terms: Any) -> dict[str, str]:  # noqa: ANN401 - as above
 
 
 def _trust(visit: Visit, farm_id: int, name: str, wrong: dict[str, str]) -> None:
+    if name.lower() in EVERYBODY | NOBODY:
+        wrong["customer"] = "Type the name or the id of one customer. The form below is for everybody."
+        return
     try:
         visit.call("farms_accept", farm_id=farm_id, add=[user_of(calls_of(visit), name)])
     except (InputError, NotFound) as error:

@@ -183,7 +183,8 @@ def test_a_farm_without_prices_can_stay_so(read, send):
 
 def test_a_farmer_trusts_a_customer_by_name_and_takes_it_back(own, send):
     made = ordered(own)
-    assert wrong(send("/farms/1/accept", customer="alise.3bot")) == ["customer"]
+    own.call("users_edit", tid=own.mallory.tid, json='{"name": "everybody"}')
+    assert [wrong(send("/farms/1/accept", customer=name)) for name in ("alise.3bot", "Everybody")] == [["customer"]] * 2
     page = send("/farms/1/accept", customer=" Alice.3bot ")
     assert ("Orders of alice.3bot Remove" in page, own.state(made)) == (True, "deploy")
     assert "Every order waits for you" in send(link(page, "/unaccept"))

@@ -35,8 +35,11 @@ def test_a_newcomer_joins_offers_a_machine_and_pauses_it(grid, open_page):
     grid.call("nodes_update_total_capacity", node_id=MACHINE, resource={"cru": 16, "mru": 31, "sru": 450})
     expect(page.locator("#arrival")).to_contain_text("has joined")
     expect(page.locator("#join-command")).to_be_hidden()
+    grid.call("farms_accept", farm_id=4, add=[grid.alice.tid])
+    disk = {"workload_id": 1, "node_id": MACHINE, "size": 10, "type": "SSD"}
+    grid.register_signed(grid.order(description="x" * 70, volumes=[disk], signing_request_provision={}))
     page.get_by_role("link", name="Go to your farm").click()
     page.get_by_role("button", name="Pause").click()
-    expect(page.locator(".machine")).to_contain_text("Paused")
+    expect(page.locator(".machine")).to_contain_text(["Paused", "Starting"])
     assert findings(page) == []
     assert [each for each in page.sent if token in each] == []
