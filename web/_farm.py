@@ -25,7 +25,9 @@ _MOST_MACHINES = 50
 _MOST_APPS = 10
 _MOST_MONTHS = 12
 _MOST_CREDITS = 20
-_MOST_READ = 1000
+_MOST_COUNTED = 1000
+"""The apps that are counted on each machine."""
+_MOST_READ = 200
 """Earnings are added up from all reservations of a farm. With more of them, or of machines, she asks for them."""
 
 
@@ -69,9 +71,9 @@ def _facts(visit: Visit, farm: FarmEntry) -> Facts:
         "pages": pages,
         "apps": [(case, line_of(case), app_state(visit, case)) for case in visit.cases(apps[:_MOST_APPS])],
         "number_of_apps": len(apps),
-        "most_counted": _MOST_READ,
+        "most_counted": _MOST_COUNTED,
         "earnings": earnings and _earnings(visit, earnings),
-        "is_still": is_asked,
+        "is_still": is_asked,  # as adding them up takes long
         "terms": terms,
         "prices": list(_prices(terms, nodes)),
         "costs": any((terms.cru, terms.mru, terms.hru, terms.sru)),
@@ -84,7 +86,7 @@ def _running(visit: Visit, nodes: Sequence[NodeRoom]) -> Mapping[str, list[int]]
     wanted = partial(Filter, states=(int(NextAction.deploy),), newest=True)
     with visit.site.context.store.read() as reader:
         found = ((each.node_id, reader.find_ids(wanted(node_id=each.node_id))) for each in nodes)
-        return {node_id: list(islice(ids, _MOST_READ)) for node_id, ids in found}
+        return {node_id: list(islice(ids, _MOST_COUNTED)) for node_id, ids in found}
 
 
 def _is_small(visit: Visit, nodes: Sequence[NodeRoom]) -> bool:
@@ -102,7 +104,7 @@ def _earnings(visit: Visit, earnings: Earnings) -> Facts:
     """Return the last months, newest first, and the sums."""
     today = datetime.fromtimestamp(visit.now, UTC)
     this = f"{today:%Y-%m}"
-    months = [(datetime.strptime(each.month, "%Y-%m").replace(tzinfo=UTC), each) for each in earnings.months]
+    months = [(_first_day(each), each) for each in earnings.months]
     return {
         "month": f"{today:%B}",
         "earned": " and ".join(f"{each.earned} {each.currency}" for _, each in months if each.month == this),
@@ -121,11 +123,16 @@ def _earnings(visit: Visit, earnings: Earnings) -> Facts:
     }
 
 
+def _first_day(month: Any) -> datetime:  # noqa: ANN401 - an object of a schema
+    return datetime.strptime(month.month, "%Y-%m").replace(tzinfo=UTC)
+
+
 def _on_credit(visit: Visit, farm: FarmEntry, earnings: Earnings) -> Iterator[Thing]:
     """Yield the oldest payments of trusted customers that are not confirmed. Nothing waits for them but the money."""
-    if not any(Decimal(each.credit) for each in earnings.months):
+    oldest = next((each for each in earnings.months if Decimal(each.credit)), None)
+    if oldest is None:
         return
-    payments = _read_earnings(visit, farm, with_payments=True).payments
+    payments = visit.call("farms_earnings", farm_id=farm.id, since=int(_first_day(oldest).timestamp())).payments
     ids = dict.fromkeys(each.reservation_id for each in payments if each.state == PaymentState.credit.value)
     for case in visit.cases(islice(ids, _MOST_CREDITS)):
         link, customer = f"/reservations/{case.reservation.id}", visit.person(case.reservation.customer_tid)

@@ -215,9 +215,9 @@ def test_a_large_farm_has_pages_of_machines_with_those_first_that_need_a_look(ow
 
 
 @pytest.mark.slow
-def test_the_earnings_of_a_farm_of_a_thousand_machines_are_added_up_on_request(own, read):
+def test_the_earnings_of_a_farm_of_two_hundred_machines_are_added_up_on_request(own, read):
     paid(own)
-    for number in range(999):
+    for number in range(199):
         own.manager.directory.add_node(node_id=f"zz-{number}", farm_id=1)
     assert "30.00" not in read("/farm")
     assert "This year 1 30.00 EUR" in read(link(read("/farm"), "earnings=1").partition("#")[0])
