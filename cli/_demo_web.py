@@ -152,9 +152,10 @@ class Grid:
                 yield key, farm["farmer"]
 
     def _nodes_report(self) -> None:
-        """Let all nodes but the last two report how much of the reserved capacity they use."""
+        """Let all nodes but the last two poll, and report how much of the reserved capacity they use."""
         reserved = {node.node_id: node.reserved for node in self.manager.nodes_find().nodes}
         for node_id in list(self._nodes)[:-2]:
+            self.manager.workloads_list(node_id=node_id, cursor=_AFTER_ALL)
             kept, share = reserved[node_id], self._chance.uniform(0.3, 0.9)
             used = {"cru": kept.cpu, "mru": kept.memory // 1024, "hru": kept.hdd, "sru": kept.ssd}
             resource = {name: int(amount * share) for name, amount in used.items()}

@@ -11,6 +11,7 @@ from ..directory import NodeRoom, Phonebook, rooms_of_nodes
 from ..rules import KnownEntries, Price, Room, Tariff, prices_of
 from ..words import DAY
 from ._apps import start_of
+from ._farms import town_of, unit_price
 from ._now import now_page
 from ._site import Facts, Redirect, Site, Visit
 from ._words import in_a_line
@@ -123,12 +124,11 @@ def _offer(context: Context, known: KnownEntries, node: NodeRoom, gateway: NodeR
     is_known = bool(tariff or node.node_id in known.free_nodes or (rule and rule.everybody))
     currency = tariff.currency if tariff else ""
     units = (tariff.cru, tariff.mru, tariff.hru if is_hard else tariff.sru) if tariff else ()
-    where = farm.location if farm.location.city or farm.location.country else node.location
     is_foreign = gateway is not None and gateway.farm_id != node.farm_id
     return Offer(
         farm=farm.name,
         farmer=context.name_of(farm.threebot_id),
-        town=in_a_line(", ".join(filter(None, (where.city, where.country))), _LONGEST_TOWN),
+        town=in_a_line(town_of(farm), _LONGEST_TOWN),
         disk="hard disk" if is_hard else "SSD" if node.total.ssd else "",
         currency=currency,
         units=[_amount(each, tariff.digits) for each in units] if tariff else (),
@@ -154,6 +154,4 @@ def _sum(prices: Sequence[Price]) -> str:
 
 
 def _amount(price: Decimal, digits: int) -> str:
-    """Return a price with the digits of its currency, and more if it has them."""
-    more = len(f"{price:f}".partition(".")[2].rstrip("0"))
-    return in_a_line(f"{price:,.{max(digits, more)}f}", _LONGEST_AMOUNT)
+    return in_a_line(unit_price(str(price), digits), _LONGEST_AMOUNT)

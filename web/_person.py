@@ -5,6 +5,7 @@ from ..directory import rooms_of_nodes
 from ..errors import NotFound
 from ..rules import OPEN
 from ..schema import brief
+from ._farms import farms_of_farmer
 from ._nodes import farms_of
 from ._reservations import list_rows
 from ._site import Facts, Redirect, Visit
@@ -24,7 +25,7 @@ def person_page(visit: Visit) -> Facts:
     waiting = waiting_for(visit, tid)
     orders, older = list_rows(visit, Filter(customer_tid=tid, states=OPEN, newest=True))
     listed = {each.id for each in waiting.things}
-    farms = {farm.id for farm in visit.call("farms_list").farms if farm.threebot_id == tid}
+    farms = {farm.id for farm in farms_of_farmer(visit, tid)}
     nodes = [each for each in rooms_of_nodes(visit.site.context) if each.farm_id in farms] if farms else []
     is_signer = not (orders or waiting.number or farms)  # then the page shows what they sign
     if is_signer:

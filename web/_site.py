@@ -174,16 +174,6 @@ class Visit:
         """Whether the user may add people, farms and nodes for others."""
         return self.caller.role in (Role.operator, Role.guest)
 
-    def farmers_command(self, words: str, farmer_tid: int) -> str:
-        """Return a command that only a farmer and the operator may run; empty for other users.
-
-        A guest may be the farmer, and gets hers.
-        """
-        if self.caller.role is Role.operator:
-            return f"{self.connect(needs_login=True)}workloadmanager {words}"
-        is_hers = self.caller.role is Role.guest or 0 < self.caller.tid == farmer_tid
-        return str(self.command(words, farmer_tid, needs_login=True)["command"]) if is_hers else ""
-
     @property
     def sees_nodes(self) -> bool:
         """Whether the user may see how nodes and the server are doing."""
