@@ -56,7 +56,7 @@ class Session(typer.Context):
         """Return a shared option, from the command line, the environment, the configuration or the stored login."""
         value = self.given(name)
         if value is None and name == "store":
-            return self.configuration and self.configuration.store
+            return self.configuration.store if self.configuration else None
         return self.grid.get(name) if value is None and name in REMOTE else value
 
     def given(self, name: str) -> str | None:
