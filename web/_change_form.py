@@ -4,7 +4,7 @@ import json
 import re
 import shlex
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
@@ -100,7 +100,7 @@ class ChangeForm:
 
     def _edit(self, number: int) -> Edit:
         edit, fields = Edit(), self.services[number].fields
-        readers = {
+        readers: dict[str, tuple[str, Callable[[str], object]]] = {
             "image": ("image", drafts.image_address),
             "cpu": ("millicores", _millicores),
             "memory": ("memory", lambda text: size_of(text, "MiB")),

@@ -12,6 +12,7 @@ from ..errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
 from ..models.documents import Data
 from ..rules import Case, NextAction
 from ..words import as_sentence
+from ._calls import calls_of
 from ._change import about, changeable, may_change
 from ._revision_words import device_names
 from ._sign_revision import own_review, text_of
@@ -87,7 +88,7 @@ def _one(visit: Visit, public_key: str) -> Facts:
         if not change.text:
             raise Conflict("the version that waits for signatures removes this device already")
         return own_review(visit, change, "Remove a device from", [])
-    node_of = visit.site.context.directory.get_node
+    node_of = calls_of(visit).directory.get_node
     return {
         **about(visit),
         "template": "device_file",

@@ -39,11 +39,8 @@ def own_review(
     proposal = Proposal(number, rules.digest_of(text), now, data, rules.options_of(text), sites=rules.sites_of(text))
     known = visit.site.context.parties((), {each.node_id for each in case.placements})
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
-    remarks = (
-        [f"It replaces version {case.proposal.number}, which waits. Do not pay for that one."] if case.growth else []
-    )
-    if case.proposal and not remarks:
-        remarks = [f"It replaces version {case.proposal.number}, which waits for signatures."]
+    unpaid = " Do not pay for that one." * bool(case.growth)
+    remarks = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
     like = f", with the services of version {back_to}" * bool(back_to)
     return {
         **_review(visit, ahead, number, (Purpose.change, tid), text, proposal),
