@@ -134,9 +134,11 @@ class OrderForm(ABC):
 
     def seconds(self) -> int:
         """Return for how long the order is; 0 after a mistake."""
-        with self.field("time"):
+        try:
             return number_of(self.once["time"], most=10_000, unit=HOUR if self.once["unit"] == "hours" else DAY)
-        return 0
+        except InputError as error:
+            self.wrong["time"] = as_sentence(error.message)
+            return 0
 
 
 def at_line(problem: Problem) -> str:

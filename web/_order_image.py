@@ -161,15 +161,14 @@ class ImageForm(OrderForm):
         return one
 
     def _web_address(self, place: int, typed: Mapping[str, str]) -> list[Publication]:
-        port = 0
+        port, names = 0, list[Publication]()
         with self.field(f"port-{place}"):
             if not (port := port_in(typed["port"])) and typed["web"].strip():
                 raise InputError("type the port to which the web address leads, such as 80 or 8000")
         with self.field(f"web-{place}"):
-            return [Publication(typed["web"], port, place=Problem("", f"web[{place - 1}]"))] * bool(
-                typed["web"].strip()
-            )
-        return []
+            if typed["web"].strip():
+                names.append(Publication(typed["web"], port, place=Problem("", f"web[{place - 1}]")))
+        return names
 
     def _environment(self, place: int, typed: Mapping[str, str], one: _Container) -> list[str]:
         """Give a container its settings and passwords. Return the names of those that stay as they were sealed."""

@@ -48,10 +48,11 @@ def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
         reader = Reader(read_tree(text, _SOURCE), folder_of({}), values, may_keep=True)
     except InputError as error:
         return Pasted(None, [*error.problems], [])
+    project: Project | None = None
     try:
         project = read_with(reader, Choices())
     except InputError as error:
-        project, problems = None, [*error.problems]
+        problems = [*error.problems]
     else:
         notes = [each for each in project.notes if not each.path.endswith(".build")]  # which is refused
         problems, project.notes = [], _in_order([*notes, *_folders(project)])

@@ -91,7 +91,7 @@ def test_what_is_free_is_never_to_be_paid(own, read, form, why):
     assert [name for name, page in pages.items() if "free" not in main_of(page)] == []
     del pages["now"]  # it names all states of the grid
     assert {name: found for name, page in pages.items() if (found := PAYING.findall(main_of(page)))} == {}
-    assert "north farm free" in form("")
+    assert re.search(r"north farm (SSD|hard disk) [^:]*?\. free", str(form("")))
     assert ("Accept this free order?" in pages["accept"], "Accept…" in pages["farmer"]) == (True, True)
 
 
