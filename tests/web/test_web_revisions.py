@@ -135,7 +135,7 @@ def test_only_parties_see_what_revisions_do(own, shared, read):
 def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
     shared.change(shared.edited(2, size=30))
     assert "bob.3bot is asked to agree to a change" in read("/now")
-    assert "Agree that alice.3bot changes it order 1, 2.00 EUR" in read("/", "bob")
+    assert "Agree that alice.3bot changes it app, 2.00 EUR" in read("/", "bob")
     assert f"sign?purpose=change&as={own.bob.tid}&revision=2" in read("/remind?reservation=1")
     assert "Pay 2.00" not in read(PAGE)
     for person in (own.bob, own.carol):
