@@ -75,17 +75,10 @@ def _waiting(visit: Visit, case: Case, ahead: Case, proposal: Proposal, *, is_pa
         "number": proposal.number,
         "waits_for": rules.who_signs(case.agreed_on(requests=()), visit.person),
         "cost": cost,
-        "plan": [_line(each.kind, each.fields, str(each)) for each in rules.plan_of(case, proposal) if is_party],
+        "plan": [in_short(each.kind, str(each), each.fields) for each in rules.plan_of(case, proposal) if is_party],
         "losses": losses_of(case, proposal) if is_party else [],
         "decline": sign_path(case.reservation.id, Purpose.decline, tid, proposal.number) if may_decline else "",
     }
-
-
-def _line(kind: str, fields: Sequence[str], text: str) -> str:
-    """Return a step of a plan in the words of the pages."""
-    if kind == "network" and fields and all(each.startswith("peers") for each in fields):
-        return "change the devices"
-    return in_short(kind, text).replace("docker.io/library/", "")
 
 
 def _listed(case: Case, revision: Any, runs: int) -> Facts:  # noqa: ANN401 - an object of a model
@@ -94,7 +87,7 @@ def _listed(case: Case, revision: Any, runs: int) -> Facts:  # noqa: ANN401 - an
     word = ("runs" if revision.number == runs else "") if outcome == "ok" else _OUTCOMES.get(outcome, outcome)
     if outcome == "waiting" and case.state > NextAction.deploy:
         word = "never counted"
-    lines = [_line(each.kind, each.fields, each.text) for each in revision.plan]
+    lines = [in_short(each.kind, each.text, each.fields) for each in revision.plan]
     lines = lines or ["the order" if revision.number == 1 else "no part changes"]
     return {
         "number": revision.number,
