@@ -1,5 +1,7 @@
 """Only a command that can be the first one creates a store: for all others, the place is mistyped."""
 
+import tarfile
+
 import pytest
 
 from workloadmanager.cli._app import application
@@ -11,7 +13,7 @@ OF_THE_MACHINE = {"node run", "node doctor"}  # they examine it first, and then 
 WITHOUT_MANAGER = {"whoami", "doctor", "explain", "bcdb copy", "bcdb compact", "bcdb upgrade"}
 VALUES = {"PURPOSE": "farmer", "STATE": "ok", "KEY": "alice", "FILE": "new.yaml", "GWID": "1-1"}
 MORE = {"user edit": ["--name", "a"], "farm edit": ["--name", "a"], "node edit": ["--name", "a"], "node add": ["a"]}
-MORE |= {"farm add": ["--farmer", "alice"]}
+MORE |= {"farm add": ["--farmer", "alice"], "workload export": ["out.tar"], "workload import": ["in.tar"]}
 
 
 def commands():
@@ -24,13 +26,16 @@ def commands():
             if any(each.name == "store" for each in command.params):
                 needed = [each for each in command.params if each.required]
                 flags = [each.opts[:1] if each.param_type_name == "option" else [] for each in needed]
-                values = [[*flag, VALUES.get(each.metavar, "1")] for flag, each in zip(flags, needed, strict=True)]
+                known = VALUES | ({"FOLDER": "/data"} if first == "workload" else {})
+                values = [[*flag, known.get(each.metavar, "1")] for flag, each in zip(flags, needed, strict=True)]
                 yield words, [word for value in values for word in value] + MORE.get(words, [])
 
 
 @pytest.mark.slow
 def test_no_other_command_creates_a_store_at_a_mistyped_place(cli, keys, folder):
     (folder / "compose.yaml").write_text("services: {web: {image: nginx}}")
+    with tarfile.open(folder / "in.tar", "w") as archive:
+        archive.add("compose.yaml")
     tried = dict(each for each in commands() if each[0] not in FIRST | OF_THE_MACHINE)
     assert {"metrics", "clock confirm", "user notify", "reservation sign", "node pause", "reservation new"} <= {*tried}
     for words, values in tried.items():
