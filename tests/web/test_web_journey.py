@@ -80,6 +80,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     farmer = open_page(grid.url, **DEVICE)
     join(farmer, "Ingrid")
     tap(farmer, "Continue")
+    farmer.wait_for_url("**/apps")
     tap(farmer, "Messages to you")
     farmer.get_by_label("Send them by").select_option("mail")
     farmer.get_by_label("Your address there").fill("ingrid@example.org")
@@ -97,7 +98,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     customer = open_page(grid.url, **DEVICE)
     join(customer, "Kofi")
     tap(customer, "Continue")
-    tap(customer, "Order…")
+    customer.get_by_role("navigation", name="Main").get_by_role("link", name="Order").tap()
     customer.get_by_label("Name", exact=True).fill("Choir website")
     customer.get_by_label("Image").fill("example/choir:1")
     customer.get_by_label("Disk at /data").fill("1")
@@ -112,21 +113,24 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     expect(farmer.get_by_role("heading", name="Were you paid for this?")).to_be_visible()
     tap(farmer, "Confirm the payment")
 
-    expect(customer.get_by_text("Everything runs")).to_be_visible()
+    expect(customer.get_by_role("heading", level=1)).to_contain_text("Running")
+    tap(customer, "First device")
     expect(customer.get_by_role("img", name="A code with the file")).to_be_visible()
     file = grid.folder / "choir.conf"
     file.write_text(download(customer))
     assert read_code(customer) == file.read_text()
     assert findings(customer) == []
-    reach = customer.get_by_role("region", name="How to reach it")
-    address, output = reach.get_by_role("link", name="http://"), reach.get_by_title("Output of 1-")
+    tap(customer, "Back to the app")
+    logs = customer.get_by_role("region", name="Logs")
+    address = customer.get_by_role("region", name="Devices").get_by_role("link", name="http://")
+    output = logs.get_by_title("Log of app")
     assert grid.laptop.fetch(address.inner_text()) == ""
-    expect(reach.get_by_text("They appear here when this device is connected")).to_be_visible()
+    expect(logs.get_by_text("Its last lines appear here when this device is connected")).to_be_visible()
     expect(output).to_be_hidden()
     grid.laptop.run("wg-quick", "up", file)
     try:
         expect(output.content_frame.get_by_text("ready to sing")).to_be_visible()
-        expect(reach.get_by_text("They appear here")).to_be_hidden()
+        expect(logs.get_by_text("Its last lines appear here")).to_be_hidden()
         assert findings(customer) == []
         visitor = customer.context.new_page()
         visitor.goto(address.get_attribute("href"))
