@@ -291,10 +291,12 @@ def _show(session: Session, node: Record) -> None:
         session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
     if not found.approved:
         session.note("It gets no orders until its farmer or the operator approves it.")
-        session.next_step(f"node approve {quote(found.name or node.node_id)}")
     elif found.paused:
         session.note("It gets no new orders, as its farmer paused it.")
-        session.next_step(f"node resume {quote(found.name or node.node_id)}")
+    else:
+        return
+    if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
+        session.next_step(f"node {'resume' if found.approved else 'approve'} {quote(found.name or node.node_id)}")
 
 
 def _name(node: Record) -> str:

@@ -239,7 +239,7 @@ def test_a_farmer_sets_the_public_address_of_a_node(cli):
 
 
 def test_a_node_that_adds_itself_is_approved_and_shows_what_it_offers(cli, served):
-    """Whoever looks at it learns what to type."""
+    """Whoever can approve it learns what to type."""
     cli("user", "add", "bob", "--public-key", KEY.public_key)
     cli("farm", "add", "green", "--farmer", "bob")
     key = Key.generate()
@@ -251,6 +251,10 @@ def test_a_node_that_adds_itself_is_approved_and_shows_what_it_offers(cli, serve
     assert "It runs container (docker), volume." in shown
     assert re.search("approved +no", shown)
     assert f"Next: workloadmanager node approve {key.node_id}" in shown
+    cli("key", "new", "eve", "--no-passphrase")
+    cli("user", "add", "eve", "--key", "eve")
+    to_others = cli("node", "show", key.node_id, "--role", "user:eve", "--login", "eve").out
+    assert ("approves it" in to_others, "Next:" in to_others) == (True, False)
     assert "gets orders from now on" in cli("node", "approve", key.node_id).out
     assert cli("node", "list").out.splitlines()[1].endswith("container (docker), volume")
     assert not cli("node", "show", key.node_id, "--json").document["waits"]
