@@ -76,6 +76,7 @@ from ._plan import Difference, plan_of
 from ._prices import Tariff, check_prices, names_by_node, prices_of
 from ._prices import recovered_rates as recovered_rates  # for the actors alone
 from ._quorum import Quorum, can_extend, quorum, signers_of
+from ._quorum import gives_shell as gives_shell
 from ._registration import (
     check_document_size,
     check_json,

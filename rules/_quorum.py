@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from ..models.documents import SigningRequest
+from ..models.documents import Data, SigningRequest
 from ._case import Case
 from ._enums import Purpose
 
@@ -149,3 +149,10 @@ def _request(case: Case, purpose: Purpose) -> SigningRequest | None:
         return None
     request: SigningRequest = getattr(case.reservation.data_reservation, _REQUESTS[purpose])
     return request if request.signers else None
+
+
+def gives_shell(data: Data, customer_tid: int, workload_id: int) -> bool:
+    """Return whether a customer may run commands in a container: not if that gets around those who sign changes."""
+    requests = (each for each in (data.signing_request_provision, data.signing_request_delete) if each.signers)
+    is_alone = all(each.quorum_min <= (customer_tid in each.signers) for each in requests)
+    return is_alone or any(each.interactive for each in data.containers if each.workload_id == workload_id)

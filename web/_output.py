@@ -39,7 +39,9 @@ def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
     chosen = _chosen(visit, case, logged)
     has_ssh = chosen.node_id in with_ssh
     follow = visit.command(f"workload logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid)
-    has_shell, is_open = has_ssh and chosen.state.word == RUNNING, _is_open(case, chosen)
+    has_shell, reservation = has_ssh and chosen.state.word == RUNNING, case.reservation
+    number = chosen.found.workload.workload_id
+    is_open = rules.gives_shell(reservation.data_reservation, reservation.customer_tid, number)
     return {
         "frames": frames,
         "logged": logged,
@@ -60,13 +62,6 @@ def _chosen(visit: Visit, case: Case, logged: Sequence[Item]) -> Item:
         logged,
         key=lambda each: (each.id == asked, each.state.word == FAILED, each.status.reverted, each.number in public),
     )
-
-
-def _is_open(case: Case, container: Item) -> bool:
-    """Return whether its node gives the customer a shell: not if that gets around those who sign changes."""
-    data, tid = case.reservation.data_reservation, case.reservation.customer_tid
-    requests = (each for each in (data.signing_request_provision, data.signing_request_delete) if each.signers)
-    return container.found.workload.interactive or all(each.quorum_min <= (tid in each.signers) for each in requests)
 
 
 def _origin(visit: Visit, case: Case, container: Item) -> str:

@@ -52,10 +52,7 @@ class Keys:
             text = self._store.text(origin)
         if text is None or not text.json:
             return False
-        data, number = data_in(self._manager.registry, text), rules.parse_gwid(gwid).workload_id
-        requests = (each for each in (data.signing_request_provision, data.signing_request_delete) if each.signers)
-        is_alone = all(each.quorum_min <= (origin.tid in each.signers) for each in requests)
-        return is_alone or any(each.interactive for each in data.containers if each.workload_id == number)
+        return rules.gives_shell(data_in(self._manager.registry, text), origin.tid, rules.parse_gwid(gwid).workload_id)
 
     def look_up(self, origin: Origin, line: socket.socket | None = None) -> None:
         """Ask the server soon whether a customer has changed her key, and then close a line."""
