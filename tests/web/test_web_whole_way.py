@@ -1,0 +1,142 @@
+"""The whole way of two newcomers, in Chromium, at a closed server with TLS. Only the init system is a stand-in."""
+
+import re
+import shlex
+
+import pytest
+from closed_grid import URL, closed_grid
+from node_grids import podman
+from playwright.sync_api import TimeoutError as NotFoundInTime
+from real_node import until
+from support.images import busybox
+
+from .browsers import PATIENCE, PHONE, download, expect, join
+
+__all__ = ["podman"]
+pytestmark = pytest.mark.slow
+WELCOME, PUBLIC = "Welcome to the choir", "https://choir.gw.example"
+FARM = {"Name of the farm": "Mill loft", "Where it is": "Ghent", "Account": "BE68 5390", "Contact": "oda@mill.example"}
+PRICES = {"Core": "1,50", "GiB of memory": "1", "GiB of disk": "0.10"}
+
+
+@pytest.fixture
+def grid(podman):  # noqa: ARG001 - it has to be there
+    """A grid without people, whose registry has the choir's image."""
+    with closed_grid() as made:
+        made.registry.push("example/choir:1", busybox({"/srv/index.html": WELCOME}))
+        yield made
+
+
+def front_page(browser, **device):
+    """Open the front page in a browser that knows nothing."""
+    page = browser.new_context(**device).new_page()
+    page.set_default_timeout(PATIENCE)
+    page.goto(URL)
+    return page
+
+
+def press(page, name):
+    """Press a link or a button. If there is none, the failure has the text of the page."""
+    found = page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name)).first
+    try:
+        found.click()
+    except NotFoundInTime:
+        pytest.fail(f"{found.page.url} has no {name}:\n{found.page.locator('main').inner_text()}")
+
+
+def fill(page, fields):
+    for label, text in fields.items():
+        page.get_by_label(label, exact=True).fill(text)
+
+
+def shows(page, state):
+    """Wait until the page of the app says how it is doing. It finds that out by itself."""
+    expect(page.get_by_role("heading", level=1)).to_contain_text(state, timeout=3 * PATIENCE)
+
+
+def offer_a_gateway(grid, farmer):
+    press(farmer, "Offer a machine…")
+    farmer.wait_for_url(re.compile("/login"))
+    join(farmer, "Oda")
+    press(farmer, "Continue")
+    fill(farmer, FARM | PRICES)
+    press(farmer, "Create the farm")
+    *command, url, token = shlex.split(farmer.locator("#join-command").inner_text())
+    assert (command, url) == (["sudo", "workloadmanager", "node", "join"], URL)
+    expect(farmer.get_by_text("Waiting for the machine")).to_be_visible()
+    machine = grid.add_machine()
+    grid.public.dns["*.gw.example"] = machine.address
+    gateway = ("--gateway-domain", "gw.example", "--acme", grid.public.authority.url, "--name-price", "0,50")
+    status, printed = machine.join(url, token, *gateway, "--trial-time", "2")
+    assert status == 0, printed
+    expect(farmer.get_by_text("It is online, and takes orders")).to_be_visible()
+    press(farmer, "Go to your farm")
+    expect(farmer.get_by_role("region", name="Machines")).to_contain_text("Online")
+
+
+def order_with_a_typo(customer):
+    """Return the file of her key."""
+    expect(customer.get_by_role("region", name="Places and prices")).to_contain_text("Mill loft")
+    key_file = join(customer, "Nadia")
+    press(customer, "Continue")
+    customer.wait_for_url("**/apps")
+    press(customer, "Order")
+    fill(customer, {"Image": "example/chior:1", "Name": "choir", "Web address": "choir", "Port": "80"})
+    fill(customer, {"Cores": "1", "Memory": "1", "Disk at /data": "1"})
+    expect(customer.get_by_role("region", name="Place and price")).to_contain_text("3.10 EUR")
+    press(customer, "Review the order")
+    press(customer, "Sign the order")
+    shows(customer, "Waiting")
+    expect(customer.get_by_text("Pay 3.10 EUR to")).to_contain_text("BE68 5390")
+    return key_file
+
+
+def correct_the_image(customer):
+    shows(customer, "Failed")
+    press(customer, "Change and try again…")
+    fill(customer, {"Image": "example/choir:1"})
+    press(customer, "Review the change")
+    press(customer, "Sign the change")
+    shows(customer, "Running")
+
+
+def add_this_device(page, key_file):
+    """Log in with nothing but the file of a key. Return the WireGuard file, and the private address of the app."""
+    press(page, "Log in with your key")
+    page.wait_for_url(re.compile("/login"))
+    page.get_by_label("File…").set_input_files({"name": "a.key", "mimeType": "text/plain", "buffer": key_file.encode()})
+    page.wait_for_url("**/apps")
+    press(page, "choir")
+    devices = page.get_by_role("region", name="Devices")
+    private = devices.get_by_role("link", name="http://10.").get_attribute("href")
+    press(devices, "Add a device…")
+    fill(page, {"Name of the device": "Laptop"})
+    press(page, "Review the change")
+    press(page, "Sign the change")
+    return download(page), private
+
+
+def test_a_farmer_offers_a_machine_and_a_customer_gets_her_website_and_keeps_her_access(grid):
+    with grid.add_device(81).browser() as browser:
+        farmer = front_page(browser)
+        offer_a_gateway(grid, farmer)
+        customer = front_page(browser, **PHONE)
+        key_file = order_with_a_typo(customer)
+        press(farmer, "Confirm…")
+        press(farmer, "Confirm the payment")
+        correct_the_image(customer)
+        press(customer, PUBLIC)
+        expect(customer.get_by_text(WELCOME)).to_be_visible()
+        assert customer.url == f"{PUBLIC}/"
+        farmer.goto(f"{URL}/farm")
+        expect(farmer.get_by_text("has earned 3.10 EUR")).to_be_visible()
+        expect(farmer.get_by_role("region", name="Waiting for you")).to_be_hidden()
+
+    laptop = grid.add_device(82)
+    with laptop.browser() as browser:
+        text, private = add_this_device(front_page(browser), key_file)
+    assert laptop.fetch(private) == ""
+    (file := laptop.home / "choir.conf").write_text(text)
+    laptop.run("wg-quick", "up", file)
+    until(lambda: laptop.fetch(private) == WELCOME, "an answer through the new tunnel")
+    assert laptop.fetch(PUBLIC) == WELCOME
