@@ -7,7 +7,7 @@ from threading import Lock
 from typing import NamedTuple
 
 from ..actors import Context, Role
-from ..directory import NodeRoom, Phonebook, rooms_of_nodes
+from ..directory import Directory, NodeRoom, Phonebook, rooms_of_nodes
 from ..rules import KnownEntries, Price, Room, Tariff, prices_of
 from ..words import DAY
 from ._apps import start_of
@@ -101,11 +101,11 @@ def _offers_of(context: Context) -> list[Offer]:
                 gateways.setdefault(node.farm_id, node)
             if node.farm_id not in roomy and _runs_a_small_app(node):
                 roomy[node.farm_id] = node
-    if not roomy:
+    if not (roomy and isinstance(directory := context.directory, Directory)):  # a host's own has no prices
         return []
-    known, _ = context.directory.known_entries({each.node_id for each in (*roomy.values(), *gateways.values())})
+    known, _ = directory.known_entries({each.node_id for each in (*roomy.values(), *gateways.values())})
     cheapest = min(gateways.values(), key=lambda each: Decimal(each.availability.name_price or 0), default=None)
-    found = [_offer(context, known, node, gateways.get(farm_id, cheapest)) for farm_id, node in roomy.items()]
+    found = [_offer(context, directory, known, node, gateways.get(key, cheapest)) for key, node in roomy.items()]
     return sorted(found, key=lambda each: (each.order, each.farm))
 
 
@@ -115,8 +115,10 @@ def _runs_a_small_app(node: NodeRoom) -> bool:
     return (not kinds or "container" in kinds) and (has_room or not any(node.total))
 
 
-def _offer(context: Context, known: KnownEntries, node: NodeRoom, gateway: NodeRoom | None) -> Offer:
-    farm, tariff = context.directory.get_farm(node.farm_id), known.tariffs.get(node.node_id)
+def _offer(
+    context: Context, directory: Directory, known: KnownEntries, node: NodeRoom, gateway: NodeRoom | None
+) -> Offer:
+    farm, tariff = directory.get_farm(node.farm_id), known.tariffs.get(node.node_id)
     is_hard = node.total.hdd > 0 and not node.total.ssd
     room = _SMALL._replace(hdd=_SMALL_DISK) if is_hard else _SMALL._replace(ssd=_SMALL_DISK)
     prices = prices_of([(node.node_id, room)], known.tariffs, 30 * DAY, {gateway.node_id: 1} if gateway else {})
@@ -133,7 +135,7 @@ def _offer(context: Context, known: KnownEntries, node: NodeRoom, gateway: NodeR
         currency=currency,
         units=[_amount(each, tariff.digits) for each in units] if tariff else (),
         address=_address_price(known.tariffs.get(gateway.node_id), currency) if gateway else "",
-        through=context.directory.get_farm(gateway.farm_id).name if gateway and is_foreign else "",
+        through=directory.get_farm(gateway.farm_id).name if gateway and is_foreign else "",
         small=(_sum(prices) or "free") if is_known else "",
         order=(not is_known, bool(prices), currency, sum((Decimal(each.amount) for each in prices), Decimal(0))),
     )

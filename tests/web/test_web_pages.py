@@ -501,7 +501,7 @@ def test_the_commands_of_a_page_reach_the_server_that_shows_it(closed, more):
     with World({"http": "127.0.0.1:0", "gedis": gedis}) as world:
         address, base = sorted(world.manager.addresses, reverse=True)
         headers = {"authorization": f"Bearer {SECRET}"}
-        commands = httpx.get(f"{base}/", headers=headers).text
+        commands = httpx.get(f"{base}/nodes?farm=99", headers=headers).text
         assert f"export WORKLOADMANAGER_CONNECT={address}\n" in commands
         assert ("export WORKLOADMANAGER_SECRET=SECRET\n" in commands) is closed
         made = world.bring("pay")
