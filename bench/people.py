@@ -17,7 +17,7 @@ from servers import COMMAND, serving
 from world import World, fill
 
 import workloadmanager
-from workloadmanager.signing import Key
+from workloadmanager.signing import Key, sign_login
 
 NODES = 10_000
 HARDWARE = {"cru": 64, "mru": 256, "sru": 4000}
@@ -28,7 +28,8 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     """Measure the elapsed time at a server with many nodes, and one customer who has all reservations."""
     with workloadmanager.start(path=folder / "store") as wm:
         world = World(wm)
-        newcomer = wm.phonebook.add(name="newcomer", public_key=Key.generate().public_key).id
+        key = Key.generate()
+        newcomer = wm.phonebook.add(name="newcomer", public_key=key.public_key).id
         more = [{"node_id": Key.generate().node_id, "farm_id": world.farm_id} for _ in range(NODES - len(world.nodes))]
         with ThreadPoolExecutor(32) as pool:
             list(pool.map(lambda node: wm.nodes_add(node=node | {"total_resources": HARDWARE}), more))
@@ -37,13 +38,20 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
         browser.timeout = httpx.Timeout(120)
         yield limited(f"`serve` is ready, {stored:,} reservations wait", 60, [time.perf_counter() - begun])
-        for who, tid in (("customer", world.customer_tid), ("farmer", world.farmer_tid), ("newcomer", newcomer)):
-            load, found = partial(_load, browser, f"/people/{tid}"), []
+        customer, farmer = (world.customer_tid, world.customer), (world.farmer_tid, world.farmer)
+        pages = [("front page", "/", None), ("Apps of the customer", "/apps", customer)]
+        pages += [("page of an app", "/reservations/1", customer), ("Farm", "/farm", farmer)]
+        pages += [("Apps of the newcomer", "/apps", (newcomer, key)), ("order form", "/order", (newcomer, key))]
+        for name, path, user in pages:
+            load, found = partial(_load, browser, path), []
+            if user:
+                _log_in(browser, *user)
             for _ in range(rounds):
                 found.append(_elapsed(load))
                 with workloadmanager.start(path=folder / "store") as other:
                     other.reservation_register(reservation=world.order())
-            yield limited(f"page of the {who}, {stored:,} reservations and {NODES:,} nodes, slowest", 0.3, [max(found)])
+            yield limited(f"{name}, {stored:,} reservations and {NODES:,} nodes, slowest", 0.3, [max(found)])
+        browser.cookies.clear()
         found = [
             (
                 _elapsed(partial(_order_in_browser, browser, newcomer)),
@@ -58,6 +66,14 @@ def _elapsed(action: Callable[[], object]) -> float:
     begun = time.perf_counter()
     action()
     return time.perf_counter() - begun
+
+
+def _log_in(browser: httpx.Client, tid: int, key: Key) -> None:
+    browser.cookies.clear()
+    asked = browser.post("/api/v2/session/challenge", json={"role": f"user:{tid}"}).raise_for_status().json()
+    about = {name: asked[name] for name in ("role", "challenge")}
+    answer = about | {"signature": sign_login(key, origin=asked["origin"], **about)}
+    browser.post("/api/v2/session", json=answer, headers={"origin": asked["origin"]}).raise_for_status()
 
 
 def _load(browser: httpx.Client, path: str) -> None:
