@@ -13,6 +13,7 @@ from . import (
     _user_calls,
 )
 from ._calls import Relay as Relay
+from ._calls import is_located as is_located
 from ._checks import LONGEST_NAME as LONGEST_NAME  # "as" marks what is for the server alone
 from ._checks import LONGEST_NODE_ID as LONGEST_NODE_ID
 from ._checks import LONGEST_TEXT as LONGEST_TEXT
@@ -24,7 +25,7 @@ from ._directory import Directory
 from ._earnings import Earnings as Earnings
 from ._find_calls import ENTRY_SILENCE as ENTRY_SILENCE
 from ._find_calls import NodeRoom, rooms_of_nodes, rooms_together
-from ._find_calls import nodes_with_room as nodes_with_room
+from ._find_calls import best_nodes as best_nodes
 from ._phonebook import Phonebook
 from ._token_calls import token_in as token_in
 from ._wishes import ADDRESS as ADDRESS

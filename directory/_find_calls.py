@@ -1,6 +1,7 @@
 """The calls that read nodes, and find nodes with room."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
 from math import ceil, floor
 from operator import itemgetter
 from typing import Any
@@ -72,16 +73,13 @@ def rooms_of_nodes(context: Context, farm_id: int = 0) -> list[NodeRoom]:
     return nodes
 
 
-def nodes_with_room(
-    context: Context, wanted: Room, farm_id: int = 0, city: str = "", country: str = "", containers: int = 0
-) -> Iterator[NodeRoom]:
-    """Return the nodes that have some room, and room for the roots of some containers, the best first."""
-    fitting = [
-        (rank, node)
-        for node in rooms_of_nodes(context, farm_id)
-        if is_located(node.location, city, country) and (rank := _rank(node, wanted, containers))
-    ]
-    return (node for _, node in sorted(fitting, key=itemgetter(0)))
+def best_nodes(nodes: Iterable[NodeRoom], wanted: Room, containers: int = 0, *, limit: int = 0) -> list[NodeRoom]:
+    """Return the nodes that have some room, and room for the roots of some containers, the best first.
+
+    With a ``limit``, it looks no further once so many have the room.
+    """
+    fitting = ((rank, node) for node in nodes if (rank := _rank(node, wanted, containers)))
+    return [node for _, node in sorted(islice(fitting, limit or None), key=itemgetter(0))]
 
 
 def rooms_together(nodes: Sequence[NodeRoom]) -> tuple[Room, Room, Room]:
@@ -225,10 +223,10 @@ class NodesFind(EntryCall):
         check_numbers(cpu=cpu, **amounts, farm_id=farm_id, limit=limit, millicores=millicores, containers=containers)
         wanted = Room(cores_of(millicores) or cpu, **amounts)
         page, chosen = Page(limit, self._request.page_bytes), []
-        found = nodes_with_room(self._context, wanted, farm_id, city, country, containers)
-        found = (each for each in found if node_id in ("", each.node_id))
+        found = (each for each in rooms_of_nodes(self._context, farm_id) if node_id in ("", each.node_id))
         found = (each for each in found if each.availability.gateway or not gateways)
-        for node in page.filled_from(found):
+        found = (each for each in found if is_located(each.location, city, country))
+        for node in page.filled_from(iter(best_nodes(found, wanted, containers))):
             chosen.append(node)
             page.take(1, _SIZE)
         names = self._directory.names_of([node.node_id for node in chosen])

@@ -293,7 +293,10 @@ def start_server(options: tuple[Gedis, Http], patience: float, runtime: Runtime)
     runtime.stopper.callback(server.stop)
     server.start()
     if http.listen:  # nodes are served meanwhile
+        from ..web import compile_templates
+
         failure = "the dashboard cannot read the changes"
         actor_ref = runtime.supervisor.start("_catch_up", Periodic, runtime.context, catch_up, failure, ticks=True)
+        compile_templates()
         with contextlib.suppress(pykka.Timeout):
             actor_ref.ask(None, timeout=patience)

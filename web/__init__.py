@@ -1,6 +1,7 @@
 """The dashboard (``docs/dashboard.md``). The server adds its routes to those of the API."""
 
 from ._app import NameRoute as NameRoute
+from ._app import compile_templates as compile_templates
 from ._app import dashboard_routes, missing_page
 from ._history import revisions_in as revisions_in
 from ._site import Site

@@ -157,16 +157,9 @@ class _Pages:
 
     def __init__(self, site: Site) -> None:
         self._site = site
-        self._environment = Environment(
-            loader=PackageLoader("workloadmanager.web"),
-            autoescape=True,
-            undefined=StrictUndefined,
-            trim_blocks=True,
-            lstrip_blocks=True,
-        )
-        self._environment.filters.update(number="{:,}".format, time=_time, span=span, date=date, noun=noun_of)
-        self._environment.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
-        self._environment.globals |= {"static": f"/static/{_digest()}", "grid": site.title}
+
+    def _render(self, template: str, facts: Facts) -> str:
+        return _templates().get_template(f"{template}.html").render(facts, grid=self._site.title)
 
     def route(self, path: str, template: str, make: _Page, *, post: bool = False) -> Route:
         """Return the route of a page. With ``post``, it takes a form, too."""
@@ -197,7 +190,7 @@ class _Pages:
         is_pressed = request.method == "POST"
         link = await _form(request) if is_pressed else request.query_params
         facts = await asyncio.to_thread(confirm_page, self._site, link, is_pressed=is_pressed)
-        text = self._environment.get_template("confirm.html").render(facts)
+        text = self._render("confirm", facts)
         return HTMLResponse(text, 400 if facts["problem"] else 200, _HEADERS)
 
     def _login_page(
@@ -205,9 +198,7 @@ class _Pages:
     ) -> Response:
         """Return the login page. After a login with a key, it sends the ``typed`` fields to the page ``after``."""
         facts = {"problem": problem, "after": after, "typed": typed, "by_key": by_key, **entrance_of(self._site)}
-        return HTMLResponse(
-            self._environment.get_template("login.html").render(facts), 403 if problem else 200, _HEADERS
-        )
+        return HTMLResponse(self._render("login", facts), 403 if problem else 200, _HEADERS)
 
     def _answer(self, request: Request, form: QueryParams | None, template: str, make: _Page) -> Response:
         try:
@@ -242,7 +233,7 @@ class _Pages:
         if frames := " ".join(cast("list[str]", facts.get("frames", []))):
             headers["content-security-policy"] += f"; connect-src 'self' {frames}; frame-src {frames}"
         template = str(facts.pop("template", template))
-        text = self._environment.get_template(f"{template}.html").render(visit=visit, now=visit.now, **facts)
+        text = self._render(template, {"visit": visit, "now": visit.now, **facts})
         return HTMLResponse(text, status, headers)
 
 
@@ -265,6 +256,23 @@ def _to_login(request: Request) -> Response:
     """Redirect to the login page, which leads back to this page."""
     here = path_of(request) + (f"?{request.url.query}" if request.url.query else "")
     return RedirectResponse(f"/login?next={quote(here)}", 303, _HEADERS)
+
+
+@cache
+def _templates() -> Environment:
+    """Return the templates, which all servers of a process share."""
+    loader = PackageLoader("workloadmanager.web")
+    found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
+    found.filters.update(number="{:,}".format, time=_time, span=span, date=date, noun=noun_of)
+    found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
+    found.globals["static"] = f"/static/{_digest()}"
+    return found
+
+
+def compile_templates() -> None:
+    """Compile all templates, so that the first visitor of a page does not wait for that."""
+    for name in _templates().list_templates():
+        _templates().get_template(name)
 
 
 @cache

@@ -1,13 +1,15 @@
 """What drafts need of a workload manager, made as the user of a page."""
 
-from collections import Counter
+from collections import defaultdict
+from collections.abc import Callable, Mapping
 from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any
 
 from msgspec.structs import asdict
 
-from ..directory import nodes_with_room
+from ..actors import Context
+from ..directory import NodeRoom, best_nodes, is_located, rooms_of_nodes
 from ..rules import Room, cores_of
 from ._site import Visit
 
@@ -25,13 +27,26 @@ def calls_of(visit: Visit) -> Any:  # noqa: ANN401 - what drafts call a manager
         directory=context.directory,
         phonebook=context.phonebook,
         registry=context.registry,
-        nodes_find=cache(partial(_nodes_find, visit)),
+        nodes_find=cache(partial(_nodes_find, cache(partial(_nodes_by_farm, context)))),
         **{name: partial(visit.call, name) for name in _CALLS},
     )
 
 
+def _nodes_by_farm(context: Context) -> dict[int, list[NodeRoom]]:
+    """Return the nodes of each farm: first those that take orders and answer, and of these the emptiest."""
+    farms = defaultdict[int, list[NodeRoom]](list)
+    for node in sorted(rooms_of_nodes(context), key=_promise):
+        farms[node.farm_id].append(node)
+    return farms
+
+
+def _promise(node: NodeRoom) -> tuple[bool, bool, bool, float]:
+    offer, cores = node.availability, node.total_resources.cru
+    return offer.waits or offer.paused, not cores, node.is_silent, node.reserved.cpu / (cores or 1)
+
+
 def _nodes_find(
-    visit: Visit,
+    farms: Callable[[], Mapping[int, list[NodeRoom]]],
     *,
     farm_id: int = 0,
     country: str = "",
@@ -41,13 +56,18 @@ def _nodes_find(
     **room: int,
 ) -> SimpleNamespace:
     """Do what the call of this name does, in a tenth of its time: of several farms, with a few nodes of each."""
-    nodes, numbers = [], Counter[int]()
     wanted = Room(**room)._replace(cpu=cores_of(millicores)) if millicores else Room(**room)
-    for node in nodes_with_room(visit.site.context, wanted, farm_id, country=country, containers=containers):
-        numbers[node.farm_id] += 1
-        if node.availability.gateway or (not gateways and (farm_id or numbers[node.farm_id] <= MOST_NODES)):
-            offer, free = node.availability, Room._make(max(amount, 0) for amount in node.total.minus(node.reserved))
-            facts = asdict(offer) | {"approved": not offer.waits, "seen": node.seen}
-            facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "location": node.location}
-            nodes.append(SimpleNamespace(known=any(node.total), total=node.total, free=free, **facts))
-    return SimpleNamespace(nodes=nodes)
+    chosen = list[NodeRoom]()
+    for nodes in [farms().get(farm_id, [])] if farm_id else farms().values():
+        located = [each for each in nodes if is_located(each.location, "", country)] if country else nodes
+        chosen += [each for each in located if each.availability.gateway]
+        others = (each for each in located if not each.availability.gateway)
+        chosen += [] if gateways else best_nodes(others, wanted, containers, limit=0 if farm_id else MOST_NODES)
+    return SimpleNamespace(nodes=list(map(_as_found, best_nodes(chosen, wanted, containers))))
+
+
+def _as_found(node: NodeRoom) -> SimpleNamespace:
+    offer, free = node.availability, Room._make(max(amount, 0) for amount in node.total.minus(node.reserved))
+    facts = asdict(offer) | {"approved": not offer.waits, "seen": node.seen}
+    facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "location": node.location}
+    return SimpleNamespace(known=any(node.total), total=node.total, free=free, **facts)
