@@ -96,6 +96,10 @@ def test_every_link_of_every_page_leads_somewhere(own, look_alone, ask_alone):
         seen.add(path)
         assert path.startswith("/"), path
         response = ask_alone("GET", path)
+        if path == "/offer":  # a guest joins first, and comes back
+            assert response.headers["location"] == "/login?next=/offer"
+            left.append(response.headers["location"])
+            continue
         assert response.status_code == 200, path
         if response.headers["content-type"].startswith("text/html") and not path.startswith("/docs"):
             page = look_alone(path)
