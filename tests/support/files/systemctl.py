@@ -21,7 +21,10 @@ def running():
     """The process id of the service, or None."""
     pid = PID.read_text() if PID.exists() else "none"
     status = Path("/proc", pid, "stat")
-    return int(pid) if status.exists() and ") Z " not in status.read_text() else None
+    try:
+        return int(pid) if ") Z " not in status.read_text() else None
+    except (FileNotFoundError, ProcessLookupError):  # it can end at any moment
+        return None
 
 
 def stop():
