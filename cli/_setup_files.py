@@ -56,6 +56,9 @@ Environment=WORKLOADMANAGER_TLS_CERTIFICATE=%d/certificate.pem WORKLOADMANAGER_T
 CapabilityBoundingSet=CAP_NET_BIND_SERVICE
 AmbientCapabilities=CAP_NET_BIND_SERVICE
 PrivateUsers=no
+# systemd deletes this folder at each stop, and a node on this machine keeps its state in /run/workloadmanager.
+RuntimeDirectory=
+RuntimeDirectory=workloadmanager-server
 """
 _HOOK = f"""#!/bin/sh
 # certbot runs this after a renewal. The server gets the new certificate when it starts.

@@ -1,6 +1,7 @@
 """``setup`` writes all that a public server needs. These tests give it a folder, and never reach a systemd."""
 
 import os
+import re
 import shutil
 import ssl
 import stat
@@ -76,6 +77,15 @@ def test_systemd_finds_no_mistake_in_the_units_and_their_additions(setup, root):
     with (units / "workloadmanager.service.d/setup.conf").open("a") as addition:
         addition.write("Mistake=yes\n")
     assert "Mistake" in subprocess.run(verify, capture_output=True, text=True, check=False).stderr
+
+
+def test_a_stop_of_the_server_does_not_delete_the_runtime_folder_of_a_node_beside_it(setup, root):
+    setup()
+    units, deleted = root / "etc/systemd/system", []
+    for file in (units / "workloadmanager.service", units / "workloadmanager.service.d/setup.conf"):
+        for names in re.findall(r"(?m)^RuntimeDirectory=(.*)", file.read_text()):
+            deleted = [*deleted, *names.split()] if names else []  # an empty line resets the list
+    assert deleted == ["workloadmanager-server"]
 
 
 def test_the_service_can_read_its_configuration_and_only_root_the_secrets(setup, root):
