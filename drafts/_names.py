@@ -15,12 +15,14 @@ _MAX_DIGITS = 10
 
 def user_of(manager: Manager, text: str) -> int:
     """Return the threebot id of a user."""
-    return _id_of(text, "user", manager.phonebook.get, manager.phonebook.find, manager.phonebook.list)
+    users = manager.phonebook
+    return _id_of(text, "user", users.get, users.find, users.list, is_local=_is_local(manager))
 
 
 def farm_of(manager: Manager, text: str) -> int:
     """Return the id of a farm."""
-    return _id_of(text, "farm", manager.directory.get_farm, manager.directory.find_farm, manager.directory.list_farms)
+    farms = manager.directory
+    return _id_of(text, "farm", farms.get_farm, farms.find_farm, farms.list_farms, is_local=_is_local(manager))
 
 
 def node_of(manager: Manager, text: str) -> str:
@@ -59,10 +61,24 @@ def _is_number(text: str) -> bool:
     return text.isascii() and text.isdecimal() and len(text) <= _MAX_DIGITS
 
 
+def _is_local(manager: Manager) -> bool:
+    """Return whether a manager has its store here. A client has none, and takes any name for that of a call."""
+    return hasattr(type(manager), "store")
+
+
 def _id_of(
-    text: str, kind: str, get: Callable[[int], Any], find: Callable[[str], Any], every: Callable[[], Iterable[Any]]
+    text: str,
+    kind: str,
+    get: Callable[[int], Any],
+    find: Callable[[str], Any],
+    every: Callable[[], Iterable[Any]],
+    *,
+    is_local: bool,
 ) -> int:
-    """Return the id of an entry. A number is an id first, as old names can be numbers too."""
+    """Return the id of an entry. A number is an id first, as old names can be numbers too.
+
+    Only who has the store is advised to add what is missing. At a server, people add themselves and their own farms.
+    """
     is_number = _is_number(text)
     if is_number:
         with suppress(NotFound):
@@ -74,6 +90,6 @@ def _id_of(
         with suppress(WorkloadManagerError):  # a server may hide the names from strangers
             names += [] if is_number else [each.name for each in every()]
         similar, farmer = near_miss(text, names), " --farmer NAME" if kind == "farm" else ""
-        is_new = text[:1].isalpha() and not similar
+        is_new = is_local and text[:1].isalpha() and not similar
         next_step = f"{kind} add {quote(text)}{farmer}" if is_new else f"{kind} list"
         raise NotFound(f'there is no {kind} "{printable(text)}"{similar}', next_step=next_step) from error

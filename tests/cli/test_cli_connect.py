@@ -78,6 +78,14 @@ def test_it_is_written_alike(compare, unchanged, line, status):
     assert compare(unchanged, line).status == status
 
 
+@pytest.mark.parametrize("kind", ["user", "farm"])
+def test_only_who_has_the_store_is_advised_to_add_what_is_missing(cli, deployed, unchanged, monkeypatch, kind):
+    assert deployed.is_dir()
+    monkeypatch.setenv("WORKLOADMANAGER_SECRET", SECRET)
+    assert f"Next: workloadmanager {kind} add zyx" in cli(kind, "show", "zyx").err
+    assert f"Next: workloadmanager {kind} list --connect" in cli(kind, "show", "zyx", "--connect", unchanged).err
+
+
 @pytest.mark.slow
 def test_a_reservation_lives_at_a_server(compare, cli, reservation, stores, tmp_path):
     shutil.copytree(stores / "deployed", tmp_path / "served")
