@@ -40,7 +40,7 @@ def duration(seconds: int) -> str:
 
 
 def span(seconds: float) -> str:
-    """Return a rounded duration for a page, such as ``42 min``, ``2 h 12 min`` or ``3 d``."""
+    """Return a rounded duration for a page, such as ``42 min``, ``2 h 12 min`` or ``3 days``."""
     minutes = int(max(seconds, 0) // 60)
     hours = (minutes + 30) // 60 if minutes >= 1440 else minutes // 60  # 30 days are not 29 a moment later
     days = hours // 24
@@ -50,7 +50,7 @@ def span(seconds: float) -> str:
         return f"{minutes} min"
     if not days:
         return f"{hours} h {minutes % 60} min" if minutes % 60 and hours < 10 else f"{hours} h"
-    return f"{days} d {hours % 24} h" if hours % 24 and days < 3 else f"{days} d"
+    return f"{count(days, 'day')} {hours % 24} h" if hours % 24 and days < 3 else count(days, "day")
 
 
 def time_left(seconds: int) -> str:

@@ -60,6 +60,7 @@ from ._repeats import LONGEST_KEY as LONGEST_KEY  # for the server alone
 from ._room import forget_rooms
 from ._runtime import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
 from ._status import payments_for
+from ._status import warnings_for as warnings_for  # for the dashboard
 from ._tasks import Tasks as Tasks  # for the server alone
 from ._tasks import paying_tasks as paying_tasks
 from ._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone

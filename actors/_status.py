@@ -13,11 +13,12 @@ from ._lost_nodes import offline_nodes
 
 _PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status.payment", "status")
 _OF_TASK = ("who", "does", "until", "done", "needed")
+_PROTOCOL = rules.Wording()
 
 Priced = TypeVar("Priced", rules.Price, rules.Payment)
 
 
-def warnings_for(context: Context, case: rules.Case) -> list[str]:
+def warnings_for(context: Context, case: rules.Case, wording: rules.Wording = _PROTOCOL) -> list[str]:
     """Return the warnings of a reservation, which need not be stored yet."""
     if case.state > rules.NextAction.deploy:
         return []
@@ -30,8 +31,8 @@ def warnings_for(context: Context, case: rules.Case) -> list[str]:
         ran_before = any(each.call == "set_workload_result" and each.epoch < since for each in entries)
     offline = offline_nodes(context, _running_nodes(case))
     names = context.names_of(offline) if offline else {}
-    offline = {names.get(node_id, node_id): seen for node_id, seen in offline.items()}
-    return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes, offline=offline)
+    offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
+    return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording)
 
 
 def _running_nodes(case: rules.Case) -> set[str]:

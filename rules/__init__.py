@@ -153,7 +153,7 @@ from ._surroundings import (
 from ._surroundings import first_terms as first_terms  # for the actors alone
 from ._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
 from ._terms import Sites as Sites
-from ._warnings import label_of, warnings_of
+from ._warnings import Wording, label_of, warnings_of
 
 # States and events:
 __all__ = ["LIVE", "OPEN", "TABLE", "Answered", "Case", "CustomerSigned", "DeadlinePassed", "DeleteSigned", "Event"]
@@ -171,7 +171,7 @@ __all__ += ["added_prices", "check_document_size", "check_json", "check_other_re
 __all__ += ["check_private_keys", "check_registration", "continued_networks", "farmers_of", "guests_of", "node_address"]
 __all__ += ["node_address_beside"]
 __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "refunds_of", "same_data"]
-__all__ += ["warnings_of", "workloads_of"]
+__all__ += ["Wording", "warnings_of", "workloads_of"]
 # Money:
 __all__ += ["ACCEPTED", "MAX_WAIT", "AcceptRule", "Acceptance", "Accepted", "Payment", "PaymentState", "Refund"]
 __all__ += ["awaited_farmers", "is_free", "next_due", "payments_of"]

@@ -13,6 +13,38 @@ from ._reports import report_of
 from ._surroundings import foreign_members, mounted_gwids
 
 
+class Wording:
+    """What warnings call things: the words of the protocol. Pages have a subclass with their own."""
+
+    def noun(self, word: str) -> str:
+        """Return the word for ``container``, ``machine``, ``node`` or ``interactive``."""
+        return word
+
+    def label(self, case: Case, workload_id: int) -> str:
+        """Return what follows the noun of a workload."""
+        return label_of(case, workload_id)
+
+    def disk(self, gwid: Gwid) -> str:
+        """Return what follows the word ``disk``."""
+        return format_gwid(*gwid)
+
+    def node(self, node_id: str, name: str) -> str:
+        """Return what follows the noun of a node. Its name may be empty."""
+        return name or node_id
+
+    def person(self, tid: int) -> str:
+        """Return what a user is called."""
+        return f"threebot {tid}"
+
+    def time(self, seconds: int) -> str:
+        """Return seconds since 1970 in words."""
+        return moment(seconds)
+
+
+_PROTOCOL = Wording()
+_Lent = Gwid | str  # a disk, or the name of a network
+
+
 def warnings_of(
     case: Case,
     others: Iterable[Case],
@@ -20,30 +52,33 @@ def warnings_of(
     ran_before: bool = False,
     nodes: Mapping[str, Availability] = MappingProxyType({}),
     offline: Mapping[str, int] = MappingProxyType({}),
+    wording: Wording = _PROTOCOL,
 ) -> list[str]:
     """Return what can cost a reservation its data or end it early, and what it asks for in vain.
 
     ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
     is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes, ``offline`` the
-    last poll of those that have stopped polling.
+    last poll of those that have stopped polling. ``wording`` says what things are called.
     """
     if case.state > NextAction.deploy:
         return []
     others = list(others)
-    found = [*_shared_volumes(case, others), *_borrowed(case, others), *_image_volumes(case), *_terminals(case, nodes)]
+    found = [*_shared_volumes(case, others, wording), *_borrowed(case, others, wording)]
+    found += [*_image_volumes(case, wording), *_terminals(case, nodes, wording)]
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
-        found.append(f"threebot {answer.tid} declined the later end{reason}")
+        found.append(f"{wording.person(answer.tid)} declined the later end{reason}")
     for node, seen in offline.items():
-        found.append(f"node {node} has been offline since {moment(seen)}; its farmer has to look after it")
+        which = f"{wording.noun('node')} {node}"
+        found.append(f"{which} has been offline since {wording.time(seen)}; its farmer has to look after it")
     if not case.holds:
         found.append(
-            f"it has held no room, names or ports since {moment(case.terms.holds_until)}, as it is unpaid: "
+            f"it has held no room, names or ports since {wording.time(case.terms.holds_until)}, as it is unpaid: "
             "it can be signed only while they are free"
         )
     if ran_before:
-        first_end = moment(case.reservation.data_reservation.expiration_reservation)
-        found.append(f"a node of 2019 or 2020 deletes it at {first_end}, even if it is extended")
+        first_end = wording.time(case.reservation.data_reservation.expiration_reservation)
+        found.append(f"a {wording.noun('node')} of 2019 or 2020 deletes it at {first_end}, even if it is extended")
     return list(dict.fromkeys(found))
 
 
@@ -54,13 +89,14 @@ def label_of(case: Case, workload_id: int) -> str:
     return f"{number} ({name})" if name else number
 
 
-def _shared_volumes(case: Case, others: Sequence[Case]) -> Iterator[str]:
+def _shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
     """Yield a warning for each container that mounts a volume which a container of another reservation mounts."""
     theirs = {volume: (other, workload_id) for other in others for volume, workload_id in _writers(other)}
     for volume, workload_id in _writers(case) if theirs else ():
         if volume in theirs:
-            both = f"containers {label_of(case, workload_id)} and {label_of(*theirs[volume])}"
-            yield f"{both} both write to disk {format_gwid(*volume)}; two databases on one disk lose data"
+            labels = f"{wording.label(case, workload_id)} and {wording.label(*theirs[volume])}"
+            both = f"{wording.noun('container')}s {labels}"
+            yield f"{both} both write to disk {wording.disk(volume)}; two databases on one disk lose data"
 
 
 def _writers(case: Case) -> Iterator[tuple[Gwid, int]]:
@@ -73,55 +109,64 @@ def _writers(case: Case) -> Iterator[tuple[Gwid, int]]:
                 yield volume, container.workload_id
 
 
-def _image_volumes(case: Case) -> Iterator[str]:
+def _image_volumes(case: Case, wording: Wording) -> Iterator[str]:
+    noun = wording.noun("container")
     for placement, result in case.reports():
         if folders := report_of(result).image_volumes:
-            who, where = label_of(case, placement.workload_id), brief(", ".join(folders), 200)
+            who, where = wording.label(case, placement.workload_id), brief(", ".join(folders), 200)
             yield (
-                f"container {who} has no disk at {where}, where its image keeps data: "
-                "there is little room for it, and it is deleted with the container"
+                f"{noun} {who} has no disk at {where}, where its image keeps data: "
+                f"there is little room for it, and it is deleted with the {noun}"
             )
 
 
-def _terminals(case: Case, nodes: Mapping[str, Availability]) -> Iterator[str]:
+def _terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:
     """Yield one warning for the containers that ask for a terminal, as the model does by default, and get none."""
     labels = [
-        label_of(case, each.workload_id)
+        wording.label(case, each.workload_id)
         for each in case.reservation.data_reservation.containers
         if each.interactive and nodes.get(each.node_id, AVAILABLE).images == ("docker",)
         if "ssh" not in nodes[each.node_id].features
     ]
     if labels:
-        who = f"container{'s' * (len(labels) > 1)} {brief(', '.join(labels), 200)}"
-        yield f"interactive gives {who} no terminal: the image's program runs as usual, and you can read its logs"
+        who = f"{wording.noun('container')}{'s' * (len(labels) > 1)} {brief(', '.join(labels), 200)}"
+        field = wording.noun("interactive")
+        yield f"{field} gives {who} no terminal: the image's program runs as usual, and you can read its logs"
 
 
-def _borrowed(case: Case, others: Sequence[Case]) -> Iterator[str]:
+def _borrowed(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
     """Yield who uses the disks and networks of a reservation, and which of those that it uses end before it."""
-    lent, ends = set(_lends(case)), dict[tuple[str, str], int]()
+    lent, ends = set(_lends(case)), dict[tuple[_Lent, str], int]()
     for other in others:
-        yield from (f"{who} uses its {what}" for who, what, node_id in _uses(other) if (what, node_id) in lent)
+        for kind, number, what, node_id in _uses(other):
+            if (what, node_id) in lent:
+                yield f"{wording.noun(kind)} {wording.label(other, number)} uses its {_named(what, wording)}"
         for what, node_id in _lends(other):
             ends[what, node_id] = max(ends.get((what, node_id), 0), other.end_of(other.owner_of(node_id)))
-    for who, what, node_id in _uses(case):
+    for kind, number, what, node_id in _uses(case):
         end = ends.get((what, node_id), 0)
         if end < case.end_of(case.owner_of(node_id)):
-            yield f"{who} uses {what}, which " + (f"ends before it, at {moment(end)}" if end else "is deleted")
+            fate = f"ends before it, at {wording.time(end)}" if end else "is deleted"
+            yield f"{wording.noun(kind)} {wording.label(case, number)} uses {_named(what, wording)}, which {fate}"
 
 
-def _lends(case: Case) -> Iterator[tuple[str, str]]:
+def _named(lent: _Lent, wording: Wording) -> str:
+    return f"network {lent}" if isinstance(lent, str) else f"disk {wording.disk(lent)}"
+
+
+def _lends(case: Case) -> Iterator[tuple[_Lent, str]]:
     """Yield the disks and networks of a reservation, each with its node."""
     data = case.reservation.data_reservation
     for volume in data.volumes:
-        yield f"disk {format_gwid(case.reservation.id, volume.workload_id)}", volume.node_id
+        yield Gwid(case.reservation.id, volume.workload_id), volume.node_id
     for network in data.networks:
-        yield from ((f"network {network.name}", resource.node_id) for resource in network.network_resources)
+        yield from ((network.name, resource.node_id) for resource in network.network_resources)
 
 
-def _uses(case: Case) -> Iterator[tuple[str, str, str]]:
-    """Yield what uses disks and networks of other reservations: the user, what it uses, and their node."""
+def _uses(case: Case) -> Iterator[tuple[str, int, _Lent, str]]:
+    """Yield who uses disks and networks of other reservations: its kind and id, what it uses, and their node."""
     data = case.reservation.data_reservation
     for _, container, gwid in mounted_gwids(data):
-        yield f"container {label_of(case, container.workload_id)}", f"disk {format_gwid(*gwid)}", container.node_id
+        yield "container", container.workload_id, gwid, container.node_id
     for member in foreign_members(data):
-        yield f"{member.kind} {label_of(case, member.workload_id)}", f"network {member.network_id}", member.node_id
+        yield member.kind, member.workload_id, member.network_id, member.node_id

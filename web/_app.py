@@ -210,6 +210,11 @@ class _Pages:
                 typed = after_login(form)
                 return self._login_page("/order", "You were logged out. Log in to go on with your order.", typed)
             return _to_login(request)
+        if seen := request.headers.get("page-seen"):  # an open page asks whether it has to reload
+            return Response(None, 205 if visit.has_missed(seen) else 204, _HEADERS)
+        return self._page(visit, template, make)
+
+    def _page(self, visit: Visit, template: str, make: _Page) -> Response:
         status = 200
         try:
             facts = dict(make(visit))

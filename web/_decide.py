@@ -8,6 +8,7 @@ from ._parts import items_of
 from ._sign import QUESTIONS
 from ._sign_words import afterwards, heading, keep_in_mind, otherwise, words_of
 from ._site import Facts, Redirect, Visit
+from ._warnings import warnings_in
 from ._words import noun_of
 
 
@@ -23,9 +24,9 @@ def delete_page(visit: Visit) -> Facts:
     case, (question, _) = visit.case, QUESTIONS[Purpose.delete]
     if not rules.can_sign(case, Purpose.delete, visit.deadline_time):
         raise Redirect(f"/reservations/{case.reservation.id}")
-    status = visit.call("reservation_get", reservation_id=case.reservation.id, status=True).status
     money = money_after(visit, case, rules.as_deleted(case, visit.deadline_time, by_operator=True))
-    words = [*words_of(visit, case), otherwise(visit, case), ("Money", money), *keep_in_mind(status.warnings)]
+    words = [*words_of(visit, case), otherwise(visit, case), ("Money", money)]
+    words += keep_in_mind(warnings_in(visit, case))
     words.append(("Afterwards", afterwards(visit, case, Purpose.delete)))
     sent = _send(visit, "sign_delete", loses=True, reservation_id=case.reservation.id)
     return {**heading(visit, question, words), **sent, "button": "Delete"}

@@ -6,11 +6,11 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from ..actors import ASSUMED, HOLD_RELEASED
-from ..rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, label_of, parse_gwid, quorum
+from ..rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ..words import count
 from ._money import as_ordered, state_word, without_proposal
 from ._site import Visit
-from ._words import noun_of
+from ._words import noun_of, part_label
 
 _REPORT = "set_workload_result"
 _SIGNED = {
@@ -165,10 +165,10 @@ def _declined(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
 
 
 def _workload(case: Case, result: Result) -> str:
-    """Return the kind, id and name of the workload of a result."""
+    """Return the kind and the name or id of the workload of a result."""
     number = parse_gwid(result.workload_id).workload_id
     kinds = {placement.workload_id: WorkloadKind(placement.kind).name for placement in case.placements}
-    return f"{noun_of(kinds[number])} {label_of(case, number)}"
+    return f"{noun_of(kinds[number])} {part_label(case, number)}"
 
 
 def _who(visit: Visit, entry: Any) -> str:  # noqa: ANN401 - an object of a model

@@ -29,6 +29,7 @@ from ._order_places import Offer, in_page_words
 from ._order_secrets import without_secrets
 from ._sign_words import afterwards, keep_in_mind, signing, terms_of_order, words_of
 from ._site import Facts, Visit, sign_path
+from ._warnings import warnings_in
 
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
@@ -50,6 +51,7 @@ def review(visit: Visit, calls: Any, form: OrderForm, place: Offer, seconds: int
     made, case = checked.reservation, _case_of(visit, checked)
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
+    warnings = warnings_in(visit, case) if checked.status.warnings else []
     fields = QueryParams([each for each in form.given.multi_items() if each[0] not in _OWN])
     return {
         "template": "review",
@@ -60,7 +62,7 @@ def review(visit: Visit, calls: Any, form: OrderForm, place: Offer, seconds: int
             *words_of(visit, case, is_whole=True),
             *_records(calls, checked.status.sites),
             *terms_of_order(visit, case),
-            *keep_in_mind(checked.status.warnings, [*_limits(form, place), *_worded(visit, place, draft.remarks)]),
+            *keep_in_mind(warnings, [*_limits(form, place), *_worded(visit, place, draft.remarks)]),
             ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
         ],
         "button": "Sign the order",

@@ -61,8 +61,8 @@ class Item(NamedTuple):
 
     @property
     def label(self) -> str:
-        """Its id and its own name, as ``7-2 (db)``."""
-        return f"{self.id} ({self.status.name})" if self.status.name else self.id
+        """Its own name, or else its id."""
+        return self.status.name or self.id
 
     @property
     def what(self) -> str:

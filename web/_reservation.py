@@ -19,6 +19,7 @@ from ._signings import deletion_in_words, signatures_wanted, signings_of
 from ._site import CHANGING, Facts, Visit, sign_path, task_path
 from ._state import CHANGING as IS_CHANGING
 from ._state import SILENT, STARTING, app_state, can_retry
+from ._warnings import warnings_in
 from ._words import title_of
 
 _OUTPUT = "; its last output: "
@@ -47,7 +48,7 @@ def reservation_page(visit: Visit) -> Facts:
         "place_of": lambda node_id: _place(visit, node_id),
         "left": _left(visit, case),
         "notices": list(_notices(visit, case, items)),
-        "warnings": [as_sentence(each) for each in reply.status.warnings],
+        "warnings": [as_sentence(each) for each in warnings_in(visit, case)] if reply.status.warnings else [],
         "quoted": _quoted,
         "can_retry": lambda item: can_retry(visit, case, item.number),
         "items": items,

@@ -24,6 +24,7 @@ from ._sign_words import (
 )
 from ._signings import signatures_wanted
 from ._site import CHANGING, EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path, task_path
+from ._warnings import warnings_in
 from ._words import line_of
 
 QUESTIONS = {
@@ -58,8 +59,7 @@ def sign_page(visit: Visit) -> Facts:
     question, button = (_FREE_QUESTIONS if is_free else QUESTIONS)[purpose]
     number = after.terms.paid[-1].number if purpose is Purpose.extend_paid else len(requests)
     until = requests[number - 1].until if number else 0
-    reply = visit.call("reservation_get", reservation_id=reservation_id, status=True)
-    json = reply.reservation.json  # only participants get it
+    json = visit.call("reservation_get", reservation_id=reservation_id).json  # only participants get it
     text = json and rules.signed_bytes(
         "bound", json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number, until=until
     )
@@ -71,7 +71,7 @@ def sign_page(visit: Visit) -> Facts:
     remarks = _replaced(visit, tid) if purpose in LATER and not is_new else []
     if is_new and case.proposal and not after.proposal:
         remarks.append(f"This withdraws version {case.proposal.number}, which waits for more room.")
-    words += keep_in_mind(reply.status.warnings, remarks)
+    words += keep_in_mind(warnings_in(visit, case), remarks)
     is_credit = purpose in PAYMENTS and _payments(visit, purpose, tid, number)[:1] == [PaymentState.credit]
     closing = (
         ["It no longer counts as credit. Nothing else changes."]

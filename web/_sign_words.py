@@ -9,7 +9,7 @@ from ..words import as_sentence, date, span
 from ._money import PAID_DAYS, foreseen, payments_in, price_words, without_proposal
 from ._parts import items_of
 from ._site import LATER, PAYMENTS, Facts, Visit
-from ._words import contents_of, image_of, present, site_in_words, title_of, variables_of
+from ._words import contents_of, image_of, part_label, present, site_in_words, title_of, variables_of
 
 _Words = Iterator[tuple[str, Iterable[str]]]
 
@@ -91,7 +91,7 @@ def otherwise(visit: Visit, case: Case) -> tuple[str, Iterable[str]]:
 
 
 def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[tuple[str, Iterable[str]]]:
-    """Return the warnings of a status and some sentences as a name with lines, if there are any."""
+    """Return warnings and some sentences as a name with lines, if there are any."""
     return [("Keep in mind", [*map(as_sentence, warnings), *remarks])] if warnings or remarks else []
 
 
@@ -103,7 +103,7 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
             continue
         if found.options or found.workload.entrypoint:
             lines = [f"{label}: {text}" for label, text in contents_of(found)]
-            yield f"Service {rules.label_of(case, found.workload.workload_id)}", lines
+            yield f"Service {part_label(case, found.workload.workload_id)}", lines
         else:
             plain.append(found)
     variables = [line for each in plain for line in variables_of(each)]

@@ -12,8 +12,9 @@ from starlette.responses import Response
 
 from ..actors import POLL_SILENCE, Caller, Context, Request, Role, offline_nodes, sees_queues, with_visible_results
 from ..address import parse_address
+from ..bcdb import origin_name
 from ..directory import ENTRY_SILENCE
-from ..errors import InputError, NotFound
+from ..errors import InputError, NotFound, WorkloadManagerError
 from ..host import Health
 from ..rules import Case, Purpose, total_of
 from ..schema import brief
@@ -113,6 +114,7 @@ class Visit:
         self.form = form
         self.caller = site.who(request)
         self.now = site.context.clock()
+        self.seen = origin_name(site.context.feed.number)  # the page shows at least the changes up to this one
         self.person, self.place, self._age = cache(self._person), cache(self._place), cache(self._age_of)
         self._offline = cache(self._offline_for)
         self._names: dict[str, str] = {}
@@ -162,6 +164,13 @@ class Visit:
     def deadline_time(self) -> int:
         """The time that deadlines follow; it differs from ``now`` if the clock jumped."""
         return self.site.context.deadline_time()
+
+    def has_missed(self, seen: str) -> bool:
+        """Return whether a reservation may have changed since an earlier visit, by what that had ``seen``."""
+        try:
+            return seen != origin_name(self.site.context.feed.catch_up())
+        except WorkloadManagerError:  # the store is away
+            return True
 
     def connect(self, *, needs_login: bool = False) -> str:
         """Return the shell lines that connect the operator's commands to this server; empty if it has no address."""

@@ -8,6 +8,7 @@ from ..rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, W
 from ..words import span
 from ._menu import FARMERS_TASKS
 from ._money import costs_nothing, payments_in, sum_of
+from ._payments import monthly_price
 from ._reservations import can_extend
 from ._site import CHANGING, PAYMENTS, Visit, node_path, task_path
 from ._state import app_state
@@ -118,7 +119,9 @@ def _end(visit: Visit, case: Case) -> Thing:
     data = present(case).reservation.data_reservation
     then = "Then its data is erased." if data.volumes or data.zdbs else "Then it stops."
     if can_extend(case):
-        return Thing("clock", head, f"{then} Nothing renews by itself.", "Extend…", f"{path}/extend")
+        price = "" if costs_nothing(case) else monthly_price(case)
+        more = f"30 more days cost {price}." if price else "Nothing renews by itself."
+        return Thing("clock", head, f"{then} {more}", "Extend…", f"{path}/extend")
     return Thing("clock", head, f"{then} It cannot be extended, so copy what you need.", "View…", path)
 
 

@@ -48,6 +48,11 @@ def part_name(case: Case, status: WorkloadStatus) -> str:
     return status.name or f"{noun_of(kind.name)} {status.workload_id}"
 
 
+def part_label(case: Case, number: int) -> str:
+    """Return what follows the noun of a part: its name, or else its id."""
+    return next((each.name for each in case.options if each.workload_id == number), "") or label_of(case, number)
+
+
 def short(node_id: str) -> str:
     """Return the first and last letters of a long node id. Commands take the first six."""
     return f"{node_id[:6]}…{node_id[-4:]}" if len(node_id) > _LONG_ID else node_id
@@ -121,5 +126,5 @@ def line_of(case: Case) -> str:
 
 
 def site_in_words(case: Case, site: Site) -> str:
-    """Return what a name publishes, as ``https://choir.gw.example: port 80 of service 7-4 (web)``."""
-    return f"https://{site.name}: port {site.port} of service {label_of(case, site.workload_id)}"
+    """Return what a name publishes, as ``https://choir.gw.example: port 80 of service web``."""
+    return f"https://{site.name}: port {site.port} of service {part_label(case, site.workload_id)}"

@@ -66,7 +66,7 @@ def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(own, a
         "Apps / app app Running At north farm, until 14 Feb : 20 more days.",
         "db 1 core, 1 GiB registry.example/db:1 Running since 15 Jan",
         "Disks data /data in db 10 GiB hard disk",
-        "Price 1.00 EUR for 30 days Order paid 15 Jan “order 1”, 30 d until 14 Feb 1.00 EUR",
+        "Price 1.00 EUR for 30 days Order paid 15 Jan “order 1”, 30 days until 14 Feb 1.00 EUR",
         "Version 1 runs The order",
         "Deleting erases the disks. The remaining days are not paid back.",
     ):

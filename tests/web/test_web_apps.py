@@ -4,6 +4,7 @@ import re
 
 import pytest
 from http_app import SECRET, Server
+from support.money import set_prices
 from support.sites import Website, offer_gateway, site
 from world import NOW
 
@@ -56,7 +57,7 @@ def test_an_app_has_its_name_link_state_and_end(own, read):
     offer_gateway(own, own.south)
     Website(own, site(own))
     page = read("/apps")
-    assert "Apps app choir.gw.example ↗ Running ends 14 Feb , in 30 d" in page
+    assert "Apps app choir.gw.example ↗ Running ends 14 Feb , in 30 days" in page
     assert "https://choir.gw.example" in page.links
     assert "choir" not in read("/apps", "frank")
 
@@ -85,3 +86,31 @@ def test_a_customer_is_not_offered_the_buttons_of_her_farmer(own, read):
     page = read(f"/people/{own.frank.tid}")
     assert "1 thing waits for frank.3bot" in page
     assert ("Confirm…" in page, [each for each in page.links if "/sign?" in each]) == (False, [])
+
+
+def test_an_app_that_ends_soon_has_the_price_of_30_more_days_if_it_has_one(own, read):
+    own.bring("deploy", own.order(description="Unpriced", **DAYS))
+    set_prices(own)
+    made = own.bring("deploy", own.order(description="Choir", **DAYS))
+    own.clock.now += 27 * 86400
+    (price,) = own.call("reservation_get", reservation_id=made.id, status=True, until=NOW + 60 * 86400).status.added
+    page = read("/apps")
+    assert f"Choir ends in 3 days Then its data is erased. 30 more days cost {price.amount} EUR. Extend…" in page
+    assert "Unpriced ends in 3 days Then its data is erased. Nothing renews by itself. Extend…" in page
+
+
+def test_a_newcomer_is_offered_messages_if_the_server_sends_any_and_until_she_has_chosen(own, read):
+    assert "/notifications" not in read("/apps").links
+    own.manager._runtime.context.services = {"mail": "mailto://mail.example/?to={address}"}
+    page = read("/apps")
+    assert ("Messages to you can say when your app runs" in page, "/notifications" in page.links) == (True, True)
+    own.call("users_set_notifications", tid=own.alice.tid, service="mail", address="alice@example.org")
+    assert "/notifications" not in read("/apps").links
+    assert "/notifications" in read("/apps", "bob").links
+
+
+def test_an_open_page_learns_whether_something_has_changed_since_it_was_made(own, ask_alone):
+    asked = {"page-seen": re.search('data-seen="(.+?)"', ask_alone("GET", "/reservations").text)[1]}
+    assert ask_alone("GET", "/reservations", headers=asked).status_code == 204
+    own.register()
+    assert ask_alone("GET", "/reservations", headers=asked).status_code == 205

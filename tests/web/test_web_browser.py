@@ -112,6 +112,19 @@ def test_what_others_do_appears_on_the_page_by_itself(world, visit):
     expect(page.locator("#search")).to_be_focused()
 
 
+def test_a_change_before_the_page_listens_appears_too(world, visit):
+    """Without the reload of each minute."""
+    page, scripts = visit("/login"), []
+    page.add_init_script("setInterval = () => 0")
+    page.route("**/page.js", lambda route: scripts.append(route))
+    with page.expect_request("**/page.js"):
+        page.goto("/reservations", wait_until="commit")
+    expect(page.locator("#search")).to_be_attached()
+    world.register(world.order(description="Made in between"))
+    scripts.pop().continue_()
+    expect(page.get_by_text("Made in between")).to_be_visible()
+
+
 def test_many_windows_of_one_browser_follow_at_once(world, browser):
     """It has six connections for a server, and each window waits for changes."""
     with browser.new_context(base_url=world.manager.addresses[0]) as context:
@@ -237,7 +250,7 @@ def test_an_order_is_extended_from_the_request_to_the_payment(world, visit):
     page.get_by_role("link", name="Extend…").click()
     page.get_by_label("So many days more").fill("2")
     page.get_by_role("button", name="Continue").click()
-    expect(page.get_by_text("2 d more, until 2027-01-18 08:00 UTC")).to_be_visible()
+    expect(page.get_by_text("2 days more, until 2027-01-18 08:00 UTC")).to_be_visible()
     for person in (world.alice, world.bob, world.frank):
         add_key(page, person)
         page.locator("#sign button").click()
@@ -542,7 +555,7 @@ def test_a_farmer_signs_nothing_if_the_request_was_replaced_while_she_read_it(wo
     status = world.status(made)
     assert (status.ends, list(status.refunds)) == (NOW + 30 * 86400, [])
     page.get_by_role("link", name="Read the new request").click()
-    expect(page.locator(".said")).to_contain_text("300 d more")
+    expect(page.locator(".said")).to_contain_text("300 days more")
     page.get_by_role("button", name="Confirm the payment").click()
     page.wait_for_url(f"**/reservations/{made.id}")
     assert world.status(made).ends == NOW + 330 * 86400

@@ -70,8 +70,8 @@ def test_the_page_of_an_order_has_each_payment_with_the_present_account_where_it
     own.answer("extend", made, own.alice, until=NOW + 40 * DAY)
     own.call("farms_edit", farm_id=1, wallet_addresses=["NL91 ABNA"])
     page = read("/reservations/1")
-    assert "Order paid 08:00 “order 1”, 30 d until 14 Feb 30.00 EUR" in page
-    assert "Extension due “order 1 extension 1”, 10 d until 24 Feb 10.00 EUR" in page
+    assert "Order paid 08:00 “order 1”, 30 days until 14 Feb 30.00 EUR" in page
+    assert "Extension due “order 1 extension 1”, 10 days until 24 Feb 10.00 EUR" in page
     assert "Pay 10.00 EUR to frank.3bot Account NL91 ABNA . Write “order 1 extension 1”" in page
     assert "BE68" not in page
 
@@ -104,7 +104,7 @@ def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(own, read
     made = ordered(own)
     page = read("/reservations/1")
     assert "frank.3bot accepted the order by a rule: the farmer trusts this customer" in page
-    assert "Order on credit “order 1”, 30 d until 14 Feb 30.00 EUR" in page
+    assert "Order on credit “order 1”, 30 days until 14 Feb 30.00 EUR" in page
     for days in (40, 50):
         own.answer("extend", made, own.alice, until=NOW + days * DAY)
     confirms = [read(link, FRANK) for link in read("/reservations/1", FRANK).links if "/sign?" in link]
@@ -137,7 +137,9 @@ def test_paid_days_begin_when_it_is_deployed_and_all_pages_have_that_end(own, re
     page = read("/reservations/1")
     assert ("Paid days begin when it starts." in page, "no longer holds room" in page) == (True, True)
     confirm = read("/reservations/1/sign", FRANK)
-    assert f"How long 30 d, until {end} Price 30.00 EUR to frank.3bot, account BE68 5390 Reference order 1" in confirm
+    assert (
+        f"How long 30 days, until {end} Price 30.00 EUR to frank.3bot, account BE68 5390 Reference order 1" in confirm
+    )
     own.sign(made, "farmer", own.frank)
     for path in ("", "/extend", "/sign?purpose=delete"):
         assert (end in read(f"/reservations/1{path}"), "2027-02-14" in read(f"/reservations/1{path}")) == (True, False)
@@ -149,7 +151,7 @@ def test_a_farmer_reads_that_a_request_was_replaced_and_signs_the_one_that_she_s
     for days in (40, 330):
         own.answer("extend", made, own.alice, until=NOW + days * DAY)
     page = read("/reservations/1/sign", FRANK)
-    assert "300 d more, until 2027-12-11 08:00 UTC Price 300.00 EUR" in page
+    assert "300 days more, until 2027-12-11 08:00 UTC Price 300.00 EUR" in page
     assert "Reference order 1 extension 2 Keep in mind alice.3bot asked for 2027-02-24 08:00 UTC before" in page
     assert f"extend-paid 1 {own.frank.tid} 2 {NOW + 330 * DAY}" in page
     assert 'reservation sign extend-paid 1 --until "2027-12-11 08:00:00"' in page
@@ -183,9 +185,9 @@ def test_an_order_on_an_offline_node_does_not_look_fine_to_its_customer(own, rea
     own.polled(own.north, paid(own))
     assert "Running" in read("/reservations/1")
     own.clock.now += 20 * DAY
-    assert "has not answered for 20 d Silent" in read("/apps")
+    assert "has not answered for 20 days Silent" in read("/apps")
     for path in ("/reservations", "/reservations/1"):
-        assert ("for 20 d" in read(path), "Running" in read(path), "all run" in read(path)) == (True, False, False)
+        assert ("for 20 days" in read(path), "Running" in read(path), "all run" in read(path)) == (True, False, False)
 
 
 def test_nobody_is_offered_to_extend_what_runs_only_on_lost_nodes(own, read):

@@ -37,7 +37,7 @@ def test_everybody_who_signs_reads_what_will_run(own, look_alone, data, state):
     made = own.bring(state, data)
     path = look_alone(f"/reservations/{made.id}/sign", status=303).response.headers["location"]
     words = str(look_alone(path)).partition("The exact text")[0]
-    assert [each for each in (*SHOWN, f"Service {made.id}-{DB} (db)", "disk data") if each not in words] == []
+    assert [each for each in (*SHOWN, "Service db", "disk data") if each not in words] == []
 
 
 def test_an_entrypoint_is_shown_without_options_too(own, look_alone):

@@ -82,7 +82,7 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, ask_
     assert "Oslo, Norway north farm · SSD 3.50 EUR Rome, Italy south farm · SSD 5.50 EUR" in page
     review = words(send())
     assert "Ordered by alice.3bot What service, 2 cores, 4 GiB disk, 10 GiB" in review
-    assert "How long 30 d, until 2027-02-14 08:00 UTC or later Paid days begin when it starts." in review
+    assert "How long 30 days, until 2027-02-14 08:00 UTC or later Paid days begin when it starts." in review
     assert "Price 7.00 EUR to frank.3bot" in review
     made = kept(priced, send, ask_alone)
     (price,) = json.loads(made.json)["prices"]

@@ -698,7 +698,7 @@ def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(own, look_
     own.north = Machine("west", own.north.key)
     made = own.bring(state, own.every_kind(expiration_reservation=NOW + 30 * 86400))
     page = look_alone(f"/reservations/{made.id}/sign?purpose={purpose}", follow_redirects=True)
-    end = "Otherwise it ends 2027-02-14 08:00 UTC" if purpose == "delete" else "How long 30 d, until 2027-02-14"
+    end = "Otherwise it ends 2027-02-14 08:00 UTC" if purpose == "delete" else "How long 30 days, until 2027-02-14"
     assert end in page
     assert said in page
     assert "Ordered by alice.3bot What service, 1 core, 1 GiB" in page

@@ -32,17 +32,17 @@ def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(pric
         return repr(page), page.links
 
     words, links = todo(priced.alice)
-    assert "Sign the order Photo archive, 10.00 EUR within 2 d Sign…" in words
+    assert "Sign the order Photo archive, 10.00 EUR within 2 days Sign…" in words
     assert f"{sign}customer&as={priced.alice.tid}" in links
     priced.sign(made, "customer", priced.alice)
     words, links = todo(priced.bob)
-    assert "Agree to the order of alice.3bot Photo archive, 10.00 EUR within 2 d Agree…" in words
+    assert "Agree to the order of alice.3bot Photo archive, 10.00 EUR within 2 days Agree…" in words
     assert f"{sign}provision&as={priced.bob.tid}" in links
     priced.sign(made, "provision", priced.bob)
     assert "Pay 10.00 EUR to frank.3bot for Photo archive Paid already?" in todo(priced.alice)[0]
     words, links = todo(priced.frank)
     assert "Did 10.00 EUR from alice.3bot arrive? Look for “order 1” on the statement." in words
-    assert "It is for Photo archive. within 2 d Confirm…" in words
+    assert "It is for Photo archive. within 2 days Confirm…" in words
     assert f"{sign}farmer&as={priced.frank.tid}" in links
     priced.sign(made, "farmer", priced.frank)
     assert "Nothing waits for alice.3bot" in look_alone(f"/people/{priced.alice.tid}")
@@ -58,7 +58,7 @@ def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(pri
     priced.report(f"{made.id}-1", priced.north)
     priced.clock.now += 28 * 86400
     page = look_alone(path)
-    assert "Choir ends in 2 d Then its data is erased. Nothing renews by itself. Extend…" in page
+    assert "Choir ends in 2 days Then its data is erased. 30 more days cost 10.00 EUR. Extend…" in page
     assert f"/reservations/{made.id}/extend" in page.links
     priced.extend(made, NOW + 60 * 86400)
     assert "Pay 10.00 EUR to frank.3bot for Choir Paid already? It counts when" in look_alone(path)

@@ -268,7 +268,7 @@ def test_co_signers_read_the_names_of_an_order_and_those_that_a_revision_changes
     app = Website(own, site(own), signing_request_provision=signers)
     app.change(app.publishing(site(own, "band")))
     asked = shown(read(f"{PAGE}/sign?purpose=change", "bob"))
-    assert "https://band.gw.example: port 80 of service 1-4 (web)" in asked
-    assert "Public at https://choir.gw.example: port 80 of service 1-4 (web) →" in asked
+    assert "https://band.gw.example: port 80 of service web" in asked
+    assert "Public at https://choir.gw.example: port 80 of service web →" in asked
     own.register_signed(website(own, site(own, "jazz"), signing_request_provision=signers))
     assert "https://jazz.gw.example: port 80" in shown(read("/reservations/2/sign?purpose=provision", "bob"))

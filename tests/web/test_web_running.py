@@ -33,11 +33,11 @@ def follow(look, path, **options):
 
 def test_a_customer_chooses_an_end_and_reads_what_happens_before_signing(own, look_alone, path):
     assert f"{path}/extend" in look_alone(path).links
-    assert f"Now it ends {END}, in 10 d" in look_alone(f"{path}/extend")
+    assert f"Now it ends {END}, in 10 days" in look_alone(f"{path}/extend")
     page, sign = follow(look_alone, f"{path}/extend?days=20&date=")
     assert sign == f"{path}/sign?purpose=extend&as={own.alice.tid}&until={NOW + 30 * DAY}"
     assert (
-        "How long 20 d more, until 2027-02-14 08:00 UTC Price as agreed with frank.3bot as agreed with grace.3bot"
+        "How long 20 days more, until 2027-02-14 08:00 UTC Price as agreed with frank.3bot as agreed with grace.3bot"
         in page
     )
     assert (
@@ -156,7 +156,7 @@ def test_money_has_to_go_back_until_its_customer_has_it(own, look_alone, ask_alo
 def test_who_ordered_is_told_before_the_end(own, look_alone, running, path):
     own.clock.now = NOW + 9 * DAY
     page = look_alone("/now")
-    assert "The first to act is alice.3bot : “order 1” ends in 1 d." in page
+    assert "The first to act is alice.3bot : “order 1” ends in 1 day." in page
     assert "alice.3bot should extend what ends soon, or copy its data" in page
     own.extend(running, NOW + 30 * DAY, own.frank)
     own.clock.now = NOW + 10 * DAY + 1
@@ -191,7 +191,7 @@ def test_who_pays_and_who_was_paid_read_the_price(own, look_alone):
     pay = "alice.3bot pays 0.50 EUR to frank.3bot Account BE68 5390 . Write “order 1” beside the payment."
     own.clock.now += 60
     assert pay in look_alone(path)
-    assert "Unless that happens within 7 d, it never starts." in look_alone(path)
+    assert "Unless that happens within 7 days, it never starts." in look_alone(path)
     assert "Price 0.50 EUR to frank.3bot, account BE68 5390" in look_alone(f"{path}/sign", follow_redirects=True)
     own.sign(made, "farmer", own.frank)
     added = "Price 1.00 EUR to frank.3bot, account BE68 5390"

@@ -1,17 +1,28 @@
 """The pages that ask a customer for something need no glossary."""
 
+import json
 import re
 from html import unescape
 
 import pytest
 from http_app import Server
+from support.money import DAY
 from world import NOW
+
+from .choir import Choir
 
 ALICE = {"authorization": "Bearer alice-0123456789-abcdef"}
 DAYS = {"expiration_provisioning": NOW + 86400, "expiration_reservation": NOW + 30 * 86400}
 ORDER = {"image": "https://hub.example/shop.flist", "size": "1", "room": "1", "signer": "bob.3bot", "do": "review"}
 APART = '<p class="crumbs">.*?</p>|<details id="(?:terminal|technical)".*?</details>|<pre.*?</pre>'
 WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines": "1", "ssh_keys": "none", "signer": ""}
+PROTOCOL = re.compile(r"\b\d+ d\b|\b\d+(?:-\d+)? \([\w-]+\)|\bthreebot\b|\b[Cc]ontainers? \d|\b[Nn]ode \S+ has\b")
+"""As in ``30 d``, ``7-2 (db)``, ``threebot 5``, ``container 7-2`` and ``node attic has``."""
+
+
+def found_in(pages, pattern):
+    """What a pattern finds, for each page on which it finds something."""
+    return {name: found for name, words in pages.items() if (found := pattern.findall(words))}
 
 
 @pytest.fixture(scope="module")
@@ -55,4 +66,21 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(own, read, glossary)
     pages["review"] = read("/order", **ORDER)
     pages["mistakes"] = read("/order", **WRONG)
     assert "Order this?" in pages["review"]
-    assert {name: found for name, words in pages.items() if (found := glossary.findall(words))} == {}
+    assert found_in(pages, glossary) == found_in(pages, PROTOCOL) == {}
+
+
+def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_its_own(own, read):
+    choir = Choir(own)
+    db = f"{choir.id}-{choir.number('db')}"
+    own.report(db, own.north, data_json=json.dumps({"image_volumes": ["/var/lib/db"]}))
+    own.answer("extend", choir.reservation, own.alice, until=NOW + 60 * DAY)
+    own.answer("decline", choir.reservation, own.frank)
+    own.clock.now += 3 * DAY
+    app, sign = f"/reservations/{choir.id}", f"sign?as={own.alice.tid}&purpose="
+    pages = {path: read(path) for path in ("/apps", app, f"{app}/{sign}delete", f"{app}/extend")}
+    for words in (pages[app], pages[f"{app}/{sign}delete"]):
+        assert "Service db has no disk at /var/lib/db" in words
+        assert re.search(r"rank.3bot declined the later end.*Machine \S+ has been offline", words, re.DOTALL)
+    assert found_in(pages, PROTOCOL) == {}
+    told = "\n".join(own.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
+    assert re.search(rf"container {db} \(db\) has no disk.*\nthreebot {own.frank.tid} declined.*\nnode ", told)

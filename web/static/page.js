@@ -44,11 +44,16 @@ const live = {stream: null, turn: null, wait: 1, timer: 0, lost: "", pause: 400,
     const turn = this.turn = new AbortController(), asked = performance.now();
     const held = () => new Promise(release => { turn.signal.onabort = release; this.listen(performance.now() - asked > 500); });
     navigator.locks.request(others.name, {signal: turn.signal}, held).catch(() => {});  // it was hidden before its turn
+    setTimeout(() => this.stream || this.check(), 500);  // another window has it
     this.show();
+  },
+  check() {  // for changes since the page was made
+    const main = $("#main[hx-get]");
+    if (main) fetch(main.getAttribute("hx-get"), {headers: {"page-seen": main.dataset.seen}}).then(reply => reply.status === 205 && this.refresh(reply), () => {});
   },
   listen(waited) {  // changes between two streams are missed
     this.stream = new EventSource(`${root}api/v2/events`);
-    this.stream.onopen = () => { this.wait = 1; if (this.lost || waited) this.refresh(); this.lost = ""; this.tell(); };
+    this.stream.onopen = () => { this.wait = 1; if (this.lost || waited) this.refresh(); else this.check(); this.lost = ""; this.tell(); };
     this.stream.onerror = () => {
       this.close();
       this.lost ||= new Date().toLocaleTimeString("en-GB", {hour: "2-digit", minute: "2-digit"});
