@@ -106,13 +106,13 @@ format: install  ## format the code, and fix what ruff can fix
 
 states: $(BIN)/python  ## update the state diagram in docs/states.md
 	@$(call install,)
-	$(BIN)/python docs/draw_states.py
+	$(BIN)/python scripts/draw_states.py
 
 stubs: install  ## write the types of documents for type checkers, after a change of the models
-	$(BIN)/python docs/write_stubs.py
+	$(BIN)/python scripts/write_stubs.py
 
 released: install  ## add what this version offers to tests/released.txt, at a release
-	$(BIN)/python tests/surface.py
+	$(BIN)/python tests/support/surface.py
 
 bench: $(BIN)/python  ## run the benchmark; ONLY=calls for one part, ARGUMENTS=--docs to write the page
 	@$(call install,$(TESTS)$(comma)bench)

@@ -17,7 +17,7 @@ HTTP = ("http", "https")
 ENCRYPTED = ("tls", "https")
 DEFAULT_PORT = 8901
 """The port of addresses without one, as in the original server."""
-_LONGEST_PATH = 107  # the most bytes that the path of a Unix socket has on Linux
+_MAX_PATH_LENGTH = 107  # the most bytes that the path of a Unix socket has on Linux
 
 _EXAMPLES = "tcp://127.0.0.1:8901, tcp://[::1]:8901, tls://grid.example:8901 or unix:///run/workloadmanager.sock"
 _HTTP_EXAMPLES = "127.0.0.1:8900, http://[::1]:8900 or https://grid.example:8900"
@@ -67,8 +67,8 @@ def parse_address(text: str, *, path: str = "") -> Address:
     if scheme == "unix":
         if not rest.startswith("/") or rest.endswith("/") or "\0" in rest:
             raise InputError(f"{_shown(rest)} is not the path of a socket: write unix:///run/wm.sock", path=path)
-        if len(os.fsencode(rest)) > _LONGEST_PATH:
-            message = f"the path of a socket has at most {_LONGEST_PATH} bytes; choose one closer to the root"
+        if len(os.fsencode(rest)) > _MAX_PATH_LENGTH:
+            message = f"the path of a socket has at most {_MAX_PATH_LENGTH} bytes; choose one closer to the root"
             raise InputError(message, path=path)
         return Address(scheme, path=rest, role=role, secret=secret)
     return Address(scheme, *_host_and_port(rest, path), role=role, secret=secret)

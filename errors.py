@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Self
 __all__ = ["Conflict", "InputError", "Internal", "NotFound", "Overloaded", "PermissionDenied", "Problem"]
 __all__ += ["SchemaError", "Unavailable", "WorkloadManagerError"]
 
-_MOST_PROBLEMS = 100
+_MAX_PROBLEMS = 100
 _LONGEST = 600  # characters of a message, which can quote what was sent
 
 
@@ -131,9 +131,9 @@ class InputError(WorkloadManagerError):
             (only,) = found
             message = f"{only.place}: {only.message}" if only.place else only.message
             return cls(message, path=only.path, call=call, errors=found, next_step=only.next_step)
-        kept = found[:_MOST_PROBLEMS]
+        kept = found[:_MAX_PROBLEMS]
         if kept != found:
-            kept += (Problem(f"these are the first {_MOST_PROBLEMS} of {len(found):,} mistakes"),)
+            kept += (Problem(f"these are the first {_MAX_PROBLEMS} of {len(found):,} mistakes"),)
         return cls(f"{len(found):,} mistakes: {'; '.join(map(str, kept))}", call=call, errors=kept)
 
     @classmethod

@@ -41,23 +41,23 @@ from ._access import (
 from ._access import read_call as read_call  # "as" marks what is for the server alone
 from ._call import CallActor, call_of
 from ._call import calls_in as calls_in  # for the directory alone
+from ._capacity import forget_reserved_resources
 from ._changes import HOLD_RELEASED, expire_due
 from ._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from ._documents import Documents, History
+from ._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
 from ._lost_nodes import give_up_node as give_up_node  # for the directory alone
 from ._lost_nodes import offline_nodes
-from ._meters import ELSEWHERE, Happened, Meter, Meters, RateLimit
-from ._meters import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
+from ._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
+from ._metrics import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
 from ._node_tasks import APPROVE as APPROVE  # for the server alone
 from ._node_tasks import OFFLINE as OFFLINE
 from ._node_tasks import NodeTask as NodeTask
 from ._node_tasks import NodeTasks as NodeTasks
-from ._reading import Page, check_numbers, reserved_on_nodes, reserved_rooms
+from ._reading import Page, check_numbers, reserved_by_node, reserved_on_nodes
 from ._reading import catch_up as catch_up  # for the server alone
 from ._reading import current_tasks as current_tasks
 from ._reading import reading as reading  # for the directory alone
-from ._repeats import LONGEST_KEY as LONGEST_KEY  # for the server alone
-from ._room import forget_rooms
 from ._runtime import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
 from ._status import payments_for
 from ._status import warnings_for as warnings_for  # for the dashboard
@@ -78,11 +78,11 @@ __all__ += ["ELSEWHERE", "Context", "Directory", "Documents", "Farm", "Happened"
 __all__ += ["Meter", "Meters", "Node", "Phonebook", "RateLimit", "User", "clock_warning", "expire_due"]
 __all__ += [
     "HOLD_RELEASED",
-    "forget_rooms",
+    "forget_reserved_resources",
     "offline_nodes",
     "payments_for",
+    "reserved_by_node",
     "reserved_on_nodes",
-    "reserved_rooms",
     "with_accepted",
 ]
 # The runtime:
@@ -109,3 +109,7 @@ CALLS = calls_in(
 for _name, _actor in CALLS.items():
     globals()[_actor.__name__] = _actor
     globals()[_name] = sys.modules.setdefault(f"{__name__}.{_name}", sys.modules[_actor.__module__])
+
+# Released names, which go on working.
+__all__ += ["forget_rooms", "reserved_rooms"]
+forget_rooms, reserved_rooms = forget_reserved_resources, reserved_by_node

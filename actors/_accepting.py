@@ -8,10 +8,10 @@ from .. import rules
 from ..bcdb import Filter, Reader, Transaction
 from ..errors import Conflict, InputError
 from ..rules import Case, KnownEntries, NextAction
+from ._capacity import free_rooms
 from ._changes import Cause, change_one, current_case, in_parts, record_of
 from ._context import Context
 from ._reading import reading
-from ._room import free_rooms
 
 _STATES = (int(NextAction.pay), int(NextAction.deploy))
 _NOTHING_KNOWN = KnownEntries()
@@ -89,7 +89,9 @@ def _others(context: Context, reader: Reader, case: Case) -> Iterator[Case]:
             yield other
 
 
-def _fits(context: Context, reader: Reader, case: Case, known: KnownEntries, rooms: Mapping[str, rules.Room]) -> bool:
+def _fits(
+    context: Context, reader: Reader, case: Case, known: KnownEntries, rooms: Mapping[str, rules.Resources]
+) -> bool:
     """Return whether the room that a reservation newly takes overbooks none of its nodes."""
     free = free_rooms(context, reader, known) if rooms else {}
     is_counted = case.state < NextAction.deploy and case.holds and case.reservation.id

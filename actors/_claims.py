@@ -6,11 +6,11 @@ from .. import rules
 from ..bcdb import Reader, Transaction
 from ..errors import Conflict, Problem
 from ..rules import Case, Event, NextAction
+from ._capacity import check_free
 from ._context import Context
-from ._held import check_held, find_holders, take_held
-from ._names import check_names
+from ._name_claims import check_names
+from ._network_claims import check_held, find_holders, take_held
 from ._others import check_used, check_users
-from ._room import check_free
 
 _ADVANCING = (rules.CustomerSigned, rules.ProvisionSigned, rules.FarmerSigned, rules.Accepted)
 

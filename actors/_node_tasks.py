@@ -16,7 +16,7 @@ APPROVE, OFFLINE = "nodes_approve", "node_offline"
 """The tasks of farmers about their nodes."""
 _AVAILABILITY, _LOST = "node_availability", "node_lost"  # collections
 _NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
-_MOST_RESERVATIONS = 100
+_MAX_RESERVATIONS = 100
 
 _decode = msgspec.msgpack.Decoder(Availability).decode
 
@@ -67,7 +67,7 @@ class NodeTasks:
         silent = offline_nodes(self._context, suspects) if suspects else {}
         for node_id in sorted(silent.keys() - reader.get_documents(_LOST, silent).keys()):
             running = reader.find_ids(Filter(node_id=node_id, states=(NextAction.deploy,)))
-            if reservations := tuple(islice(running, _MOST_RESERVATIONS)):
+            if reservations := tuple(islice(running, _MAX_RESERVATIONS)):
                 tasks.append(NodeTask(node_id, OFFLINE, silent[node_id], reservations))
         return tasks
 

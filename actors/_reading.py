@@ -6,10 +6,10 @@ from typing import TypeVar
 
 from ..bcdb import Reader
 from ..errors import InputError, Overloaded, Problem, Unavailable
-from ..rules import Room
+from ..rules import Resources
+from ._capacity import BATCH, Reserved, add_all, add_new, rooms_in
 from ._changes import expire, expire_due
 from ._context import Context
-from ._room import BATCH, Reserved, add_all, add_new, rooms_in
 from ._tasks import Tasks
 
 T = TypeVar("T")
@@ -94,7 +94,7 @@ def catch_up(context: Context) -> None:
         add_new(context, leave=BATCH)
 
 
-def reserved_rooms(context: Context) -> Mapping[str, Room]:
+def reserved_by_node(context: Context) -> Mapping[str, Resources]:
     """Return the reserved room of each node, without the roots of containers. Nodes without any can be absent."""
     return {node_id: each.room for node_id, each in reserved_on_nodes(context).items()}
 

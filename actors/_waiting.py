@@ -14,7 +14,7 @@ import msgspec
 from ..errors import WorkloadManagerError
 from ._access import Request
 from ._context import Context
-from ._meters import RateLimit
+from ._metrics import RateLimit
 from ._runtime import Postponed
 
 logger = logging.getLogger(__name__)

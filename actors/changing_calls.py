@@ -12,12 +12,12 @@ from ..rules import Case, KnownEntries, Purpose
 from ._accepting import accept_by_rule, with_accepted
 from ._access import Access, Role, sees_secrets
 from ._call import CallActor
+from ._capacity import counts_free_room
 from ._changes import Cause, ChangingCall, change_one, current_case, record_of
 from ._claims import revision_problems
 from ._context import Context
 from ._reading import reading
 from ._revisions import KEPT, Revision, as_of, revisions_of, store_revision
-from ._room import counts_free_room
 from ._signed_text import Ordered, Problems, read_order
 from ._status import Statuses
 from .reservation_register import look_up

@@ -20,7 +20,7 @@ from .clock_confirm import clock_warning
 
 _MOST = 100
 """How many people and nodes are listed by default, and how many reservations of each."""
-_MOST_WAITING = 1000
+_MAX_WAITING = 1000
 """How many waiting reservations are listed."""
 _TID = re.compile(r"[0-9]{1,18}")
 
@@ -84,7 +84,7 @@ class ReservationsAttention(CallActor):
             return self._output.type(
                 counts=self._new_counts(**{state.name: tasks.totals.get(int(state), 0) for state in NextAction}),
                 actors=[*actors[:urgent], *offline, *actors[urgent:], *unapproved][: limit or _MOST],
-                waiting=[self._one(row) for row in waiting[:_MOST_WAITING]],
+                waiting=[self._one(row) for row in waiting[:_MAX_WAITING]],
                 urgent=bisect_left(waiting, 1, key=lambda row: int(row.order[0])),
                 silence_since=self._since,
                 clock=clock_warning(context),

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from measuring import Row, compared
-from real_nodes import Grid, _grid
+from real_nodes import BenchGrid, _grid
 from support import applications, nodes, public
 from support.hosts import Host, Missing, run, until
 from support.images import entry
@@ -59,7 +59,7 @@ def gateway(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     yield compared(f"requests through a gateway, {CONNECTIONS} connections", found[1:], "≥ 0.75", rate=True)
 
 
-def _publish(grid: Grid, image: str, authority: Authority) -> None:
+def _publish(grid: BenchGrid, image: str, authority: Authority) -> None:
     grid.node.agent_environment["SSL_CERT_FILE"] = str(authority.bundle)
     grid.start_node("--gateway-domain", DOMAIN, "--acme", authority.url)
     network = grid.network()
@@ -67,7 +67,7 @@ def _publish(grid: Grid, image: str, authority: Authority) -> None:
     grid.wait(grid.order(networks=[network], containers=[grid.container(image, network, 2)], publish=[site]))
 
 
-def _serve_directly(grid: Grid, direct: Host, authority: Authority) -> None:
+def _serve_directly(grid: BenchGrid, direct: Host, authority: Authority) -> None:
     """Start a plain Caddy on a computer that has a veth pair into the container: no bridge, no NAT and no rules."""
     inside = grid.node.podman("ps", "--format", "{{.Pid}}")
     run("ip", "link", "add", "nginx", "netns", direct.pid, "type", "veth", "peer", "direct", "netns", grid.node.pid)

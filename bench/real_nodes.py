@@ -62,7 +62,7 @@ def node(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         yield from _many_containers(grid, images[0])
 
 
-class Grid:
+class BenchGrid:
     """A workload manager in this process, and a registry and a node on computers of their own."""
 
     def __init__(self, wm: Any, internet: Internet) -> None:
@@ -139,18 +139,18 @@ class Grid:
 
 
 @contextmanager
-def _grid(folder: Path) -> Iterator[Grid]:
+def _grid(folder: Path) -> Iterator[BenchGrid]:
     folder.chmod(0o711)  # users of containers have to pass through
     with workloadmanager.start(path=folder / "store", gedis=f"unix://{folder}/socket") as wm:
         internet = Internet(folder)
         try:
-            yield Grid(wm, internet)
+            yield BenchGrid(wm, internet)
         finally:
             with redirect_stdout(io.StringIO()):  # the log of the node is not for the table
                 internet.close()
 
 
-def _start(what: str, grid: Grid, image: str, rounds: int) -> Row:
+def _start(what: str, grid: BenchGrid, image: str, rounds: int) -> Row:
     """Measure from the payment, and from the command, until podman has started the program."""
     network, name = grid.network(), image.removeprefix("docker://")
     first = grid.wait(grid.order(networks=[network], containers=[grid.container(image, network, 2)]))  # has the image
@@ -180,7 +180,7 @@ def _start(what: str, grid: Grid, image: str, rounds: int) -> Row:
     return row_of(what, f"{ours:.2f} s", f"{theirs:.2f} s + {EXTRA:g} s", ratios, "≤ 1.00")
 
 
-def _gap(grid: Grid, images: tuple[str, str], rounds: int) -> Row:
+def _gap(grid: BenchGrid, images: tuple[str, str], rounds: int) -> Row:
     """Measure for how long nginx does not answer when its image changes. By hand, it needs no network of its own."""
     network, names = grid.network(), [each.removeprefix("docker://") for each in images]
     reservation = grid.wait(grid.order(networks=[network], containers=[grid.container(images[0], network, 2)]))
@@ -237,7 +237,7 @@ def _unix_time(quoted: str) -> float:
     return datetime.fromisoformat(quoted.strip('"')).timestamp()
 
 
-def _many_containers(grid: Grid, image: str) -> Iterator[Row]:
+def _many_containers(grid: BenchGrid, image: str) -> Iterator[Row]:
     """Order all containers at once, kill the agent and start it again, and leave it alone."""
     what = f"{NETWORKS * CONTAINERS_EACH} containers in {NETWORKS} networks"
     with _polls(grid) as gaps:
@@ -264,7 +264,7 @@ def _many_containers(grid: Grid, image: str) -> Iterator[Row]:
 
 
 @contextmanager
-def _polls(grid: Grid) -> Iterator[list[float]]:
+def _polls(grid: BenchGrid) -> Iterator[list[float]]:
     """Yield a list that gets the seconds between the polls of a block, and from the last one to its end."""
     gaps: list[float] = []
     polls, done = {grid.last_poll(or_waits=True)}, threading.Event()

@@ -21,7 +21,7 @@ from pathlib import Path
 
 import redis
 from measuring import Row, compared, row_of
-from postgres_server import running_server
+from support.postgres_server import running_server
 from world import World, fill
 
 import workloadmanager

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from measuring import Row, row_of
-from real_nodes import TIMEOUT, Grid, _grid
+from real_nodes import TIMEOUT, BenchGrid, _grid
 from support import applications
 from support.hosts import Host, Missing, until
 from support.nodes import missing
@@ -60,7 +60,7 @@ def up(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     yield row_of(what, f"{ours:.1f} s", f"{theirs:.1f} s + {EXTRA:g} s", ratios, "≤ 1.00")
 
 
-def _laptop(grid: Grid) -> Host:
+def _laptop(grid: BenchGrid) -> Host:
     """Return the computer of a customer who owns the farm, with her key and the project."""
     laptop = Host(grid.node.internet, 200)
     shutil.copytree(PROJECT, laptop.home, dirs_exist_ok=True)
@@ -72,7 +72,7 @@ def _laptop(grid: Grid) -> Host:
     return laptop
 
 
-def _keep_images(grid: Grid, laptop: Host, images: Iterable[str]) -> None:
+def _keep_images(grid: BenchGrid, laptop: Host, images: Iterable[str]) -> None:
     """Order an idle container of each image, as a node removes the images that nothing uses."""
     idle = {"entrypoint": "sleep infinity", "cpus": 0.01, "mem_limit": "32m", "healthcheck": {"disable": True}}
     services = {f"idle{number}": {"image": image, **idle} for number, image in enumerate(images)}
@@ -84,7 +84,7 @@ def _type(laptop: Host, *words: str) -> str:
     return str(laptop.run(sys.executable, "-m", "workloadmanager.cli", *words, timeout=TIMEOUT))
 
 
-def _ordered(grid: Grid, laptop: Host) -> float:
+def _ordered(grid: BenchGrid, laptop: Host) -> float:
     begun = time.monotonic()
     printed = _type(
         laptop, "up", "--yes", "--key", "./seed", "--node", grid.node.node_id, "--volume-size", "files=1GiB"
@@ -99,7 +99,7 @@ def _ordered(grid: Grid, laptop: Host) -> float:
     return seconds
 
 
-def _by_hand(grid: Grid) -> float:
+def _by_hand(grid: BenchGrid) -> float:
     begun = time.monotonic()
     grid.node.run("sh", "-ec", SCRIPT, timeout=TIMEOUT)
     until(lambda: grid.node.fetch("http://127.0.0.1") == "guestbook 1", "an answer")

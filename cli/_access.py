@@ -53,7 +53,7 @@ def check_access_file(file: str, *, no_access: bool) -> None:
 
 def access_file_of(session: Session, data: Record) -> Path | None:
     """Return the file beside the keys that connects this computer to the network of a reservation, if there is one."""
-    guests = {guest.public_key for guest in rules.guests_of(data)}
+    guests = {guest.public_key for guest in rules.client_peers(data)}
     return next((path for path, _, public_key in access_files(session) if public_key in guests), None)
 
 
@@ -90,7 +90,7 @@ def address_towards(other: str) -> str:
 
 def is_connected(data: Record) -> bool:
     """Tell whether this computer is in the network of a reservation, as one of its peers."""
-    ranges = [ip_network(text, strict=False) for guest in rules.guests_of(data) for text in guest.allowed_iprange]
+    ranges = [ip_network(text, strict=False) for guest in rules.client_peers(data) for text in guest.allowed_iprange]
     nodes = (rules.node_address(part.iprange) for network in data.networks for part in network.network_resources)
     own = [ip_address(address) for address in map(address_towards, nodes) if address]
     return any(address in each for address in own for each in ranges)
@@ -113,7 +113,7 @@ def way_into(session: Session, data: Record) -> str:
     """Return what connects this computer to the network of a reservation; empty if it is no peer."""
     if path := access_file_of(session, data):
         return connect_command(path)
-    return "sudo wg-quick up FILE, with the file that you got when you ordered" if rules.guests_of(data) else ""
+    return "sudo wg-quick up FILE, with the file that you got when you ordered" if rules.client_peers(data) else ""
 
 
 def say_how_to_reach(session: Session, reply: Record) -> None:

@@ -51,7 +51,7 @@ def rebuild(session: Session) -> None:
     """Rebuild all indexes and the reserved capacity of each node, in one transaction."""
     with session.store() as store, session.progress("Rebuilding") as progress:
         count = store.rebuild(progress)
-        store.write(actors.forget_rooms)
+        store.write(actors.forget_reserved_resources)
     session.said({"documents": count}, f"Rebuilt all indexes from {counted(count, 'document')}.")
 
 

@@ -44,7 +44,7 @@ class Order(NamedTuple):
     site: str = ""  # the label of the web address of its first container; empty for none
 
 
-class Grid:
+class DemoGrid:
     """The grid of ``demo.toml``, on a store in memory. At the start, its clock runs through the past month.
 
     Arguments:
@@ -225,7 +225,7 @@ class Grid:
 def show() -> None:
     """Run the grid until Ctrl-C, and print its address."""
     sys.stdout.write("Creating a small grid; this takes a few seconds.\n")
-    grid = Grid("127.0.0.1:8900")
+    grid = DemoGrid("127.0.0.1:8900")
     sys.stdout.write(f"Open {grid.manager.addresses[0]} in your browser, join, and order. Ctrl-C stops the grid.\n")
     sys.stdout.write("Its farmers confirm your orders within seconds. Its machines and web addresses are simulated.\n")
     with suppress(KeyboardInterrupt):

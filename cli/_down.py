@@ -45,7 +45,7 @@ def down(
         except InputError as error:
             error.add_note(f"Without the file: {session.command_line('down --name NAME')}")
             raise
-        app = opened.app(session, project, sources_for(opened.folder, (), drafts.Wish()), name)
+        app = opened.app(session, project, sources_for(opened.folder, (), drafts.Requirements()), name)
     run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, 0, {"remarks": []})
     found = app.find(run.customer.tid)
     if found is None:

@@ -61,4 +61,4 @@ def _is_over_with(session: Session, reservation: Record, public_key: str) -> boo
 
 
 def _has_peer(reservation: Record, public_key: str) -> bool:
-    return any(guest.public_key == public_key for guest in rules.guests_of(reservation.data_reservation))
+    return any(guest.public_key == public_key for guest in rules.client_peers(reservation.data_reservation))

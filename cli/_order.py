@@ -31,7 +31,7 @@ def read_order(
     text, is_stdin = read_text(file), file == STANDARD
     if access and not os.access(Path(access).parent, os.W_OK):
         raise InputError(f"{Path(access).parent} is no folder that you can write to", path="--access")
-    wish = drafts.Wish(
+    wish = drafts.Requirements(
         nodes=[node] if node else [],
         gateway=gateway,
         network="network" if is_stdin else Path(file).stem,
@@ -57,7 +57,7 @@ def read_order(
     return order
 
 
-def sources_for(folder: Path, logins: Sequence[str], wish: drafts.Wish) -> drafts.Sources:
+def sources_for(folder: Path, logins: Sequence[str], wish: drafts.Requirements) -> drafts.Sources:
     """Return what this computer has for a file in a folder. ``logins`` are those of ``--registry-login``."""
     return drafts.Sources(
         variables={name: value for name, value in os.environ.items() if not name.startswith("WORKLOADMANAGER_")},

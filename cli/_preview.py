@@ -60,8 +60,8 @@ def workload_lines(data: Record, text: str) -> str:
     return "\n".join(f"{INDENT}{line}" for line in lines)
 
 
-def _capacity(container: rules.Found) -> str:
-    ((_, room),) = rules.rooms_of([container])
+def _capacity(container: rules.WorkloadRef) -> str:
+    ((_, room),) = rules.node_resources([container])
     return f"{room.cpu:,} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory"
 
 

@@ -82,7 +82,7 @@ def new(
     images = [drafts.image_address(text, path="--container") for text in container or ()]
     one = _container(cpu, memory, env or [], secret or [], [(size, place) for size, place in disks if place])
     one.publish = [drafts.publication_of(text, path="--publish") for text in publish or ()]
-    wish = drafts.Wish(
+    wish = drafts.Requirements(
         containers=[replace(one, image=image, publish=() if at else one.publish) for at, image in enumerate(images)],
         disks=[size for size, place in disks if not place],
         zdbs=[_disk(text, "--zdb") for text in zdb or ()],
@@ -117,7 +117,7 @@ def _customer(session: Session, text: str, questions: Questions) -> Record:
     return manager.phonebook.get(drafts.user_of(manager, text))
 
 
-def _draft(session: Session, customer_tid: int, wish: drafts.Wish, access: str) -> drafts.Draft:
+def _draft(session: Session, customer_tid: int, wish: drafts.Requirements, access: str) -> drafts.Draft:
     """Make the reservation, as files have it: with the names of nodes, and sizes with their units.
 
     Without a place for its key, the customer's own computer stays out of the network.
@@ -207,7 +207,9 @@ def _write(session: Session, files: Files, user: Record, duration: str, draft: d
     session.next_step(f"reservation register {quote(file)} --sign-with {quote(key)}")
 
 
-def _complete(session: Session, wish: drafts.Wish, one: drafts.Container, ssh_key: str, questions: Questions) -> None:
+def _complete(
+    session: Session, wish: drafts.Requirements, one: drafts.Container, ssh_key: str, questions: Questions
+) -> None:
     """Ask for what the options leave out of the workloads. ``one`` is a container without its image."""
     for_containers = one.environment or one.secret_environment or one.mounts or one.publish
     if not wish.containers and (for_containers or not wish.parts()):

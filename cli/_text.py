@@ -32,7 +32,7 @@ UNSET: tuple[object, ...] = (None, "", [], {}, b"", NOT_SET)
 SIGNATURES = frozenset({"customer_signature", "signature"})
 SIGNATURE_SHOWN = 16
 INDENT = "  "
-LONGEST_LABEL = 24  # longer names do not widen the column
+MAX_LABEL_LENGTH = 24  # longer names do not widen the column
 
 
 class Look:
@@ -269,7 +269,7 @@ def _mapping(document: Mapping[str, Any], indent: str) -> Iterator[str]:
     parts = {name: value if isinstance(value, list) else [value] for name, value in given.items()}
     blocks = [name for name, values in parts.items() if any(isinstance(value, Mapping) for value in values)]
     short = [name for name in given if name not in blocks]
-    width = max((len(name) for name in short if len(name) <= LONGEST_LABEL), default=0)
+    width = max((len(name) for name in short if len(name) <= MAX_LABEL_LENGTH), default=0)
     for name in short:
         yield f"{indent}{paint(Look.NAME, f'{name:{width}}')}  {_short(name, given[name])}"
     for name in blocks:

@@ -111,12 +111,14 @@ def _seconds(text: str) -> int:
     return seconds or 0
 
 
-def _wish(session: Session, wishes: Mapping[str, str], *, no_access: bool) -> drafts.Wish:
+def _wish(session: Session, wishes: Mapping[str, str], *, no_access: bool) -> drafts.Requirements:
     farm_id = drafts.farm_of(session.manager, wishes["farm"]) if "farm" in wishes else 0
     nodes = [wishes["node"]] if "node" in wishes else []
     if farm_id and nodes and _farm_of(session, drafts.node_of(session.manager, nodes[0])) != farm_id:
         raise InputError(f"{printable(nodes[0])} is not in the farm {printable(wishes['farm'])}", path="--node")
-    return drafts.Wish(nodes=nodes, farm_id=farm_id, gateway=wishes.get("gateway", ""), with_access=not no_access)
+    return drafts.Requirements(
+        nodes=nodes, farm_id=farm_id, gateway=wishes.get("gateway", ""), with_access=not no_access
+    )
 
 
 def _farm_of(session: Session, node_id: str) -> int:
@@ -130,7 +132,7 @@ def _hosts_in(data: Record) -> list[str]:
     return list(dict.fromkeys(each.node_id for each in own or placements))
 
 
-def _check_wishes(run: Run, reservation: Record, wish: drafts.Wish, *, is_for: bool) -> None:
+def _check_wishes(run: Run, reservation: Record, wish: drafts.Requirements, *, is_for: bool) -> None:
     """Refuse another node or farm for a reservation that exists, and say that its end stays."""
     session, nodes = run.session, _hosts_in(reservation.data_reservation)
     is_elsewhere = wish.nodes and drafts.node_of(session.manager, wish.nodes[0]) not in nodes

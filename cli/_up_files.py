@@ -96,7 +96,9 @@ def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
     if project := file.project(choices, may_keep=False):
         _say_project(session, file, project)
         return
-    data = drafts.check_order_file(file.text, file.source, int(time()), sources_for(file.folder, (), drafts.Wish()))
+    data = drafts.check_order_file(
+        file.text, file.source, int(time()), sources_for(file.folder, (), drafts.Requirements())
+    )
     numbers = {kind: len(data.get(kind, ())) for kind in ("containers", "volumes", "zdbs", "networks", "kubernetes")}
     session.said(numbers, f"{file.source} has the form of an order; --dry-run also checks its names and limits.")
 

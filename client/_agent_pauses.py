@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from ..errors import Unavailable
 from ._agent_parts import Workload
 
-_PAUSES_PER_POLL, _LONGEST_WAIT = 11, 55.0  # for how many pauses a poll waits, and for how many seconds at most
+_PAUSES_PER_POLL, _MAX_WAIT = 11, 55.0  # for how many pauses a poll waits, and for how many seconds at most
 _ASK_AGAIN = 60.0  # seconds until a server that does not wait is asked to do so again
 _STOP_INTERVAL = 0.2  # seconds after which a stop is noticed: no thread can wait for two events
 _ANSWER_TIME = 1.0  # seconds after which a poll without an answer means that the server has nothing
@@ -37,7 +37,7 @@ class Pauses:
         self, stop: threading.Event, seconds: float, poll: Callable[[float], list[Workload]]
     ) -> list[Workload] | None:
         """Pause like `sleep`, but also end when the server has work. Return what it has, or None if that is unknown."""
-        now, wait = time.monotonic(), min(_PAUSES_PER_POLL * seconds, _LONGEST_WAIT)
+        now, wait = time.monotonic(), min(_PAUSES_PER_POLL * seconds, _MAX_WAIT)
         if now - self._refused < _ASK_AGAIN:
             self.sleep(stop, seconds)
             return None

@@ -20,12 +20,12 @@ from ..schema import NOT_SET, shown
 
 T = TypeVar("T")
 
-LONGEST_NODE_ID = 255
-LONGEST_NAME = 40
-LONGEST_TEXT = 255
+MAX_NODE_ID_LENGTH = 255
+MAX_NAME_LENGTH = 40
+MAX_TEXT_LENGTH = 255
 _LARGEST_DICT = 65_536
-MOST_IN_A_LIST = 1024
-_MOST_PROBLEMS = 50
+MAX_LIST_LENGTH = 1024
+_MAX_PROBLEMS = 50
 _KEY = re.compile(r"[0-9a-fA-F]{64}")
 _AMOUNT = re.compile(r"[0-9]{1,12}(\.[0-9]{1,12})?")
 _MASK = re.compile(r"[^/]+/[0-9]{1,3}")
@@ -46,7 +46,7 @@ def same_name(name: str) -> str:
 
 def refuse(problems: Iterable[Problem]) -> None:
     """Raise an `InputError` with the first fifty problems, if there are any."""
-    InputError.raise_if_any(islice(problems, _MOST_PROBLEMS))
+    InputError.raise_if_any(islice(problems, _MAX_PROBLEMS))
 
 
 def checked(value: object, kind: type[T], path: str) -> T:
@@ -78,7 +78,7 @@ def errors_by_argument(**arguments: str) -> Iterator[None]:
         raise
 
 
-def text_problems(text: str, path: str, longest: int = LONGEST_TEXT, *, lines: bool = False) -> Iterator[Problem]:
+def text_problems(text: str, path: str, longest: int = MAX_TEXT_LENGTH, *, lines: bool = False) -> Iterator[Problem]:
     """Yield the problems of a text. ``lines`` allows several lines."""
     if len(text) > longest:
         yield Problem(f"has at most {longest} characters, not {len(text)}", path)
@@ -90,8 +90,8 @@ def name_problems(name: object, path: str = "name") -> Iterator[Problem]:
     """Yield the problems of any name, even a stored one. `check_name` has those of a new one."""
     if not isinstance(name, str):
         yield Problem(f"must be a text, not {shown(name)}", path)
-    elif not 1 <= len(name) <= LONGEST_NAME:
-        yield Problem(f"a name has 1 to {LONGEST_NAME} characters, not {len(name)}", path)
+    elif not 1 <= len(name) <= MAX_NAME_LENGTH:
+        yield Problem(f"a name has 1 to {MAX_NAME_LENGTH} characters, not {len(name)}", path)
     elif name != name.strip() or not plain_spaces(name).translate(_NO_JOINERS).isprintable():
         yield Problem(f"{name!r} begins or ends with a space, or has an unprintable character", path)
 
@@ -118,8 +118,8 @@ def identity_problems(node: NodeEntry) -> Iterator[Problem]:
     if not node_id.isprintable() or node_id != node_id.strip():
         message = f"{shown(node_id)} begins or ends with a space, or has an unprintable character"
         yield Problem(message, "node.node_id")
-    elif not 1 <= len(node_id.encode()) <= LONGEST_NODE_ID:
-        yield Problem(f"a node id is a text of 1 to {LONGEST_NODE_ID} bytes", "node.node_id")
+    elif not 1 <= len(node_id.encode()) <= MAX_NODE_ID_LENGTH:
+        yield Problem(f"a node id is a text of 1 to {MAX_NODE_ID_LENGTH} bytes", "node.node_id")
     yield from number_problems(node.farm_id, "node.farm_id", "a farm id")
     yield from node_key_problems(node_id, node.public_key_hex, "node.public_key_hex")
 
@@ -154,7 +154,7 @@ def feature_problems(
     for name, value in (("features", features), ("architecture", architecture), ("registries", registries)):
         yield from value_problems(name, value, name)
     yield from _limit_problems(0, 2**20, f"0 to {2**20} GiB", root_size, "root_size")
-    for position, each in enumerate(registries[:MOST_IN_A_LIST]):
+    for position, each in enumerate(registries[:MAX_LIST_LENGTH]):
         if not is_registry(each):
             yield Problem(f"must be HOST or HOST:PORT, not {shown(each)}", f"registries[{position}]")
 
@@ -184,9 +184,9 @@ def value_problems(name: str, value: object, path: str) -> Iterator[Problem]:
     if isinstance(value, str):
         yield from text_problems(value, path)
     elif isinstance(value, list):
-        if len(value) > MOST_IN_A_LIST:
-            yield Problem(f"has at most {MOST_IN_A_LIST} entries, not {len(value)}", path)
-        for position, item in enumerate(value[:MOST_IN_A_LIST]):
+        if len(value) > MAX_LIST_LENGTH:
+            yield Problem(f"has at most {MAX_LIST_LENGTH} entries, not {len(value)}", path)
+        for position, item in enumerate(value[:MAX_LIST_LENGTH]):
             yield from value_problems(f"{name}[]", item, f"{path}[{position}]")
     elif isinstance(value, msgspec.Struct):
         for field in value.__struct_fields__:

@@ -14,7 +14,7 @@ from ..models.documents import FarmEntry, Location, Price
 from ..rules import AcceptRule, with_fields
 from ..schema import schema_of, to_dict
 from ._calls import EntryCall, first_few, is_located
-from ._checks import MOST_IN_A_LIST, name_problems, refuse, value_problems
+from ._checks import MAX_LIST_LENGTH, name_problems, refuse, value_problems
 from ._currencies import MODEL_CURRENCIES, digits_of
 from ._entries import check_farm_name, without_unset_values
 from ._terms import NO_RULE, TERMS, OtherPrice, change_terms, tariff_of
@@ -284,8 +284,8 @@ class FarmsAccept(EntryCall):
                 raise Conflict(f"farm {farm_id} has just got another farmer", path="farm_id")
             before = TERMS.get(transaction, farm_id).rule
             customers = tuple(sorted({*before.customers, *add}.difference(remove)))
-            if len(customers) > MOST_IN_A_LIST:
-                raise InputError(f"a farm trusts at most {MOST_IN_A_LIST} customers, not {len(customers)}", path="add")
+            if len(customers) > MAX_LIST_LENGTH:
+                raise InputError(f"a farm trusts at most {MAX_LIST_LENGTH} customers, not {len(customers)}", path="add")
             return change_terms(transaction, farm_id, rule=with_fields(before, customers=customers, **fields)).rule
 
         rule = self._context.store.write(change)

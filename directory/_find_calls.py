@@ -12,17 +12,17 @@ from msgspec.structs import astuple
 from ..actors import Context, Page, check_numbers, reserved_on_nodes
 from ..errors import InputError
 from ..models.documents import Amount, Location, NodeEntry
-from ..rules import AVAILABLE, NOTHING, Availability, Room, cores_of, root_room, total_of
+from ..rules import AVAILABLE, NOTHING, Availability, Resources, cores_of, root_resources, total_of
 from ..schema import NOT_SET
 from ._calls import EntryCall, is_located
-from ._checks import LONGEST_NODE_ID
+from ._checks import MAX_NODE_ID_LENGTH
 from ._entries import AVAILABILITY
 
 ENTRY_SILENCE = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so a silent one has missed two
 _SIZE = 300  # the approximate size of a node in the reply, in bytes
 
 
-class NodeRoom(msgspec.Struct, gc=False):
+class NodeCapacity(msgspec.Struct, gc=False):
     """The room of a node. It has only the needed fields, as decoding whole entries takes several times as long."""
 
     node_id: str
@@ -31,31 +31,31 @@ class NodeRoom(msgspec.Struct, gc=False):
     location: Location
     total_resources: Amount
     used_resources: Amount
-    reserved: Room = NOTHING  # the reserved amount, with the roots of containers
+    reserved: Resources = NOTHING  # the reserved amount, with the roots of containers
     seen: int = 0  # when it last polled or updated its entry, in seconds since 1970
     is_silent: bool = False  # whether that was over 20 minutes ago
     availability: Availability = AVAILABLE  # which orders it takes
 
     @property
-    def total(self) -> Room:
+    def total(self) -> Resources:
         """The capacity of the node; 0 if it never reported it."""
         return total_of(self.total_resources)
 
     @property
-    def used(self) -> Room:
+    def used(self) -> Resources:
         """The use by running workloads, as reported by the node."""
         return total_of(self.used_resources)
 
     @property
-    def root(self) -> Room:
+    def root(self) -> Resources:
         """What the root of each container takes."""
-        return root_room(self.availability.root_size, self.total_resources.sru)
+        return root_resources(self.availability.root_size, self.total_resources.sru)
 
 
-_decode = msgspec.msgpack.Decoder(NodeRoom).decode
+_decode = msgspec.msgpack.Decoder(NodeCapacity).decode
 
 
-def rooms_of_nodes(context: Context, farm_id: int = 0) -> list[NodeRoom]:
+def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
     """Return the room of the nodes of a farm, or of all nodes, sorted by id."""
     reserved, now = reserved_on_nodes(context), context.clock()
     polled = {node_id: now - int(silence) for silence, node_id in context.meters.polls.silences()}
@@ -73,7 +73,9 @@ def rooms_of_nodes(context: Context, farm_id: int = 0) -> list[NodeRoom]:
     return nodes
 
 
-def best_nodes(nodes: Iterable[NodeRoom], wanted: Room, containers: int = 0, *, limit: int = 0) -> list[NodeRoom]:
+def best_nodes(
+    nodes: Iterable[NodeCapacity], wanted: Resources, containers: int = 0, *, limit: int = 0
+) -> list[NodeCapacity]:
     """Return the nodes that have some room, and room for the roots of some containers, the best first.
 
     With a ``limit``, it looks no further once so many have the room.
@@ -82,13 +84,13 @@ def best_nodes(nodes: Iterable[NodeRoom], wanted: Room, containers: int = 0, *, 
     return [node for _, node in sorted(islice(fitting, limit or None), key=itemgetter(0))]
 
 
-def rooms_together(nodes: Sequence[NodeRoom]) -> tuple[Room, Room, Room]:
+def total_capacity(nodes: Sequence[NodeCapacity]) -> tuple[Resources, Resources, Resources]:
     """Return the total capacity of some nodes, and how much of it is reserved and used."""
-    total, used = (  # sum up first, as it is slow to make a `Room` for each node
+    total, used = (  # sum up first, as it is slow to make a `Resources` for each node
         total_of(Amount(*_sums(astuple(getattr(node, part)) for node in nodes)))
         for part in ("total_resources", "used_resources")
     )
-    return total, NOTHING.plus(Room(*_sums(node.reserved for node in nodes))), used  # `plus` rounds the cores
+    return total, NOTHING.plus(Resources(*_sums(node.reserved for node in nodes))), used  # `plus` rounds the cores
 
 
 def _sums(amounts: Iterable[Sequence[Any]]) -> Iterable[Any]:
@@ -139,8 +141,8 @@ class NodesList(EntryCall):
         self, *, farm_id: int = 0, city: str = "", country: str = "", cursor: str = "", limit: int = 0
     ) -> object:
         check_numbers(limit=limit)
-        if len(cursor.encode()) > LONGEST_NODE_ID:
-            message = f"must be the last node id of the previous page, at most {LONGEST_NODE_ID} bytes"
+        if len(cursor.encode()) > MAX_NODE_ID_LENGTH:
+            message = f"must be the last node id of the previous page, at most {MAX_NODE_ID_LENGTH} bytes"
             raise InputError(message, path="cursor")
         nodes = self._directory.nodes.list(
             Page(limit, self._request.page_bytes),
@@ -221,9 +223,9 @@ class NodesFind(EntryCall):
     ) -> object:
         amounts = {"memory": memory, "hdd": hdd, "ssd": ssd}
         check_numbers(cpu=cpu, **amounts, farm_id=farm_id, limit=limit, millicores=millicores, containers=containers)
-        wanted = Room(cores_of(millicores) or cpu, **amounts)
+        wanted = Resources(cores_of(millicores) or cpu, **amounts)
         page, chosen = Page(limit, self._request.page_bytes), []
-        found = (each for each in rooms_of_nodes(self._context, farm_id) if node_id in ("", each.node_id))
+        found = (each for each in capacity_of_nodes(self._context, farm_id) if node_id in ("", each.node_id))
         found = (each for each in found if each.availability.gateway or not gateways)
         found = (each for each in found if is_located(each.location, city, country))
         for node in page.filled_from(iter(best_nodes(found, wanted, containers))):
@@ -263,13 +265,13 @@ class NodesFind(EntryCall):
         return self._output.convert({"nodes": nodes}, parsed=True)
 
 
-def _amounts(room: Room, whole: Callable[[float], int] = floor) -> dict[str, int]:
+def _amounts(room: Resources, whole: Callable[[float], int] = floor) -> dict[str, int]:
     """Return amounts for the reply. They are limited to valid numbers, as some nodes report wrong units."""
     amounts = {**room._asdict(), "cpu": whole(room.cpu), "millicores": room.millicores}
     return {name: min(max(amount, 0), NOT_SET - 1) for name, amount in amounts.items()}
 
 
-def _rank(node: NodeRoom, wanted: Room, containers: int) -> tuple[bool, bool, bool, float, str] | None:
+def _rank(node: NodeCapacity, wanted: Resources, containers: int) -> tuple[bool, bool, bool, float, str] | None:
     """Return the sort key of a node, lowest first, or None if it has no room."""
     total, taken = node.total, 0.0  # the largest share that is taken, including the request
     is_known = any(total)

@@ -10,7 +10,7 @@ from typing import Protocol
 from ..bcdb import Key, Reader, Transaction
 from ..errors import Conflict, InputError
 from ..rules import node_key
-from ._checks import LONGEST_NODE_ID, name_problems, plain_spaces, refuse, same_name
+from ._checks import MAX_NODE_ID_LENGTH, name_problems, plain_spaces, refuse, same_name
 from ._skeletons import first_invisible, skeleton_version, skeletons
 
 SHORTEST_BEGINNING = 6
@@ -153,7 +153,7 @@ def name_node(transaction: Transaction, node_id: str, name: str, *, again: bool)
 
 def nodes_beginning_with(reader: Reader, text: str) -> list[str]:
     """Return up to two nodes whose ids begin with a text, which is not an id itself."""
-    if len(text) < SHORTEST_BEGINNING or len(text.encode(errors="replace")) > LONGEST_NODE_ID:
+    if len(text) < SHORTEST_BEGINNING or len(text.encode(errors="replace")) > MAX_NODE_ID_LENGTH:
         return []
     following = (str(node_id) for node_id, _ in reader.documents("node", after=text))
     return list(islice(takewhile(lambda node_id: node_id.startswith(text), following), 2))

@@ -15,7 +15,7 @@ from ._calls import UPDATED, EntryCall
 from ._checks import errors_by_argument, feature_problems, offer_problems, refuse, service_problems, value_problems
 from ._entries import change_availability
 
-_MOST_PROOFS = 16
+_MAX_PROOFS = 16
 
 
 class NodesAdd(EntryCall):
@@ -199,7 +199,7 @@ class NodesAddProof(_NodeCall):
             for known in kept.values():
                 if with_fields(known, created=0) == described:
                     return known
-            for number in list(kept)[: max(len(kept) - _MOST_PROOFS + 1, 0)]:
+            for number in list(kept)[: max(len(kept) - _MAX_PROOFS + 1, 0)]:
                 transaction.delete_document("node_proof", number)
             stored = with_fields(described, created=self._context.clock())
             return proofs.put(transaction, transaction.next_number("node_proof"), stored, node_id=node_id)

@@ -10,7 +10,7 @@ from ..bcdb import Transaction
 from ..errors import InputError, NotFound, PermissionDenied
 from ..schema import brief, shown
 from ._calls import EntryCall
-from ._wishes import KINDS, WISHES, Wishes, address_for, is_same_mail, put_wishes
+from ._preferences import KINDS, WISHES, Wishes, address_for, is_same_mail, put_wishes
 
 _ASK_AGAIN = 600  # seconds after which choosing the same address again sends its link again
 

@@ -19,7 +19,7 @@ from ..schema import Registry, brief, near_miss, shown
 from ._checks import key_problems, name_problems, number_problems, refuse, same_name, text_problems
 from ._entries import Entries, Notes, facts_of
 from ._names import check_name
-from ._wishes import follow_email
+from ._preferences import follow_email
 
 UserChange: TypeAlias = Callable[[Transaction, UserEntry], UserEntry]
 """Changes the entry of an existing user, and returns it."""
@@ -27,9 +27,9 @@ UserChange: TypeAlias = Callable[[Transaction, UserEntry], UserEntry]
 _FIELDS = ("name", "email", "pubkey", "ipaddr", "description")  # those that users set
 _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
 _SIGNATURE = re.compile(r"[0-9a-fA-F]{128}")
-_LONGEST_JSON = 8192
-_LONGEST_EMAIL = 254
-_LONGEST_DESCRIPTION = 1000
+_MAX_JSON_LENGTH = 8192
+_MAX_EMAIL_LENGTH = 254
+_MAX_DESCRIPTION_LENGTH = 1000
 
 
 class LastChange(msgspec.Struct, frozen=True, array_like=True):
@@ -256,8 +256,8 @@ def _read_entry(text: str, before: UserEntry | None = None) -> dict[str, str]:
 
     Parsing is strict, so that a signed text has only one meaning.
     """
-    if len(text) > _LONGEST_JSON:
-        raise InputError(f"has at most {_LONGEST_JSON} characters, not {len(text)}", path="json")
+    if len(text) > _MAX_JSON_LENGTH:
+        raise InputError(f"has at most {_MAX_JSON_LENGTH} characters, not {len(text)}", path="json")
     try:
         given = loads(text, object_pairs_hook=_object)
     except (ValueError, RecursionError) as error:
@@ -294,10 +294,10 @@ def _field_problems(fields: Mapping[str, str]) -> Iterator[Problem]:
     yield from key_problems(fields["pubkey"], "json.pubkey")
     yield from text_problems(fields["email"], "json.email")
     yield from text_problems(fields["ipaddr"], "json.ipaddr")
-    yield from text_problems(fields["description"], "json.description", _LONGEST_DESCRIPTION, lines=True)
+    yield from text_problems(fields["description"], "json.description", _MAX_DESCRIPTION_LENGTH, lines=True)
     if fields["email"] and not _EMAIL.fullmatch(fields["email"]):
         yield Problem("must be an email address, such as someone@example.org", "json.email")
-    if (size := len(same_name(fields["email"]).encode(errors="replace"))) > _LONGEST_EMAIL:
-        yield Problem(f"has at most {_LONGEST_EMAIL} bytes, not {size}", "json.email")  # the index limits it
+    if (size := len(same_name(fields["email"]).encode(errors="replace"))) > _MAX_EMAIL_LENGTH:
+        yield Problem(f"has at most {_MAX_EMAIL_LENGTH} bytes, not {size}", "json.email")  # the index limits it
     if " " in fields["ipaddr"]:
         yield Problem("must be an address or a host name, without spaces", "json.ipaddr")

@@ -9,7 +9,7 @@ from ..models.documents import FarmEntry, UserEntry
 from ..rules import with_fields
 from ._calls import EntryCall, Relay, first_few, refuse_reserved, reservations_of_user
 from ._entries import Entries
-from ._wishes import WISHES
+from ._preferences import WISHES
 
 _LARGEST_PAGE = 1000
 _SEE_ADDRESSES = frozenset({Role.host, Role.operator, Role.guest})

@@ -13,18 +13,18 @@ from ._images import Logins, check_images
 from ._keeping import Entry
 from ._names import farm_of, gwid_of, node_of, user_of
 from ._network import access_of, configuration_of, make_network
-from ._nodes import default_image, farms_with_room, is_silent
+from ._nodes import default_image, farms_with_capacity, is_silent
 from ._options import files_in
 from ._order import Order, Sources
 from ._present import Customer, Present, data_in, read_present
 from ._project_draft import ProjectDraft
 from ._publication import Publication, label_from, port_in, publication_of, web_name
 from ._publishing import DnsRecord, Route, dns_records, route_of
+from ._requirements import NO_GATEWAY, Container, Part, Requirements, image_address, ssh_keys_of, variables_of
 from ._revision import DELETE_DATA, Change
 from ._rollback import rollback
 from ._syntax import format_of, write_order_text
 from ._variables import split_command
-from ._wish import NO_GATEWAY, Container, Part, Wish, image_address, ssh_keys_of, variables_of
 from .compose import (
     Choices,
     Folder,
@@ -43,7 +43,17 @@ from .compose import (
 )
 
 # From wishes:
-__all__ = ["DATA", "PAYING", "Container", "Draft", "Wish", "complete", "default_image", "draft_of", "farms_with_room"]
+__all__ = [
+    "DATA",
+    "PAYING",
+    "Container",
+    "Draft",
+    "Requirements",
+    "complete",
+    "default_image",
+    "draft_of",
+    "farms_with_capacity",
+]
 __all__ += ["check_images", "image_address", "is_silent", "make_network", "ssh_keys_of", "variables_of"]
 # From files:
 __all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
@@ -64,3 +74,7 @@ __all__ += ["MAX_DEVICE_NAME", "Device", "add_device", "configuration_of", "devi
 __all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]
 # Names:
 __all__ += ["farm_of", "gwid_of", "node_of", "user_of"]
+# Released names, which go on working:
+__all__ += ["Wish", "farms_with_room"]
+
+Wish, farms_with_room = Requirements, farms_with_capacity

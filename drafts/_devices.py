@@ -10,7 +10,7 @@ from ipaddress import ip_network
 from typing import Any, NamedTuple
 
 from ..models.documents import Data
-from ..rules import guests_of
+from ..rules import client_peers
 
 Fields = dict[str, Any]
 
@@ -34,7 +34,7 @@ class Device(NamedTuple):
 
 def devices_in(data: Data, text: str) -> tuple[Device, ...]:
     """Return the devices in the data of a signed text, with the names that the text gives them."""
-    guests, named = guests_of(data), {each["public_key"]: each for each in _entries(json.loads(text or "{}"))}
+    guests, named = client_peers(data), {each["public_key"]: each for each in _entries(json.loads(text or "{}"))}
     subnets = [ip_network(each.iprange, strict=False) for one in data.networks for each in one.network_resources]
     numbers = Counter(each for guest in guests for each in guest.allowed_iprange)
     alone = {each for each, number in numbers.items() if number == 1}

@@ -13,7 +13,7 @@ from ._images import Logins, image_ports
 from ._network import Network, make_network, sealed
 from ._nodes import Manager, choose_nodes, remarks_on_places
 from ._publishing import Defaults, Fields, publish
-from ._wish import Container, Wish
+from ._requirements import Container, Requirements
 
 _Places: TypeAlias = Iterator[tuple[NodeEntry, Sequence[str]]]
 """For each part of a wish, its node and the types of its disks."""
@@ -27,7 +27,7 @@ class Draft(NamedTuple):
     remarks: list[str]  # what the customer has to know
 
 
-def draft_of(manager: Manager, customer_tid: int, wish: Wish, *, asks_registries: bool = False) -> Draft:
+def draft_of(manager: Manager, customer_tid: int, wish: Requirements, *, asks_registries: bool = False) -> Draft:
     """Make a reservation. It is refused if no node has room for a part of it, or no gateway takes a name.
 
     With ``asks_registries``, a name without a port gets that of its image.
@@ -55,7 +55,12 @@ def draft_of(manager: Manager, customer_tid: int, wish: Wish, *, asks_registries
 
 
 def connect(
-    manager: Manager, tid: int, node_ids: Sequence[str], containers: Sequence[Fields], wish: Wish, defaults: Defaults
+    manager: Manager,
+    tid: int,
+    node_ids: Sequence[str],
+    containers: Sequence[Fields],
+    wish: Requirements,
+    defaults: Defaults,
 ) -> tuple[Network, list[str]]:
     """Make a network over some nodes and the gateways that it needs, and fill in the names of its containers.
 
@@ -75,7 +80,9 @@ def connect(
     return network, [*_lacking_keys(manager, nodes), *gateways.remarks(), *remarks]
 
 
-def _network_for(manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Wish, gateways: list[str]) -> Network:
+def _network_for(
+    manager: Manager, tid: int, nodes: Sequence[NodeEntry], wish: Requirements, gateways: list[str]
+) -> Network:
     """Make a network whose name and range differ from the customer's other networks, on ports that are free."""
     reservations = manager.reservation_list(customer_tid=tid, state=list(OPEN)).reservations
     others = [network for each in reservations for network in each.data_reservation.networks]
@@ -123,7 +130,9 @@ def _remarks_on(manager: Manager, nodes: Sequence[NodeEntry], network: Network, 
         )
 
 
-def _workloads(wish: Wish, places: _Places, network: Network | None, password: str) -> dict[str, list[dict[str, Any]]]:
+def _workloads(
+    wish: Requirements, places: _Places, network: Network | None, password: str
+) -> dict[str, list[dict[str, Any]]]:
     """Return the workloads as the fields of ``data_reservation``, on a node for each part.
 
     Only mounted volumes have ids, from 1 on; the other workloads get theirs from `complete`.
@@ -163,7 +172,7 @@ def _container(
     }
 
 
-def _machines(wish: Wish, places: _Places, network: Network) -> Iterator[dict[str, Any]]:
+def _machines(wish: Requirements, places: _Places, network: Network) -> Iterator[dict[str, Any]]:
     """Yield the machines of a cluster: a master, and workers that join it."""
     secret, masters = token_hex(16), list[str]()
     for node, _ in places:

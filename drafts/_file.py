@@ -19,9 +19,9 @@ from ._names import node_of, user_of
 from ._nodes import Manager
 from ._options import folded
 from ._publication import Publication, read_publications
+from ._requirements import image_address
 from ._syntax import read_order_text
 from ._variables import variables_in
-from ._wish import image_address
 
 RESERVATION, DATA_MODEL = "tfgrid.workloads.reservation.1", "tfgrid.workloads.reservation.data.1"
 MOMENTS = ("expiration_provisioning", "expiration_reservation")

@@ -11,7 +11,7 @@ from ..schema import near_miss
 from ._names import node_of
 from ._network import gateway_hosts, is_behind_nat, sealed
 from ._nodes import FoundNode, Manager, is_online, is_silent
-from ._wish import NO_GATEWAY
+from ._requirements import NO_GATEWAY
 
 _EARLIER_SERVER = "this server is an earlier version, which has no gateways; ask its operator to upgrade it"
 _WISH = "gateway"  # the path of mistakes in the gateway of a wish

@@ -6,13 +6,13 @@ from itertools import count
 from typing import Any
 
 from ..errors import Problem
-from ..rules import Room
+from ..rules import Resources
 from ._file import MOMENTS, OrderFile
 from ._filling import DATA, KINDS
 from ._keeping import Entry
 from ._nodes import Manager, place_on
 from ._present import Fields, Present
-from ._wish import Part
+from ._requirements import Part
 
 FIXED_KINDS = ("zdbs", "kubernetes")
 _NOUNS = {"containers": "container", "volumes": "volume"}
@@ -112,7 +112,7 @@ class Matching:
         if not workload.get("node_id") and len(nodes) == 1:
             workload["node_id"] = min(nodes)
         if kind == "volumes" and workload.get("type") is None and workload.get("node_id") in nodes:
-            part = Part(Room(), frozenset(), disks=(workload.get("size") or 1,))
+            part = Part(Resources(), frozenset(), disks=(workload.get("size") or 1,))
             (workload["type"],) = place_on(self._manager, workload["node_id"], part).types
 
     def _keep_the_rest(self, whole: Fields) -> None:

@@ -20,7 +20,7 @@ from nacl.public import PrivateKey
 
 from ..errors import Conflict, InputError
 from ..models.documents import Data, NodeEntry
-from ..rules import guests_of, is_endpoint, node_key
+from ..rules import client_peers, is_endpoint, node_key
 from ..schema import to_dict
 from ..signing import seal
 
@@ -29,7 +29,7 @@ NodeOf = Callable[[str], NodeEntry]
 
 PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"))
 """The ranges for networks. The second is only used if the first is full, as Docker often uses parts of it."""
-MOST_NODES = 250
+MAX_NODES = 250
 PORTS = (range(2000, 9000), range(9000, 32768))
 """The ports of WireGuard. The second range is only used if the first is full; it ends where Linux picks its own."""
 LOCAL_RANGES = (*PRIVATE, *map(ip_network, ("192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7")))
@@ -115,8 +115,8 @@ def make_network(
     With access, the customer's own computer is a peer, if it can reach a node. If it has a public key already, its
     private key is left out of the configuration. With a secret ``seed``, `access_of` can make the configuration again.
     """
-    if len(nodes) > MOST_NODES:
-        raise InputError(f"a network has at most {MOST_NODES} nodes, this one {len(nodes)}")
+    if len(nodes) > MAX_NODES:
+        raise InputError(f"a network has at most {MAX_NODES} nodes, this one {len(nodes)}")
     reach = _free_range(taken)
     _, *subnets = reach.subnets(new_prefix=24)
     ends = _ends_of(nodes, subnets, ports or {}, gateways)
@@ -159,7 +159,7 @@ def access_of(data: Data, seed: bytes, node_of: NodeOf) -> str:
 
 def configuration_of(data: Data, public_key: str, node_of: NodeOf, private_key: str = "") -> str:
     """Return the configuration of a device; empty if it is in no network, or can reach no node of it."""
-    guest = next((each for each in guests_of(data) if each.public_key == public_key), None)
+    guest = next((each for each in client_peers(data) if each.public_key == public_key), None)
     subnet = ip_network(guest.iprange, strict=False) if guest and guest.iprange else None
     for resources in (to_dict(network)["network_resources"] for network in data.networks if subnet):
         knows = (any(peer["public_key"] == public_key for peer in each["peers"]) for each in resources)

@@ -10,16 +10,16 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple, TypeAlias
 
 from ..errors import InputError, NotFound, Unavailable
-from ..rules import IMAGES, Room, WorkloadKind, cores_of, root_room
+from ..rules import IMAGES, Resources, WorkloadKind, cores_of, root_resources
 from ..schema import NOT_SET
-from ._wish import FLIST, IMAGE, Part, Wish
+from ._requirements import FLIST, IMAGE, Part, Requirements
 
 Manager: TypeAlias = Any
 """A workload manager, a client, or another object with the calls as methods and the ``directory``."""
 FoundNode: TypeAlias = Any
 """A node as `nodes_find` returns it. What earlier servers do not tell has its default."""
 
-BOUNDLESS = Room(*[2**60] * len(Room._fields))
+BOUNDLESS = Resources(*[2**60] * len(Resources._fields))
 SILENT, OFFLINE = 86400, 20 * 60  # seconds without a poll or a report
 OFFERS = {
     "container": "containers",
@@ -44,10 +44,10 @@ class Place(NamedTuple):
     types: tuple[str, ...]  # SSD or HDD, for each of the part's disks
 
     @property
-    def room(self) -> Room:
+    def room(self) -> Resources:
         """What its workloads reserve, and pay for."""
-        disks = (Room(**{kind.lower(): size}) for kind, size in zip(self.types, self.part.disks, strict=True))
-        return reduce(Room.plus, disks, self.part.room)
+        disks = (Resources(**{kind.lower(): size}) for kind, size in zip(self.types, self.part.disks, strict=True))
+        return reduce(Resources.plus, disks, self.part.room)
 
     @property
     def is_slower(self) -> bool:
@@ -60,14 +60,14 @@ class Place(NamedTuple):
         return not self.part.needs <= _offer_of(self.node)
 
 
-def default_image(manager: Manager, wish: Wish) -> str:
+def default_image(manager: Manager, wish: Requirements) -> str:
     """Return an image to suggest for the first container: one that the node takes that has room for it."""
     return IMAGE if "docker" in _offer_of(choose_nodes(manager, wish, wish.parts())[0].node) else FLIST
 
 
-def farms_with_room(
-    manager: Manager, wish: Wish, parts: Sequence[Part] = (), *, preferred: frozenset[str] = frozenset()
-) -> dict[int, list[tuple[FoundNode, Room]]]:
+def farms_with_capacity(
+    manager: Manager, wish: Requirements, parts: Sequence[Part] = (), *, preferred: frozenset[str] = frozenset()
+) -> dict[int, list[tuple[FoundNode, Resources]]]:
     """Return a node for each part of a reservation, with the room that it takes there, at each farm that can run all.
 
     The farm 0 stands for nodes that the customer names, and for those of several farms if no farm can run it alone.
@@ -101,7 +101,7 @@ def is_online(node: FoundNode) -> bool:
     return bool(time.time() - node.seen <= OFFLINE)
 
 
-def choose_nodes(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Place]:
+def choose_nodes(manager: Manager, wish: Requirements, parts: Sequence[Part]) -> list[Place]:
     """Return a place for each part, where the wish wants them."""
     return _named(manager, wish.nodes, parts) if wish.nodes else _fitting(_candidates(manager, wish, parts), parts)
 
@@ -133,12 +133,15 @@ def remarks_on_places(places: Iterable[Place], names: Mapping[str, str]) -> list
     return list(dict.fromkeys(remarks))
 
 
-def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[FoundNode]:
+def _candidates(manager: Manager, wish: Requirements, parts: Sequence[Part]) -> list[FoundNode]:
     """Return nodes that may have room, the best first: for all parts, or else for some of them."""
-    room, disks = reduce(Room.plus, (part.room for part in parts)), tuple(size for part in parts for size in part.disks)
+    room, disks = (
+        reduce(Resources.plus, (part.room for part in parts)),
+        tuple(size for part in parts for size in part.disks),
+    )
     whole = Part(room, frozenset(_needs(parts)), sum(part.containers for part in parts), disks)
     roomy: dict[str, FoundNode] = {}
-    for disk in dict.fromkeys((Room(ssd=sum(disks)), Room(hdd=sum(disks)))):
+    for disk in dict.fromkeys((Resources(ssd=sum(disks)), Resources(hdd=sum(disks)))):
         least = room._replace(cpu=int(room.cpu)).plus(disk)._asdict()
         for node in manager.nodes_find(country=wish.country, farm_id=wish.farm_id, **least).nodes:
             roomy.setdefault(node.node_id, node)
@@ -164,7 +167,7 @@ def _candidates(manager: Manager, wish: Wish, parts: Sequence[Part]) -> list[Fou
     return sorted(found, key=lambda node: (*_doubts(node), node.node_id not in first, 0 if node.known else -node.seen))
 
 
-def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], wish: Wish) -> set[str]:
+def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], wish: Requirements) -> set[str]:
     """Return the gateways that fit a wish. On them, a reservation needs no second node, also for later names."""
     gateways = {node.node_id: node.gateway for node in nodes if node.gateway and is_online(node)}
     if not (gateways and (wished := wish.gateway.strip())):
@@ -190,13 +193,13 @@ def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[Place]:
             if best := _best(_place(node, part, left[node.node_id]) for node in alike):
                 break
         else:
-            raise _no_room(able, part, Room(*map(max, zip(*(left[node.node_id] for node in able), strict=True))))
+            raise _no_room(able, part, Resources(*map(max, zip(*(left[node.node_id] for node in able), strict=True))))
         place, left[best[0].node.node_id] = best
         places.append(place)
     return places
 
 
-def _best(tried: Iterator[tuple[Place, Room]]) -> tuple[Place, Room] | None:
+def _best(tried: Iterator[tuple[Place, Resources]]) -> tuple[Place, Resources] | None:
     """Return the first place that has room, with what is left there. One that is slower is the last resort."""
     slower = None
     for place, rest in tried:
@@ -207,7 +210,7 @@ def _best(tried: Iterator[tuple[Place, Room]]) -> tuple[Place, Room] | None:
     return slower
 
 
-def _place(node: FoundNode, part: Part, free: Room) -> tuple[Place, Room]:
+def _place(node: FoundNode, part: Part, free: Resources) -> tuple[Place, Resources]:
     """Put a part on a node, and return what is left of its free room; that is negative if the part does not fit.
 
     Each disk is on SSD as far as that has room, the largest first.
@@ -216,7 +219,7 @@ def _place(node: FoundNode, part: Part, free: Room) -> tuple[Place, Room]:
     types = {}
     for number, size in sorted(enumerate(part.disks), key=lambda each: -each[1]):
         types[number] = "HDD" if _has_no_ssd(node.total) or left.ssd < size <= left.hdd else "SSD"
-        left = left.minus(Room(**{types[number].lower(): size}))
+        left = left.minus(Resources(**{types[number].lower(): size}))
     return Place(node, part, tuple(kind for _, kind in sorted(types.items()))), left
 
 
@@ -227,7 +230,7 @@ def _no_offer(nodes: Sequence[FoundNode], part: Part) -> Unavailable:
     return Unavailable(f"no node offers {_offers_in_words(missing)}{advice}", next_step="node list")
 
 
-def _no_room(nodes: Sequence[FoundNode], part: Part, most: Room) -> Unavailable:
+def _no_room(nodes: Sequence[FoundNode], part: Part, most: Resources) -> Unavailable:
     roots = min(sum(_roots(node, part)) for node in nodes)
     disk = part.room.hdd + part.room.ssd + sum(part.disks) + roots
     wanted = _in_words(part.room, f"{disk} GiB of disk") + " with the roots of containers" * bool(roots)
@@ -238,20 +241,20 @@ def _no_room(nodes: Sequence[FoundNode], part: Part, most: Room) -> Unavailable:
     return Unavailable(message, next_step="node list")
 
 
-def _free(node: FoundNode) -> Room:
+def _free(node: FoundNode) -> Resources:
     if not node.known:
         return BOUNDLESS
     cores = node.free.cpu if node.free.millicores == NOT_SET else cores_of(node.free.millicores)
-    return Room(cores, node.free.memory, node.free.hdd, node.free.ssd)
+    return Resources(cores, node.free.memory, node.free.hdd, node.free.ssd)
 
 
-def _roots(node: FoundNode, part: Part) -> Room:
+def _roots(node: FoundNode, part: Part) -> Resources:
     """Return the room that the roots of a part's containers take on a node."""
     size = 0 if node.root_size == NOT_SET else node.root_size
-    return root_room(size * part.containers, node.total.ssd)
+    return root_resources(size * part.containers, node.total.ssd)
 
 
-def _has_no_ssd(total: Room) -> bool:
+def _has_no_ssd(total: Resources) -> bool:
     """Tell whether a node has only hard disks."""
     return total.hdd > 0 and not total.ssd
 
@@ -309,5 +312,5 @@ def _offers_in_words(offers: Iterable[str]) -> str:
     return " and ".join(OFFERS[each] for each in OFFERS if each in offers)
 
 
-def _in_words(room: Room, disks: str) -> str:
+def _in_words(room: Resources, disks: str) -> str:
     return f"{room.cpu} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory and {disks}"

@@ -18,8 +18,8 @@ from ._nodes import Manager
 from ._options import ReadFile, no_files
 from ._placing import lacks_network, lacks_nodes, place
 from ._publishing import Defaults
+from ._requirements import Requirements
 from ._sealing import Secrets
-from ._wish import Wish
 
 _KEYS_KEPT = 32 * 86400  # seconds; servers keep an idempotency key for 30 whole days
 _OLD_SERVER = (
@@ -37,7 +37,9 @@ class Sources:
     logins: Logins = field(default_factory=Logins)
     asks_registries: bool = False  # whether this computer may ask the registries of the images
     customer: Callable[[], int] = lambda: 0  # finds who orders, if the text does not say it
-    wish: Wish = field(default_factory=Wish)  # node, gateway, network and access, if the text leaves them out
+    wish: Requirements = field(
+        default_factory=Requirements
+    )  # node, gateway, network and access, if the text leaves them out
 
 
 class Order:

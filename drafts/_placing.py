@@ -6,14 +6,14 @@ from copy import deepcopy
 from typing import Any
 
 from ..errors import NotFound
-from ..rules import Room, container_room, image_form
+from ..rules import Resources, container_resources, image_form
 from ..schema import NOT_SET
 from ._draft import Draft, connect
 from ._gateways import Gateways
 from ._nodes import Manager, Place, choose_nodes, place_on, remarks_on_places
 from ._options import WrittenOptions
 from ._publishing import Defaults, publish
-from ._wish import MACHINE, Part, Wish
+from ._requirements import MACHINE, Part, Requirements
 
 _KINDS = {"containers": "container", "volumes": "volume", "zdbs": "zdb", "kubernetes": "kubernetes"}
 _DISK_TYPES = {"volumes": "type", "zdbs": "disk_type"}
@@ -36,7 +36,13 @@ def lacks_network(written: Fields) -> bool:
 
 
 def place(
-    manager: Manager, tid: int, written: Fields, whole: Fields, options: OptionsAt, wish: Wish, defaults: Defaults
+    manager: Manager,
+    tid: int,
+    written: Fields,
+    whole: Fields,
+    options: OptionsAt,
+    wish: Requirements,
+    defaults: Defaults,
 ) -> Draft:
     """Fill in the nodes, the network and the names that the ``written`` data of an order leaves out.
 
@@ -71,7 +77,9 @@ def _outside(data: Fields) -> list[Fields]:
     return [each for each in workloads if not (each.get("network_connection") or each.get("network_id"))]
 
 
-def _put_on_node(manager: Manager, data: dict[str, Any], whole: Fields, options: OptionsAt, wish: Wish) -> list[str]:
+def _put_on_node(
+    manager: Manager, data: dict[str, Any], whole: Fields, options: OptionsAt, wish: Requirements
+) -> list[str]:
     """Put all workloads without a node on one: that of the wish, the only one of the order, or the best.
 
     If the order names several nodes, they stay without one, and the registration says so. Return remarks on the place.
@@ -111,18 +119,24 @@ def _takes_any_disk(kind: str, written: Fields, complete: Fields) -> bool:
 
 def part_of(written: Fields, whole: Fields, options: OptionsAt) -> Part:
     """Return what the workloads without a node need together."""
-    room, needs, containers, disks = Room(), {"network"} if _outside(written) else set[str](), 0, []
+    room, needs, containers, disks = Resources(), {"network"} if _outside(written) else set[str](), 0, []
     for kind, position, workload in _without_node(whole):
         own = options.get((kind, position))
         needs |= {_KINDS[kind], "options"} if own else {_KINDS[kind]}
         if kind == "containers":
-            room = room.plus(container_room(workload["capacity"], own.public.get("millicores", 0) if own else 0))
+            room = room.plus(container_resources(workload["capacity"], own.public.get("millicores", 0) if own else 0))
             needs |= {image_form(workload["flist"])} if workload["flist"] else set()
             needs |= {"networks"} if len(workload["network_connection"]) > 1 else set()
             containers += 1
         elif _takes_any_disk(kind, written[kind][position], workload):
             disks.append(workload["size"])
         elif 0 < workload["size"] < NOT_SET:
-            one = MACHINE if kind == "kubernetes" else Room(ssd=1) if workload[_DISK_TYPES[kind]] else Room(hdd=1)
+            one = (
+                MACHINE
+                if kind == "kubernetes"
+                else Resources(ssd=1)
+                if workload[_DISK_TYPES[kind]]
+                else Resources(hdd=1)
+            )
             room = room.plus(one, workload["size"])
     return Part(room, frozenset(needs), containers, tuple(disks))

@@ -11,8 +11,8 @@ from ._order import Sources, finish
 from ._placing import Fields, part_of, place
 from ._project_file import ProjectFile
 from ._publishing import Defaults
+from ._requirements import Requirements
 from ._sealing import Secrets
-from ._wish import Wish
 from .compose import Project
 
 
@@ -37,7 +37,7 @@ class ProjectDraft:
         """Add the line of the file to the mistakes that a ``with`` block raises."""
         return self._file.placing()
 
-    def make(self, customer_tid: int, wish: Wish, more: Fields) -> Draft:
+    def make(self, customer_tid: int, wish: Requirements, more: Fields) -> Draft:
         """Return it with complete and sealed data, which has ``more`` fields, such as its end."""
         manager, written = self._manager, {**self._file.fields[DATA], **more}
         with self.placing():

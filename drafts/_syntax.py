@@ -22,8 +22,8 @@ _FENCED = re.compile(r"\s*```\w*[ \t]*\n(.*\n)```\s*", re.DOTALL)
 _LOOSE = re.compile(r",\s*[}\]]|^\s*(?://|/\*|#)", re.MULTILINE)
 """Syntax that JSON does not allow, but similar formats do."""
 
-_MOST_PARTS = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
-_MOST_CHARACTERS = 2**24  # the same for these values and their paths together
+_MAX_PARTS = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
+_MAX_CHARACTERS = 2**24  # the same for these values and their paths together
 _DEEPEST = 64
 _TABS = re.compile(r"\t[ \t]*")
 _MERGE = "tag:yaml.org,2002:merge"
@@ -148,10 +148,10 @@ class _YamlText:
             return None
         self._parts += 1
         self._characters += len(path) + len(node.value)
-        if self._parts > _MOST_PARTS:
-            raise self._refused(f"has more than {_MOST_PARTS} values", node)
-        if self._characters > _MOST_CHARACTERS:
-            raise self._refused(f"has more than {_MOST_CHARACTERS // 2**20} MiB of values", node)
+        if self._parts > _MAX_PARTS:
+            raise self._refused(f"has more than {_MAX_PARTS} values", node)
+        if self._characters > _MAX_CHARACTERS:
+            raise self._refused(f"has more than {_MAX_CHARACTERS // 2**20} MiB of values", node)
         if node.tag in self._known_tags:
             self.tags[path] = node.tag
         elif node.tag.startswith("!"):

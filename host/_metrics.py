@@ -17,9 +17,9 @@ from ._health import resident_bytes
 from ._manifest import own_manifest
 from ._runtime import Runtime
 
-_MOST_NODES = 100
+_MAX_NODES = 100
 """The most nodes with metrics of their own."""
-_MOST_QUEUES, _MOST_ENTRIES = 10_000, 1_000
+_MAX_QUEUES, _MAX_ENTRIES = 10_000, 1_000
 """The most queues, and the most entries of a queue, that are counted."""
 _SILENT = (60, 600, 3600)
 """Seconds without a poll; for each, a metric counts the nodes above it."""
@@ -67,14 +67,14 @@ class _Snapshot(Collector):
         yield _gauge("queue_entries", "Workloads that wait for their nodes.", self._vitals.pending)
         entries, ages, history = [], [], self._runtime.context.documents.history
         with self._runtime.context.store.read() as reader:
-            queues = list(islice(reader.queues(), _MOST_QUEUES))
-            for node_id, reservation_id, _ in nsmallest(_MOST_NODES, queues, key=lambda queue: queue[1]):
-                entries.append((reader.count_pending(node_id, _MOST_ENTRIES), {"node": node_id}))
+            queues = list(islice(reader.queues(), _MAX_QUEUES))
+            for node_id, reservation_id, _ in nsmallest(_MAX_NODES, queues, key=lambda queue: queue[1]):
+                entries.append((reader.count_pending(node_id, _MAX_ENTRIES), {"node": node_id}))
                 since = history.since(reader.history(reservation_id)) or self._now
                 ages.append((max(self._now - since, 0), {"node": node_id}))
-        yield _gauge("queue_nodes", f"Nodes with waiting work; at most {_MOST_QUEUES} are counted.", len(queues))
-        which = f"only for the {_MOST_NODES} nodes with the oldest waiting reservations."
-        yield _gauge("node_queue_entries", f"Workloads that wait for a node, up to {_MOST_ENTRIES}; {which}", entries)
+        yield _gauge("queue_nodes", f"Nodes with waiting work; at most {_MAX_QUEUES} are counted.", len(queues))
+        which = f"only for the {_MAX_NODES} nodes with the oldest waiting reservations."
+        yield _gauge("node_queue_entries", f"Workloads that wait for a node, up to {_MAX_ENTRIES}; {which}", entries)
         yield _gauge("node_queue_oldest_seconds", f"Seconds that the first workload of a node waits; {which}", ages)
 
     def _polls(self) -> Iterator[Metric]:
@@ -83,8 +83,8 @@ class _Snapshot(Collector):
         yield _gauge("nodes_seen", "Nodes that polled this process within a day.", len(silences))
         silent = [(sum(1 for each, _ in silences if each > most), {"seconds": str(most)}) for most in _SILENT]
         yield _gauge("nodes_silent", "Nodes that did not poll for more than this many seconds.", silent)
-        longest = [(round(silence, 3), {"node": node_id}) for silence, node_id in nlargest(_MOST_NODES, silences)]
-        help_text = f"Seconds since a node polled; only for the {_MOST_NODES} nodes with the oldest polls."
+        longest = [(round(silence, 3), {"node": node_id}) for silence, node_id in nlargest(_MAX_NODES, silences)]
+        help_text = f"Seconds since a node polled; only for the {_MAX_NODES} nodes with the oldest polls."
         yield _gauge("node_silence_seconds", help_text, longest)
         yield _gauge("polls_waiting", "Polls that wait for work.", polls.waiting)
         yield _counter("polls_left_out", "Polls that were not recorded, as there were too many nodes.", polls.left_out)

@@ -18,7 +18,7 @@ logger = logging.getLogger(__name__)
 ActorClass: TypeAlias = type[pykka.ThreadingActor]
 ActorRef: TypeAlias = pykka.ActorRef[Any]
 
-_LONGEST_PAUSE = 60.0
+_MAX_BACKOFF = 60.0
 _STABLE = 300.0  # an actor that ran for this many seconds is restarted after the shortest pause
 
 
@@ -224,6 +224,6 @@ class Supervisor:
     def _schedule(self, slot: _Slot, reason: str) -> None:
         now = monotonic()
         is_first = not slot.pause or now - slot.since >= _STABLE
-        slot.pause = self._first_pause if is_first else min(slot.pause * 2, _LONGEST_PAUSE)
+        slot.pause = self._first_pause if is_first else min(slot.pause * 2, _MAX_BACKOFF)
         slot.restart_at = now + slot.pause
         logger.warning("the actor %s %s; restarting it in %g s", slot.name, reason, slot.pause)

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from ipaddress import ip_address
 from pathlib import Path
 
-from ..rules import File, WorkloadOptions, container_room
+from ..rules import File, WorkloadOptions, container_resources
 from ._firewall import HOST_GATEWAY
 from ._workload import UIDS_PER_CUSTOMER, Image, LocalWorkload
 
@@ -29,7 +29,7 @@ def normal_path(path: str) -> str:
 
 def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
     """Yield the arguments that limit what a container can use, and what it can do."""
-    room = container_room(workload.spec["capacity"])
+    room = container_resources(workload.spec["capacity"])
     # It may use its whole cores while the machine has time. When that is short, the shares count.
     shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or room.cpu)
     yield from ("--cpus", room.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)

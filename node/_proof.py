@@ -13,7 +13,7 @@ class NoAnswer(RuntimeError):
     """DNS has said neither yes nor no."""
 
 
-class Found(NamedTuple):
+class WorkloadRef(NamedTuple):
     """What DNS has for a name."""
 
     names: list[str]  # the name, and the targets of its CNAMEs in their order
@@ -27,15 +27,15 @@ class Proof(NamedTuple):
     leads_here: bool  # whether the name has an address of the gateway
 
 
-def look_up(name: str) -> Found:
+def look_up(name: str) -> WorkloadRef:
     """Ask the machine's resolver; both lists are empty if the name leads to no address. This can take many seconds."""
     try:
         canonical, aliases, addresses = socket.gethostbyname_ex(f"{name}.")
     except OSError as error:
         if isinstance(error, socket.gaierror) and error.errno in _NO_RECORD:
-            return Found([], [])
+            return WorkloadRef([], [])
         raise NoAnswer(f"DNS gives no answer for {name}") from error
-    return Found([each.lower().removesuffix(".") for each in (*aliases, canonical)], addresses)
+    return WorkloadRef([each.lower().removesuffix(".") for each in (*aliases, canonical)], addresses)
 
 
 def find_proof(name: str, domain: str) -> Proof:
@@ -51,6 +51,6 @@ def find_proof(name: str, domain: str) -> Proof:
     return Proof("", leads_here=False)
 
 
-def _customer_in(found: Found, domain: str) -> str:
+def _customer_in(found: WorkloadRef, domain: str) -> str:
     matches = (re.fullmatch(rf"{RESERVED_PREFIX}([1-9][0-9]*)\.{re.escape(domain)}", each) for each in found.names)
     return next((match[1] for match in matches if match), "")

@@ -30,7 +30,7 @@ from ..released import Plain, VolumeFact, plainly_right
 from ._accept_rules import ACCEPTED, AcceptRule
 from ._accept_rules import acceptance_of as acceptance_of  # for the actors alone
 from ._accept_rules import with_acceptance as with_acceptance
-from ._case import Case, Found, Placement, Progress, Proposal, QueueRow, Step, placements_of, workloads_of
+from ._case import Case, Placement, Progress, Proposal, QueueRow, Step, WorkloadRef, placements_of, workloads_of
 from ._case import with_fields as with_fields  # for the directory alone
 from ._due import added_prices, awaited_farmers, is_free
 from ._due import monthly_prices as monthly_prices
@@ -63,7 +63,17 @@ from ._formats import is_open_secret as is_open_secret  # for drafts alone
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
 from ._heading import Heading, digest_of, heading_of, is_name
 from ._heading import check_name as check_name
-from ._networks import guests_of, node_address, node_address_beside
+from ._known import (
+    KnownEntries,
+    Lookups,
+    check_other_reservations,
+    continued_networks,
+    farmers_of,
+    needs,
+    owners_of,
+)
+from ._known import first_terms as first_terms  # for the actors alone
+from ._networks import client_peers, node_address, node_address_beside
 from ._networks import members_of as members_of
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
 from ._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
@@ -87,22 +97,22 @@ from ._registration import check_nodes_take as check_nodes_take
 from ._registration import check_revision as check_revision
 from ._registries import is_registry, may_pull_from, registry_of
 from ._reports import report_of, reverted, without_logs
-from ._revising import changes_of as changes_of
-from ._revising import without_workloads as without_workloads
-from ._room import (
+from ._resources import (
     NOTHING,
     Hardware,
-    Room,
-    check_room,
-    container_room,
+    Resources,
+    check_capacity,
+    container_resources,
     cores_of,
+    node_resources,
     reserved_by,
     reserving,
-    rooms_of,
-    root_room,
+    root_resources,
     total_of,
 )
-from ._room import spare_rooms as spare_rooms
+from ._resources import spare_resources as spare_resources
+from ._revising import changes_of as changes_of
+from ._revising import without_workloads as without_workloads
 from ._settings import Settings
 from ._signatures import (
     FORMS,
@@ -141,16 +151,6 @@ from ._status import (
     why_invalid,
     with_progress,
 )
-from ._surroundings import (
-    KnownEntries,
-    Lookups,
-    check_other_reservations,
-    continued_networks,
-    farmers_of,
-    needs,
-    owners_of,
-)
-from ._surroundings import first_terms as first_terms  # for the actors alone
 from ._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
 from ._terms import Sites as Sites
 from ._warnings import Wording, label_of, warnings_of
@@ -166,9 +166,16 @@ __all__ += ["Verification", "accepted_forms", "can_sign", "embedded_text", "logi
 __all__ += ["reporter_of", "result_bytes", "signature_bytes", "signed_bytes", "signers_of", "still_needed"]
 __all__ += ["user_bytes", "verifies", "verify", "verify_result", "with_signature"]
 # Registration:
-__all__ += ["Answer", "Found", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms"]
+__all__ += ["Answer", "KnownEntries", "Lookups", "Price", "Settings", "Tariff", "Terms", "WorkloadRef"]
 __all__ += ["added_prices", "check_document_size", "check_json", "check_other_reservations", "check_prices"]
-__all__ += ["check_private_keys", "check_registration", "continued_networks", "farmers_of", "guests_of", "node_address"]
+__all__ += [
+    "check_private_keys",
+    "check_registration",
+    "client_peers",
+    "continued_networks",
+    "farmers_of",
+    "node_address",
+]
 __all__ += ["node_address_beside"]
 __all__ += ["is_endpoint", "needs", "owners_of", "placements_of", "prices_of", "refunds_of", "same_data"]
 __all__ += ["Wording", "warnings_of", "workloads_of"]
@@ -187,9 +194,9 @@ __all__ += ["MAX_ALIAS", "MAX_NAME", "name_problem"]
 __all__ += ["MAX_SITES", "RESERVED_PREFIX", "Route", "Site", "SiteStatus", "is_about_workloads", "is_below"]
 __all__ += ["is_host_name", "names_by_node", "proof_of", "read_sites", "routes_in", "site_statuses", "sites_of"]
 # Nodes:
-__all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Room", "check_room"]
-__all__ += ["container_room", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]
-__all__ += ["cores_of", "reserving", "rooms_of", "root_room", "total_of", "turn_of"]
+__all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware", "Resources", "check_capacity"]
+__all__ += ["container_resources", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]
+__all__ += ["cores_of", "node_resources", "reserving", "root_resources", "total_of", "turn_of"]
 __all__ += ["is_registry", "may_pull_from", "registry_of"]
 # The status for people:
 __all__ += ["SECRET_FIELDS", "Progress", "Task", "WorkloadStatus", "answers_at", "ends_soon"]
@@ -201,7 +208,10 @@ __all__ += ["Peer", "Reservation", "Result", "Signature", "SigningRequest", "Sta
 __all__ += ["WorkloadKind", "Zdb"]
 # Released names:
 __all__ += ["Needs", "Plain", "Surroundings", "VolumeFact", "check_others", "plainly_right"]
+__all__ += ["Found", "Room", "check_room", "container_room", "guests_of", "rooms_of", "root_room"]
 
 # Released names, which go on working.
 are_options = is_about_workloads
 Needs, Surroundings, check_others = Lookups, KnownEntries, check_other_reservations
+Found, Room, guests_of = WorkloadRef, Resources, client_peers
+check_room, container_room, rooms_of, root_room = check_capacity, container_resources, node_resources, root_resources

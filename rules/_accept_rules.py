@@ -9,7 +9,7 @@ from ._case import Case, with_fields
 from ._due import asked_number
 from ._enums import NextAction
 from ._extending import extended
-from ._room import NOTHING, Room, reserved_by
+from ._resources import NOTHING, Resources, reserved_by
 from ._shares import farm_prices
 from ._terms import Acceptance, Price
 
@@ -28,7 +28,7 @@ class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
     disk: int = 0  # GiB, likewise
     seconds: int = 0  # from now to the end of such an order
 
-    def allows(self, room: Room, seconds: int) -> bool:
+    def allows(self, room: Resources, seconds: int) -> bool:
         """Return whether everybody can have so much room for nothing, for so long."""
         wanted = (room.millicores, room.memory, room.hdd + room.ssd, seconds)
         limits = (self.millicores, self.memory, self.disk, self.seconds)
@@ -42,7 +42,7 @@ def acceptance_of(
     *,
     rules: Mapping[str, AcceptRule],
     others: Callable[[], Iterable[Case]],
-    fits: Callable[[Mapping[str, Room]], bool],
+    fits: Callable[[Mapping[str, Resources]], bool],
 ) -> Acceptance | None:
     """Return how the rules of all farms of a farmer accept what she is asked for; None if one of them does not.
 
@@ -66,7 +66,7 @@ def acceptance_of(
     if not all(each.everybody for each in distrusting):
         return None
     reserved = reserved_by(case.agreed_on(is_released=False))
-    added = {node_id: Room.of(share.room) for node_id, share in case.growth.shares.items()} if case.growth else {}
+    added = {node_id: Resources.of(share.room) for node_id, share in case.growth.shares.items()} if case.growth else {}
     rooms = [room for node_id, room in (*reserved.items(), *added.items()) if node_id in nodes]
     for other in others():
         if any((each.tid, each.rule) == (farmer, _FREE) for each in _acceptances(other)):
@@ -74,7 +74,7 @@ def acceptance_of(
             rooms += [room for node_id, room in theirs.items() if other.owner_of(node_id) == farmer]
     end = case.terms.requests[-1].until if number else case.end_of(farmer)
     new = {} if number else {node_id: room for node_id, room in (added or reserved).items() if node_id in nodes}
-    if all(rule.allows(reduce(Room.plus, rooms, NOTHING), end - now) for rule in distrusting) and fits(new):
+    if all(rule.allows(reduce(Resources.plus, rooms, NOTHING), end - now) for rule in distrusting) and fits(new):
         return Acceptance(farmer, number, _FREE, now)
     return None
 

@@ -56,7 +56,7 @@ class Progress(NamedTuple):
     message: str
 
 
-class Found(msgspec.Struct, frozen=True):
+class WorkloadRef(msgspec.Struct, frozen=True):
     """A workload, with its place in the data."""
 
     kind: WorkloadKind
@@ -254,10 +254,10 @@ def is_deletion(result: Result | None) -> bool:
     return result is not None and result.state == ResultState.deleted
 
 
-def workloads_of(data: Data, options: Options = ()) -> list[Found]:
+def workloads_of(data: Data, options: Options = ()) -> list[WorkloadRef]:
     """Return every workload of a reservation's data with its options, in the order of the model."""
     found = [
-        Found(kind, f"data_reservation.{family}[{position}]", workload)
+        WorkloadRef(kind, f"data_reservation.{family}[{position}]", workload)
         for family, kind in _FAMILIES.items()
         for position, workload in enumerate(getattr(data, family))
     ]
@@ -267,7 +267,7 @@ def workloads_of(data: Data, options: Options = ()) -> list[Found]:
     return [with_fields(each, options=by_id.get(each.workload.workload_id)) for each in found]
 
 
-def placements_of(data: Data, workloads: Sequence[Found] = ()) -> tuple[Placement, ...]:
+def placements_of(data: Data, workloads: Sequence[WorkloadRef] = ()) -> tuple[Placement, ...]:
     """Return each pair of a workload and its node, in the order of the model. The workloads may be known already."""
     found = workloads or workloads_of(data)
     return tuple([Placement(each.workload.workload_id, int(each.kind), on) for each in found for on in each.node_ids])

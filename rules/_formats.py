@@ -18,7 +18,7 @@ Range: TypeAlias = IPv4Network | IPv6Network
 
 _PRIVATE = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")))
 _HOST_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9.])?")
-_LONGEST_HOST = 253
+_MAX_HOST_LENGTH = 253
 _WIREGUARD_KEY = re.compile(r"[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=")
 _CACHED = 4096  # the size of the caches: parsing addresses and ranges is a third of all checks, and most of them repeat
 
@@ -70,7 +70,7 @@ def wrong_port(number: int, path: str) -> Problem:
 def is_endpoint(text: str) -> bool:
     """Return whether a text is ``host:port``; an IPv6 address as host is in brackets."""
     host, _, port = text.rpartition(":")
-    if len(host) > _LONGEST_HOST or not re.fullmatch("[0-9]{1,5}", port) or not is_port(int(port)):
+    if len(host) > _MAX_HOST_LENGTH or not re.fullmatch("[0-9]{1,5}", port) or not is_port(int(port)):
         return False
     if host.startswith("[") and host.endswith("]"):
         return isinstance(read_address(host[1:-1]), IPv6Address)

@@ -8,11 +8,11 @@ from ..errors import NotFound
 from ..models.documents import Container, Workload
 from ..schema import NOT_SET, Schema, to_dict
 from ..schema import SECRET_FIELDS as SECRETS
-from ._case import Case, Document, Found, with_fields, workloads_of
+from ._case import Case, Document, WorkloadRef, with_fields, workloads_of
 from ._enums import NextAction, WorkloadKind
 from ._formats import format_gwid, local_workload_id
 from ._reports import without_log
-from ._room import container_room
+from ._resources import container_resources
 from ._sites import routes_of
 
 _ORDER = ("network", "zdb", "volume", "container", "kubernetes")
@@ -57,7 +57,9 @@ def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: 
     raise NotFound(f"there is no workload {format_gwid(case.reservation.id, workload_id)}", next_step="workload list")
 
 
-def _envelope(case: Case, found: Found, node_id: str, workload_schema: Schema, *, is_polled: bool = False) -> Workload:
+def _envelope(
+    case: Case, found: WorkloadRef, node_id: str, workload_schema: Schema, *, is_polled: bool = False
+) -> Workload:
     reservation, number = case.reservation, found.workload.workload_id
     places = [each for each in case.placements if each.workload_id == number and node_id in ("", each.node_id)]
     to_delete, duration = all(case.is_ending(*each.row) for each in places), _NO_END
@@ -77,7 +79,7 @@ def _envelope(case: Case, found: Found, node_id: str, workload_schema: Schema, *
     )
 
 
-def _content(case: Case, found: Found, node_id: str) -> dict[str, Any]:
+def _content(case: Case, found: WorkloadRef, node_id: str) -> dict[str, Any]:
     """Return the workload as plain data. Nodes know neither ids such as ``-3``, nor the number that means unset."""
     reservation_id = case.reservation.id
     content: dict[str, Any] = to_dict(found.workload)
@@ -88,7 +90,7 @@ def _content(case: Case, found: Found, node_id: str) -> dict[str, Any]:
         if own := routes.get((content["node_id"], found.workload.workload_id)):
             content["publish"] = msgspec.to_builtins(own)
     if found.kind is WorkloadKind.container:
-        capacity, defaults = content["capacity"], container_room(content["capacity"])._asdict()
+        capacity, defaults = content["capacity"], container_resources(content["capacity"])._asdict()
         capacity |= {name: defaults[name] for name, amount in capacity.items() if amount == NOT_SET}
         for mount in content["volumes"]:
             if local := local_workload_id(mount["volume_id"]):

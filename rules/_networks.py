@@ -51,7 +51,7 @@ def node_address_beside(data: Data, node_id: str, address: str) -> str:
     return ""
 
 
-def guests_of(data: Data) -> list[Peer]:
+def client_peers(data: Data) -> list[Peer]:
     """Return the peers that are no nodes: the computers of customers, each once."""
     resources = [resource for network in data.networks for resource in network.network_resources]
     nodes = {resource.wireguard_public_key for resource in resources}

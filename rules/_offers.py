@@ -6,7 +6,7 @@ import msgspec
 
 from ..errors import Problem
 from ..models.documents import Container
-from ._case import Found
+from ._case import WorkloadRef
 from ._enums import WorkloadKind
 from ._registries import may_pull_from, registry_of
 
@@ -52,7 +52,7 @@ def image_form(address: str) -> str:
     return "docker" if address.startswith("docker://") else "flist"
 
 
-def check_availability(found: Found, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+def check_availability(found: WorkloadRef, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
     for place, node_id in enumerate(found.node_ids):
         node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(place), found.kind.name
@@ -96,7 +96,7 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
             yield Problem("its node cannot mount at a path with : or , in it", f"{path}.volumes[{place}].mountpoint")
 
 
-def check_option_support(workloads: Sequence[Found], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that nodes understand the options of their workloads, and the names of the containers beside them."""
     containers = [each for each in workloads if each.kind is WorkloadKind.container]
     named = [each for each in containers if each.options and (each.options.name or each.options.aliases)]
@@ -112,5 +112,5 @@ def check_option_support(workloads: Sequence[Found], nodes: Mapping[str, Availab
             yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", found.node_path(0))
 
 
-def _is_in(found: Found, networks: Collection[str]) -> bool:
+def _is_in(found: WorkloadRef, networks: Collection[str]) -> bool:
     return any(each.network_id in networks for each in getattr(found.workload, "network_connection", ()))

@@ -10,11 +10,11 @@ from pathlib import PurePosixPath
 
 from ..errors import Problem
 from ..schema import NOT_SET, brief, closest
-from ._case import Found
+from ._case import WorkloadRef
 from ._enums import WorkloadKind
 from ._formats import check_private_keys, read_path
 from ._options import OPTIONS_PATH, File, Healthcheck, Options, RegistryLogin, WorkloadOptions
-from ._room import container_room
+from ._resources import container_resources
 
 MAX_FILES_BYTES = 128 * 1024
 """The size of all files of one container together."""
@@ -39,10 +39,10 @@ _DIGEST = re.compile(r"[0-9a-f]{32,128}")
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _OF_THE_NODE = ("/proc", "/sys", "/etc/hosts")
 
-_Entry = tuple[str, WorkloadOptions, Found]  # an entry of the options, with its path and its workload
+_Entry = tuple[str, WorkloadOptions, WorkloadRef]  # an entry of the options, with its path and its workload
 
 
-def check_options(options: Options, by_id: Mapping[int, Found]) -> Iterator[Problem]:
+def check_options(options: Options, by_id: Mapping[int, WorkloadRef]) -> Iterator[Problem]:
     """Check the options of a reservation, whose workloads are ``by_id``."""
     entries: dict[int, _Entry] = {}
     for position, each in enumerate(options):
@@ -71,10 +71,10 @@ def _volume(options: WorkloadOptions, path: str) -> Iterator[Problem]:
             yield Problem("is an option of containers; a volume has only a name", f"{path}.{field}")
 
 
-def _container(options: WorkloadOptions, path: str, found: Found) -> Iterator[Problem]:
+def _container(options: WorkloadOptions, path: str, found: WorkloadRef) -> Iterator[Problem]:
     container = found.workload
     yield from check_fields(options, path, container.entrypoint, [mount.mountpoint for mount in container.volumes])
-    cores = int(container_room({"cpu": container.capacity.cpu, "memory": 0}).cpu)
+    cores = int(container_resources({"cpu": container.capacity.cpu, "memory": 0}).cpu)
     least, most = max((cores - 1) * 1000 + 1, _MIN_MILLICORES), cores * 1000
     if options.millicores and not least <= options.millicores <= most:
         message = f"is {options.millicores}; with capacity.cpu {cores} it is {least} to {most}"
@@ -233,7 +233,7 @@ def _dependencies(containers: Sequence[_Entry]) -> Iterator[Problem]:
         yield Problem(f"none would start: {brief(' waits for '.join(cycle), 200)}", f"{named[cycle[0]][0]}.depends_on")
 
 
-def _dependency_problem(waiting: Found, name: str, condition: str, named: Mapping[str, _Entry]) -> str:
+def _dependency_problem(waiting: WorkloadRef, name: str, condition: str, named: Mapping[str, _Entry]) -> str:
     if name not in named:
         close = closest(name, named)
         return "no container of this reservation has this name" + (f"; did you mean {close}?" if close else "")

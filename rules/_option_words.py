@@ -7,7 +7,7 @@ from ..errors import printable
 from ..schema import brief
 from ..words import count
 from ._options import File, Healthcheck, WorkloadOptions
-from ._room import cores_of
+from ._resources import cores_of
 
 _MAX_CONTENT = 1000  # characters of a file that are shown
 _CONDITIONS = {

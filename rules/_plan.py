@@ -7,13 +7,13 @@ import msgspec
 
 from ..errors import Problem
 from ..schema import NOT_SET, brief
-from ._case import Case, Found, Proposal, QueueRow, workloads_of
+from ._case import Case, Proposal, QueueRow, WorkloadRef, workloads_of
 from ._enums import WorkloadKind
 from ._formats import format_gwid, local_workload_id
 from ._networks import members_of
 from ._options import WorkloadOptions
 from ._reports import report_of, reverted
-from ._room import room_of
+from ._resources import resources_of
 from ._sites import Route, Routes, routes_of
 
 _FIXED = ("signing_request_provision", "signing_request_delete", "expiration_provisioning", "expiration_reservation")
@@ -59,16 +59,16 @@ def plan_of(case: Case, proposal: Proposal) -> tuple[Difference, ...]:
     return tuple(filter(None, plan))
 
 
-def _present(case: Case) -> dict[int, Found]:
+def _present(case: Case) -> dict[int, WorkloadRef]:
     found = _by_id(workloads_of(case.reservation.data_reservation, case.options))
     return {number: each for number, each in found.items() if number not in case.removed}
 
 
-def _by_id(workloads: list[Found]) -> dict[int, Found]:
+def _by_id(workloads: list[WorkloadRef]) -> dict[int, WorkloadRef]:
     return {each.workload.workload_id: each for each in workloads}
 
 
-def _difference(old: Found | None, new: Found | None, routes: tuple[Routes, Routes]) -> Difference | None:
+def _difference(old: WorkloadRef | None, new: WorkloadRef | None, routes: tuple[Routes, Routes]) -> Difference | None:
     found: Any = new or old
     name = found.workload.name if found.kind is WorkloadKind.network else found.options.name if found.options else ""
     what = found.workload.workload_id, found.kind.name, name
@@ -93,12 +93,12 @@ def _changed_names(before: list[Route], after: list[Route]) -> dict[str, str]:
     return {each.name: f"unpublish {each.name}" for each in before if each not in after} | added
 
 
-def _fields_of(found: Found) -> dict[str, object]:
+def _fields_of(found: WorkloadRef) -> dict[str, object]:
     """Return the fields of a workload and of its options. Each variable, file and node's peers is one."""
     options = msgspec.structs.asdict(found.options or WorkloadOptions())
     fields = {**options, **msgspec.structs.asdict(found.workload)}
     if found.kind is WorkloadKind.container:
-        fields |= {"cpu": room_of(found).cpu, "memory": room_of(found).memory}
+        fields |= {"cpu": resources_of(found).cpu, "memory": resources_of(found).memory}
         fields["entrypoint"] = (found.workload.entrypoint, options["entrypoint"])
     for resource in fields.get("network_resources", ()):
         fields[f"peers.{resource.node_id}"] = resource.peers
@@ -108,7 +108,7 @@ def _fields_of(found: Found) -> dict[str, object]:
     return {field: value for field, value in fields.items() if field not in _IGNORED}
 
 
-def _details(fields: list[str], old: Found, new: Found) -> str:
+def _details(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> str:
     before, after, parts = _fields_of(old), _fields_of(new), dict[str, list[str]]()
     for field in fields:
         group, _, name = field.partition(".")
@@ -122,7 +122,7 @@ def _details(fields: list[str], old: Found, new: Found) -> str:
     return "; ".join(f"{label} {_few(names)}".strip() for label, names in parts.items())
 
 
-def _changed_secrets(old: Found, new: Found) -> list[str]:
+def _changed_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
     """Return the names of the sealed options whose digests differ."""
     before, after = (each.options.secrets if each.options else {} for each in (old, new))
     names = [name for name in {**before, **after} if before.get(name) != after.get(name)]
@@ -168,7 +168,7 @@ def check_plan(case: Case, proposal: Proposal) -> Iterator[Problem]:
     yield from _check_addresses(case, proposal)
 
 
-def _check_change(old: Found, new: Found) -> Iterator[Problem]:
+def _check_change(old: WorkloadRef, new: WorkloadRef) -> Iterator[Problem]:
     if old.kind is not new.kind:
         yield Problem(f"is the id of a {old.kind.name}; ids are never used again", f"{new.path}.workload_id")
         return
@@ -188,7 +188,7 @@ def _check_change(old: Found, new: Found) -> Iterator[Problem]:
         )
 
 
-def _check_new(case: Case, new: Found, nodes: set[str]) -> Iterator[Problem]:
+def _check_new(case: Case, new: WorkloadRef, nodes: set[str]) -> Iterator[Problem]:
     last = last_id_of(case)
     if new.kind not in (WorkloadKind.container, WorkloadKind.volume):
         yield Problem("cannot be added; only containers and volumes can", new.path)
@@ -198,7 +198,9 @@ def _check_new(case: Case, new: Found, nodes: set[str]) -> Iterator[Problem]:
         yield Problem("is not a node of this reservation; another node needs another order", new.node_path(0))
 
 
-def _check_removal(case: Case, proposal: Proposal, old: Found, after: Mapping[int, Found]) -> Iterator[Problem]:
+def _check_removal(
+    case: Case, proposal: Proposal, old: WorkloadRef, after: Mapping[int, WorkloadRef]
+) -> Iterator[Problem]:
     number = old.workload.workload_id
     gwid, results = (
         format_gwid(case.reservation.id, number),
@@ -217,7 +219,7 @@ def _check_removal(case: Case, proposal: Proposal, old: Found, after: Mapping[in
         yield Problem(f"volume {gwid} cannot go yet: {reason}", "json.delete_data")
 
 
-def _possible_users(case: Case, volume: Found, after: Mapping[int, Found]) -> list[str]:
+def _possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, WorkloadRef]) -> list[str]:
     """Return the containers that stay, and mount a volume now, or may run an earlier version that does."""
     number, node_id, present = volume.workload.workload_id, volume.workload.node_id, _present(case)
     names = (number, format_gwid(case.reservation.id, number))

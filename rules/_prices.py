@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from ..errors import Problem
 from ..schema import brief
 from ._case import Case, with_fields, workloads_of
-from ._room import Room, rooms_of
+from ._resources import Resources, node_resources
 from ._terms import Price, Sites
 
 MONTH = 30 * 86400  # the seconds that the prices of a farm are for
@@ -47,7 +47,10 @@ def names_by_node(sites: Sites) -> Counter[str]:
 
 
 def prices_of(
-    rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], seconds: int, names: Mapping[str, int] = _NO_NAMES
+    rooms: Iterable[tuple[str, Resources]],
+    tariffs: Mapping[str, Tariff],
+    seconds: int,
+    names: Mapping[str, int] = _NO_NAMES,
 ) -> tuple[Price, ...]:
     """Return what room and names on nodes cost at each farm, for some seconds. ``tariffs`` lacks the free nodes."""
     monthly = defaultdict[Tariff, Decimal](Decimal)
@@ -60,7 +63,7 @@ def prices_of(
 
 
 def rates_of(
-    rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], names: Mapping[str, int] = _NO_NAMES
+    rooms: Iterable[tuple[str, Resources]], tariffs: Mapping[str, Tariff], names: Mapping[str, int] = _NO_NAMES
 ) -> dict[str, tuple[int, str]]:
     """Return the farm and the price for 30 days of each node on which something has a price, for `Terms.rates`."""
     monthly = _monthly(rooms, tariffs, names)
@@ -68,7 +71,7 @@ def rates_of(
 
 
 def _monthly(
-    rooms: Iterable[tuple[str, Room]], tariffs: Mapping[str, Tariff], names: Mapping[str, int]
+    rooms: Iterable[tuple[str, Resources]], tariffs: Mapping[str, Tariff], names: Mapping[str, int]
 ) -> dict[str, Decimal]:
     """Return the price for 30 days of each node on which room or names cost something."""
     monthly = defaultdict[str, Decimal](Decimal)
@@ -80,7 +83,7 @@ def _monthly(
     return {node_id: month for node_id, month in monthly.items() if month}
 
 
-def monthly_parts(room: Room, units: Sequence[Decimal]) -> list[Decimal]:
+def monthly_parts(room: Resources, units: Sequence[Decimal]) -> list[Decimal]:
     """Return the price for 30 days of the cores, memory, hard disk and SSD of a room, given `Tariff.units`."""
     amounts = Decimal(room.millicores) / 1000, Decimal(room.memory) / 1024, Decimal(room.hdd), Decimal(room.ssd)
     return [unit * amount for unit, amount in zip(units, amounts, strict=True)]
@@ -94,10 +97,10 @@ def node_rates(case: Case, price: Price) -> dict[str, Decimal]:
     """
     if rates := {node_id: Decimal(rate) for node_id, (farm, rate) in case.terms.rates.items() if farm == price.farm_id}:
         return rates
-    nodes, amounts = case.nodes_of(price.farmer_tid), defaultdict[str, Room](Room)
+    nodes, amounts = case.nodes_of(price.farmer_tid), defaultdict[str, Resources](Resources)
     for node_id, room in rooms_in(case):
         if node_id in nodes:
-            amounts[node_id] = amounts[node_id].plus(Room(room.millicores, room.memory, room.hdd + room.ssd))
+            amounts[node_id] = amounts[node_id].plus(Resources(room.millicores, room.memory, room.hdd + room.ssd))
     totals = [sum(column) for column in zip(*amounts.values(), strict=True)]
     shares = {
         node_id: sum(Decimal(own) / Decimal(total) for own, total in zip(room, totals, strict=True) if total)
@@ -114,10 +117,10 @@ def recovered_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tupl
     return {node_id: rate for node_id, rate in rates_of(rooms, tariffs).items() if rate[0] in farms}
 
 
-def rooms_in(case: Case) -> Iterator[tuple[str, Room]]:
+def rooms_in(case: Case) -> Iterator[tuple[str, Resources]]:
     """Yield the room of each workload of the revision that counts, and its node."""
     found = workloads_of(case.reservation.data_reservation, case.options)
-    return rooms_of(each for each in found if each.workload.workload_id not in case.removed)
+    return node_resources(each for each in found if each.workload.workload_id not in case.removed)
 
 
 def priced_at(price: Price, month: Decimal, seconds: int) -> Price:

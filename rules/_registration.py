@@ -1,6 +1,6 @@
 """Checks a new reservation, and reports all mistakes with their paths (``docs/registration.md``).
 
-`_networks` checks networks, and `_surroundings` checks what depends on other reservations. The model refuses unknown
+`_networks` checks networks, and `_known` checks what depends on other reservations. The model refuses unknown
 fields and wrong types before.
 """
 
@@ -15,19 +15,19 @@ from ..models.documents import Capacity, Container, Data, Reservation, SigningRe
 from ..schema import NOT_SET, brief
 from ..words import moment
 from . import _formats as formats
-from ._case import Case, Found, Proposal, with_fields, workloads_of
+from ._case import Case, Proposal, WorkloadRef, with_fields, workloads_of
 from ._enums import WorkloadKind
+from ._known import KnownEntries
 from ._networks import check_networks
 from ._offers import AVAILABLE, check_availability, check_option_support
 from ._option_checks import check_options
 from ._plan import plan_of
-from ._room import check_room, total_of
+from ._resources import check_capacity, total_of
 from ._settings import Settings
 from ._shares import added_amounts
 from ._sites import check_sites
-from ._surroundings import KnownEntries
 
-_LONGEST_NODE_ID = 255  # the maximum length of a node id in bytes of UTF-8, as it is a key in the store
+_MAX_NODE_ID_LENGTH = 255  # the maximum length of a node id in bytes of UTF-8, as it is a key in the store
 _LARGEST = {WorkloadKind.volume: 2**20, WorkloadKind.zdb: 2**20, WorkloadKind.kubernetes: 255}
 """The largest size of a workload: GiB of disk, or the number of a kubernetes size, which is one byte in nodes."""
 
@@ -109,7 +109,7 @@ def check_nodes_take(case: Case, proposal: Proposal, known: KnownEntries) -> Ite
         yield from _room(known, [each for each in known.needs.workloads if not added.keys().isdisjoint(each.node_ids)])
 
 
-def _mounts_left(found: Found, by_id: Mapping[int, Found]) -> Iterator[Problem]:
+def _mounts_left(found: WorkloadRef, by_id: Mapping[int, WorkloadRef]) -> Iterator[Problem]:
     """Check that the volumes of a container that does not change are still there."""
     for place, mount in enumerate(found.workload.volumes if found.kind is WorkloadKind.container else ()):
         if problem := _volume_problem(mount.volume_id, found.workload, by_id):
@@ -129,14 +129,16 @@ def check_document_size(
     return [Problem(f"{what} has {size} bytes; the most is {limit}", path)] if size > limit else []
 
 
-def _options(known: KnownEntries, workloads: Sequence[Found], by_id: Mapping[int, Found]) -> Iterator[Problem]:
+def _options(
+    known: KnownEntries, workloads: Sequence[WorkloadRef], by_id: Mapping[int, WorkloadRef]
+) -> Iterator[Problem]:
     yield from check_options(known.needs.options, by_id)
     yield from check_option_support(workloads, known.availability)
 
 
-def _room(known: KnownEntries, workloads: Sequence[Found]) -> Iterator[Problem]:
+def _room(known: KnownEntries, workloads: Sequence[WorkloadRef]) -> Iterator[Problem]:
     totals = {node_id: total_of(each) for node_id, each in known.hardware.items()}
-    return check_room(workloads, totals, lambda there, _: f"but its node has {there}", known.roots())
+    return check_capacity(workloads, totals, lambda there, _: f"but its node has {there}", known.roots())
 
 
 def _user(tid: int, known: Collection[int], path: str) -> Iterator[Problem]:
@@ -167,7 +169,7 @@ def _signing_request(
         yield Problem(message, f"{path}.quorum_min")
 
 
-def _workload_ids(workloads: Sequence[Found], most: int) -> Iterator[Problem]:
+def _workload_ids(workloads: Sequence[WorkloadRef], most: int) -> Iterator[Problem]:
     """Check the number of workloads, and that their ids over all kinds are 1 to n."""
     amount = len(workloads)
     if not amount:
@@ -175,7 +177,7 @@ def _workload_ids(workloads: Sequence[Found], most: int) -> Iterator[Problem]:
     elif amount > most:
         yield Problem(f"{amount} workloads; the most is {most}", "data_reservation")
     wanted = f"the ids of {amount} workloads are 1 to {amount}" if amount > 1 else "the id of a single workload is 1"
-    taken: dict[int, Found] = {}
+    taken: dict[int, WorkloadRef] = {}
     for found in workloads:
         workload_id = found.workload.workload_id
         if not 1 <= workload_id <= amount:
@@ -185,7 +187,7 @@ def _workload_ids(workloads: Sequence[Found], most: int) -> Iterator[Problem]:
 
 
 def _workload(
-    found: Found, by_id: Mapping[int, Found], surroundings: KnownEntries, settings: Settings
+    found: WorkloadRef, by_id: Mapping[int, WorkloadRef], surroundings: KnownEntries, settings: Settings
 ) -> Iterator[Problem]:
     """Check one workload. ``by_id`` has all workloads of the reservation."""
     workload, path = found.workload, found.path
@@ -207,7 +209,7 @@ def _workload(
         yield from formats.check_ssh_keys(workload.ssh_keys, f"{path}.ssh_keys")
 
 
-def _secrets_of(found: Found, settings: Settings) -> Iterator[tuple[str, object, str]]:
+def _secrets_of(found: WorkloadRef, settings: Settings) -> Iterator[tuple[str, object, str]]:
     """Yield what only the node of a workload may read: the field, its value, and its path in the workload."""
     workload = found.workload
     for position, aggregator in enumerate(workload.stats_aggregator):
@@ -227,13 +229,13 @@ def _secrets_of(found: Found, settings: Settings) -> Iterator[tuple[str, object,
             yield "cluster_secret", workload.cluster_secret, "cluster_secret"
 
 
-def _nodes(found: Found, surroundings: KnownEntries, settings: Settings) -> Iterator[Problem]:
+def _nodes(found: WorkloadRef, surroundings: KnownEntries, settings: Settings) -> Iterator[Problem]:
     farmer, is_declared = found.workload.farmer_tid, False
     for place, node_id in enumerate(found.node_ids):
         if not node_id:
             yield Problem("names no node", found.node_path(place), next_step="node list")
-        elif len(node_id.encode()) > _LONGEST_NODE_ID:
-            yield Problem(f"a node id has at most {_LONGEST_NODE_ID} bytes", found.node_path(place))
+        elif len(node_id.encode()) > _MAX_NODE_ID_LENGTH:
+            yield Problem(f"a node id has at most {_MAX_NODE_ID_LENGTH} bytes", found.node_path(place))
         elif node_id not in surroundings.farmers:
             is_declared = settings.unknown_nodes == "declared"
             if not is_declared:
@@ -245,7 +247,9 @@ def _nodes(found: Found, surroundings: KnownEntries, settings: Settings) -> Iter
         yield from _user(farmer, surroundings.keys.keys(), f"{found.path}.farmer_tid")
 
 
-def _container(container: Container, path: str, by_id: Mapping[int, Found], settings: Settings) -> Iterator[Problem]:
+def _container(
+    container: Container, path: str, by_id: Mapping[int, WorkloadRef], settings: Settings
+) -> Iterator[Problem]:
     """Check that a container has what its node needs to start it."""
     if not container.flist:
         yield Problem("is empty; a node cannot start the container without it", f"{path}.flist")
@@ -285,7 +289,7 @@ def _variable_problem(name: str, value: object, most: int) -> str:
     return ""
 
 
-def _volume_problem(volume_id: str, container: Container, by_id: Mapping[int, Found]) -> str:
+def _volume_problem(volume_id: str, container: Container, by_id: Mapping[int, WorkloadRef]) -> str:
     """Return why a container cannot mount a volume; empty if it can, or if the volume is in another reservation."""
     local = formats.local_workload_id(volume_id)
     if local is None:

@@ -7,7 +7,7 @@ from operator import add, sub
 from ..errors import Conflict
 from ._case import Case, Proposal, workloads_of
 from ._prices import Tariff, monthly_parts, names_by_node, node_rates, prices_of, rooms_in
-from ._room import NOTHING, Room, by_node, rooms_of
+from ._resources import NOTHING, Resources, by_node, node_resources
 from ._terms import Growth, Price, Share, Sites
 
 _Amounts = tuple[int, ...]  # as `Share.amounts`
@@ -124,10 +124,10 @@ def _used(case: Case) -> dict[str, _Amounts]:
 
 
 def _wanted(proposal: Proposal) -> dict[str, _Amounts]:
-    return _by_node(rooms_of(workloads_of(proposal.data, proposal.options)), proposal.sites)
+    return _by_node(node_resources(workloads_of(proposal.data, proposal.options)), proposal.sites)
 
 
-def _by_node(rooms: Iterable[tuple[str, Room]], sites: Sites) -> dict[str, _Amounts]:
+def _by_node(rooms: Iterable[tuple[str, Resources]], sites: Sites) -> dict[str, _Amounts]:
     sums, names = by_node(rooms), names_by_node(sites)
     return {node_id: (*sums.get(node_id, NOTHING).amounts, names[node_id]) for node_id in {**sums, **names}}
 
@@ -145,8 +145,8 @@ def _above(amounts: Mapping[str, _Amounts], others: Mapping[str, _Amounts]) -> d
     return {node_id: each for node_id, each in excess.items() if any(each)}
 
 
-def _room_in(amounts: _Amounts) -> Room:
-    return Room.of(amounts[:_NAMES])
+def _room_in(amounts: _Amounts) -> Resources:
+    return Resources.of(amounts[:_NAMES])
 
 
 def _share(amounts: _Amounts, farm_id: int, parts: Iterable[Decimal]) -> Share:

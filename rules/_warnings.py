@@ -8,9 +8,9 @@ from ..words import moment
 from ._case import Case, is_deletion
 from ._enums import NextAction
 from ._formats import Gwid, format_gwid, local_workload_id, read_gwid
+from ._known import foreign_members, mounted_gwids
 from ._offers import AVAILABLE, Availability
 from ._reports import report_of
-from ._surroundings import foreign_members, mounted_gwids
 
 
 class Wording:

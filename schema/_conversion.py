@@ -17,12 +17,12 @@ from msgspec import UNSET
 from ..errors import InputError, Problem, printable
 
 MAXIMUM_DEPTH = 64  # how deep objects, and the lists and objects of free data, may be nested
-_MOST_BYTES = 128 * 1024**2
+_MAX_BYTES = 128 * 1024**2
 _DEEPEST = 10_000
 _SIMPLE = (str, int, float, bytes, type(None))
-_MOST_PROBLEMS = 50
+_MAX_PROBLEMS = 50
 _SHOWN = 40
-_LONGEST_NAME = 80
+_MAX_NAME_LENGTH = 80
 _SHORTEST_WORD = 3
 _WORDS = re.compile(r"[a-z0-9]+")
 _CLAUSE = re.compile("[,;:]")
@@ -59,15 +59,15 @@ class Conversion:
 
     def part(self, read: Callable[[Any, Conversion, str], Value], value: object, place: str) -> Value:
         """Convert a part of the value. If ``read`` refuses it, record the mistake and return `UNSET`."""
-        if len(self.problems) > _MOST_PROBLEMS:
+        if len(self.problems) > _MAX_PROBLEMS:
             return UNSET  # without reading it, as a list can contain itself
         try:
             return read(value, self, place)
         except Refusal as refusal:
             message = str(refusal) if self.quotes else refusal.message
             self.problems.append(Problem(message, path=place.removeprefix(".")))
-            if len(self.problems) == _MOST_PROBLEMS:
-                self.problems.append(Problem(f"there are more mistakes; these are the first {_MOST_PROBLEMS}"))
+            if len(self.problems) == _MAX_PROBLEMS:
+                self.problems.append(Problem(f"there are more mistakes; these are the first {_MAX_PROBLEMS}"))
             return UNSET
 
 
@@ -82,8 +82,8 @@ def check_size(value: object, *, path: str = "") -> None:
             for part in parts:
                 if not isinstance(part, _SIMPLE):
                     inner[id(part)] = (times + inner.get(id(part), (0, None))[0], part)
-        if size > _MOST_BYTES:
-            message = f"is too large: written out, it takes more than {_MOST_BYTES // 1024**2} MiB"
+        if size > _MAX_BYTES:
+            message = f"is too large: written out, it takes more than {_MAX_BYTES // 1024**2} MiB"
             raise InputError.of([Problem(message, path)])
         if not inner:
             return
@@ -112,7 +112,7 @@ def meant(name: str, fields: dict[str, str]) -> str:
     by the paths of the fields, as ``capacity.memory``; the first match counts.
     """
     names = {path.rpartition(".")[2]: path for path in reversed(fields)}
-    word = name.casefold()[:_LONGEST_NAME]
+    word = name.casefold()[:_MAX_NAME_LENGTH]
     if word in names or len(word) < _SHORTEST_WORD:
         return names.get(word, "")
     stem = word.removesuffix("s")
@@ -147,7 +147,7 @@ def field_name(key: object) -> str:
     """Return the key of a mapping for use in a path: printable and short."""
     if not isinstance(key, str):
         return f"<{type(key).__name__}>"
-    return printable(key if len(key) <= _LONGEST_NAME else f"{key[:_LONGEST_NAME]}…") or "''"
+    return printable(key if len(key) <= _MAX_NAME_LENGTH else f"{key[:_MAX_NAME_LENGTH]}…") or "''"
 
 
 def shown(value: object) -> str:
@@ -169,7 +169,7 @@ def shown(value: object) -> str:
 
 _AMOUNT = re.compile(r"(-?[0-9]+(?:\.[0-9]+)?)\s*([kKmM](?=\s|$))?\s*(%|[A-Za-z]{3,5})?")
 _SCALES = {"": Decimal(1), "k": Decimal(1000), "m": Decimal(1_000_000)}
-_MOST_DIGITS, _MOST_DIGITS_SCALED, _LONGEST = 28, 20, 60
+_MAX_DIGITS, _MAX_DIGITS_SCALED, _LONGEST = 28, 20, 60
 _DAY = 86400
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": _DAY, "w": 7 * _DAY, "M": 30 * _DAY, "Y": 365 * _DAY}
 _DIGITS = re.compile(r"(?!(?:19|20)[0-9]{2}(?:[0-9]{4})?$)[0-9]{1,20}")  # but not a year, or a day such as 20281231
@@ -236,15 +236,15 @@ def normalized_amount(value: object) -> str:
         return str(_parse_amount(checked_text(value)))
     number = finite(value)
     digits = format(Decimal(value if isinstance(value, int) else repr(number)), "f")
-    if len(digits) > _MOST_DIGITS:
-        raise Refusal(f"must be a number of at most {_MOST_DIGITS} digits", f", not {shown(value)}")
+    if len(digits) > _MAX_DIGITS:
+        raise Refusal(f"must be a number of at most {_MAX_DIGITS} digits", f", not {shown(value)}")
     return str(_parse_amount(digits))
 
 
 def _parse_amount(text: str) -> Numeric:
     match = _AMOUNT.fullmatch(text.strip()) if len(text.strip()) <= _LONGEST else None
     number, scale, unit = match.groups(default="") if match else ("", "", "")
-    if not number or len(number) > (_MOST_DIGITS_SCALED if scale else _MOST_DIGITS) or (scale and unit == "%"):
+    if not number or len(number) > (_MAX_DIGITS_SCALED if scale else _MAX_DIGITS) or (scale and unit == "%"):
         raise Refusal("must be a number, or an amount such as '10 USD', '1k' or '10%'", f", not {shown(text)}")
     return Numeric(Decimal(number) * _SCALES[scale.lower()], unit.upper().replace("%", ""), percent=unit == "%")
 

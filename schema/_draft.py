@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _URL = re.compile(r"@url\s*=\s*(.*)", re.IGNORECASE)
 _LARGEST = 2**18  # characters
-_MOST_DOTS = 100
+_MAX_DOTS = 100
 _TEXTS = re.compile(
     r"""#[^\n]*|\"{3}(?:[^\\]|\\[\s\S])*?\"{3}|'{3}[\s\S]*?'{3}|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'"""  # and comments
 )
@@ -232,5 +232,5 @@ def _read_toml(text: str, source: str) -> Read:
 
 def _too_deep(text: str) -> int:
     """Return the first line with a key of very many parts, or 0. Such a key would take the parser hours."""
-    dotted = ((number, line) for number, line in enumerate(text.split("\n"), 1) if line.count(".") > _MOST_DOTS)
-    return next((number for number, line in dotted if _TEXTS.sub("", line).count(".") > _MOST_DOTS), 0)
+    dotted = ((number, line) for number, line in enumerate(text.split("\n"), 1) if line.count(".") > _MAX_DOTS)
+    return next((number for number, line in dotted if _TEXTS.sub("", line).count(".") > _MAX_DOTS), 0)

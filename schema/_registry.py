@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 _OPENS = re.compile(r"(?P<fence>```|''')\s*(?P<name>in|out|acl)\s*")
 _SHORTEST_URL = 6
-_MOST_GUESSES = 10  # each searches all urls
+_MAX_GUESSES = 10  # each searches all urls
 
 
 class Reference(NamedTuple):
@@ -186,7 +186,7 @@ class Registry:
         problems: list[Problem] = []
         for url, path, source, line in wanted:
             if url not in self._by_url:
-                known = self._by_url if len(problems) < _MOST_GUESSES else ()
+                known = self._by_url if len(problems) < _MAX_GUESSES else ()
                 problems.append(Problem(_unknown(url, known), path, source, line))
         SchemaError.raise_if_any(problems or self._endless())
 

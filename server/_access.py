@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ..actors import Actor, Caller, Context, Role, id_of
-from ..directory import LONGEST_NODE_ID
+from ..directory import MAX_NODE_ID_LENGTH
 from ..errors import InputError, NotFound, Overloaded, PermissionDenied
 from ..rules import login_bytes, verifies
 from ..schema import NOT_SET, near_miss, shown
@@ -20,7 +20,7 @@ SESSION_SECONDS = 12 * 3600
 _MAX_SESSIONS = 100_000  # each node that polls over HTTP has one
 _CHALLENGE_BYTES = 32
 _CHALLENGE_SECONDS = 60
-_MOST_WRONG = 5
+_MAX_WRONG = 5
 _WRONG_SECONDS = 60
 _SIGNATURE = re.compile(r"[0-9a-fA-F]{128}")
 
@@ -187,8 +187,8 @@ class Access:
             self._wrong.clear()
             self._wrong_until = now + _WRONG_SECONDS
         self._wrong[host] += 1
-        if self._wrong[host] > _MOST_WRONG:
-            raise TooManyLogins(f"more than {_MOST_WRONG} wrong logins came from your address; wait a minute")
+        if self._wrong[host] > _MAX_WRONG:
+            raise TooManyLogins(f"more than {_MAX_WRONG} wrong logins came from your address; wait a minute")
 
 
 def remember(kept: OrderedDict[Any, Any], key: object, value: object, most: int = 10_000) -> None:
@@ -204,7 +204,7 @@ _NUMBER = re.compile(r"[-+]?[\d.]+")
 _SHORTEST, _FEWEST = 20, 8
 """The least number of characters in a secret, and of different ones, so that nobody guesses it."""
 _SECRET = re.compile(r"[A-Za-z0-9._~-]+")
-_LONGEST_NAME = 300
+_MAX_NAME_LENGTH = 300
 
 
 def read_role(text: object) -> Caller:
@@ -231,7 +231,7 @@ def _role(text: object) -> Caller | None:
 
 
 def _is_name(text: str) -> bool:
-    return text.isprintable() and text == text.strip() and 1 <= len(text.encode()) <= LONGEST_NODE_ID
+    return text.isprintable() and text == text.strip() and 1 <= len(text.encode()) <= MAX_NODE_ID_LENGTH
 
 
 def mistakes_in_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Iterator[tuple[str, str]]:
@@ -262,7 +262,7 @@ def mistakes_in_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Ite
 
 def safe_name(role: object) -> str:
     """Return a role for use in a message; empty if the text could be a secret in the wrong place."""
-    if not isinstance(role, str) or not role.isprintable() or len(role) > _LONGEST_NAME:
+    if not isinstance(role, str) or not role.isprintable() or len(role) > _MAX_NAME_LENGTH:
         return ""
     is_near = role.startswith((f"{Role.node}:", f"{Role.user}:")) or near_miss(role, (Role.operator,))
     return role if is_near else ""

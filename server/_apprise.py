@@ -25,7 +25,7 @@ _FORM = re.compile(r"\w+://([^/?]*@)?[^/?@{}]+([/?].*)?")
 """The form of a URL in whose host there is no address of a user."""
 _SAMPLES = ("alice@example.org", "15551234567")
 _STAND_IN = "recipient@stand-in.example"
-_LONGEST_REASON = 200
+_MAX_REASON_LENGTH = 200
 
 _reasons: ContextVar[list[str] | None] = ContextVar("reasons", default=None)
 
@@ -132,4 +132,4 @@ def send(url: str, address: str, title: str, body: str, *, grid: str) -> str:
     except Exception as error:  # noqa: BLE001 - of any of a hundred services
         log_fault(error, "a service for notifications")
         return f"apprise raised {type(error).__name__}"
-    return "" if is_taken else brief(reasons[0], _LONGEST_REASON) if reasons else "it gave no reason"
+    return "" if is_taken else brief(reasons[0], _MAX_REASON_LENGTH) if reasons else "it gave no reason"

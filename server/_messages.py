@@ -25,11 +25,11 @@ from ..rules import (
 from ..schema import brief
 from ..web import FREE_TASK_WORDS, TASK_WORDS, WENT_BACK, task_path
 from ..words import count, date
+from ._delivery import News
 from ._news import DECLINED, DELETED, EXPIRED, LOST, NOT_EXTENDED, RUNS
 from ._revision_news import CHANGED, NOT_CHANGED, ON_CREDIT
-from ._sent import News
 
-_MOST_PARTS = 50
+_MAX_PARTS = 50
 _MAX_STEPS = 10  # of the plan of a revision
 OF_REVISION = ("sign_change", "sign_change_paid")
 """The tasks that are about the revision that waits."""
@@ -201,9 +201,9 @@ def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator
 
 def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     """Return the title and the text of a message. ``url`` is that of the dashboard."""
-    base, more = url.rstrip("/"), len(parts) - _MOST_PARTS
+    base, more = url.rstrip("/"), len(parts) - _MAX_PARTS
     texts = list[str]()
-    for each in parts[:_MOST_PARTS]:
+    for each in parts[:_MAX_PARTS]:
         command = [f"workloadmanager {each.command} --connect {base}"] * bool(each.command)
         texts.append("\n".join((each.title, *each.facts, *each.details, *command, base + each.path)))
     texts += [f"and {more} more\n{base}/"] * (more > 0)

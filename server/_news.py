@@ -11,8 +11,8 @@ from ..bcdb import Filter, Reader, Record, Transaction
 from ..directory import Wishes
 from ..rules import SIGNING, NextAction, statuses_of
 from ..words import HOUR
+from ._delivery import News, put_sent, read_sent
 from ._revision_news import REVISION_NEWS, revision_news
-from ._sent import News, put_sent, read_sent
 
 RUNS, DELETED, LOST, DECLINED = "runs", "deleted", "lost", "declined"
 EXPIRED, NOT_EXTENDED = "expired", "not_extended"
@@ -31,7 +31,7 @@ ENDED_BY_OTHERS = (DELETED, LOST, DECLINED)
 _NOTED = "notification_noted"  # the collection with the places in each history that became news, by reservation id
 _CURSOR = 0  # the key of the `_Cursor` in it
 _RUNNING = -1  # stands for the place of `RUNS`, which is told once
-_MOST_NEWS = 1000  # that wait for one person
+_MAX_NEWS = 1000  # that wait for one person
 _BEFORE_END = {"", *(state.name for state in (*SIGNING, NextAction.deploy))}
 
 
@@ -76,7 +76,7 @@ def _add(transaction: Transaction, tid: int, reservation_id: int, news: Mapping[
     noted = set() if stored is None else msgspec.msgpack.decode(stored, type=set[int])
     if new := [each for place, each in news.items() if place not in noted]:
         sent = read_sent(transaction, [tid])[tid]
-        put_sent(transaction, tid, replace(sent, news=(*sent.news, *new)[-_MOST_NEWS:]))
+        put_sent(transaction, tid, replace(sent, news=(*sent.news, *new)[-_MAX_NEWS:]))
         transaction.put_document(_NOTED, reservation_id, msgspec.msgpack.encode(sorted(noted | news.keys())))
 
 

@@ -19,11 +19,7 @@ from ..rules import Case, NextAction, reverted, tasks_of
 from ..web import TASK_WORDS
 from ..words import DAY
 from ._apprise import send
-from ._messages import OF_REVISION, Part, message_of, news_part, node_part, request_of, revision_part, task_part
-from ._news import ENDED_BY_OTHERS, RUNS, note_news
-from ._options import Http
-from ._revision_news import REVISION_NEWS
-from ._sent import (
+from ._delivery import (
     PERSON,
     News,
     Sent,
@@ -36,12 +32,16 @@ from ._sent import (
     return_allowance,
     use_allowance,
 )
+from ._messages import OF_REVISION, Part, message_of, news_part, node_part, request_of, revision_part, task_part
+from ._news import ENDED_BY_OTHERS, RUNS, note_news
+from ._options import Http
+from ._revision_news import REVISION_NEWS
 
 logger = logging.getLogger(__name__)
 
 _INTERVAL = 5  # seconds between looks at what waits
 _CLAIM = 300  # seconds in which no other server sends to the same person; longer than a message takes
-_RETRY, _MOST_DOUBLED = 60, 6  # seconds after the first failure, and how often they double
+_RETRY, _MAX_DOUBLED = 60, 6  # seconds after the first failure, and how often they double
 _FEW = 5  # more things at once come in one message
 _LAST = 2  # seconds for the messages that are being sent when the server stops
 _ANSWERS = ("sign_extend", "sign_extend_paid")
@@ -268,7 +268,7 @@ class Notifier(pykka.ThreadingActor):
         if not context.store.write(claim):
             return False
         failure = send(context.services[wish.service], wish.address, *message, grid=self._http.title) if message else ""
-        pause = _RETRY * 2 ** min(told.failures, _MOST_DOUBLED)
+        pause = _RETRY * 2 ** min(told.failures, _MAX_DOUBLED)
 
         def finish(transaction: Transaction) -> None:
             sent = read_sent(transaction, [tid])[tid]  # it may have more news by now

@@ -5,7 +5,7 @@ from typing import Any
 
 from ..rules import Case, changes_of, outcome_of
 from ..web import revisions_in
-from ._sent import News
+from ._delivery import News
 
 CHANGED, NOT_CHANGED, ON_CREDIT = "changed", "not_changed", "on_credit"
 REVISION_NEWS = {CHANGED: {"waits"}, NOT_CHANGED: {"fails"}, ON_CREDIT: {"waits"}}

@@ -25,9 +25,9 @@ from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
 from ..host import Periodic, Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Login, Watch
-from ._front import STOP_SECONDS, THREAD, Front, Names
 from ._listen import Certificate, Listener, listen
 from ._options import Gedis, Http
+from ._state import STOP_SECONDS, THREAD, Names, ServerState
 from .gedis import Connection, Connections, error_line
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ logger = logging.getLogger(__name__)
 _OWN_FILES = 128  # open files besides the connections: the store, the log, listening sockets, rejected connections
 _LOG_INTERVAL = 60.0  # seconds between log lines for the same problem
 _PAUSE = 1.0  # seconds between checks of the timeouts, and before accept() is tried again
-_MOST_HALF_CLOSED = 64  # rejected connections that stay half open, so that their clients can read the error
+_MAX_HALF_CLOSED = 64  # rejected connections that stay half open, so that their clients can read the error
 _HTTP_503 = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 2\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
 _running: weakref.WeakSet[Server] = weakref.WeakSet()
@@ -49,7 +49,7 @@ class Server:
 
     loop: asyncio.AbstractEventLoop
 
-    def __init__(self, front: Front, *, pause: float = _PAUSE) -> None:
+    def __init__(self, front: ServerState, *, pause: float = _PAUSE) -> None:
         self.front = front
         self.gedis = Connections(front)  # those of the Redis protocol
         self.web: Web | None = None  # handles HTTP; set before the start if there are addresses for it
@@ -195,7 +195,7 @@ class Server:
                 client.send(_HTTP_503 if address.scheme in HTTP else error_line(error))
             client.shutdown(socket.SHUT_WR)
         self._half_closed.append(client)  # if it were closed now, the client could lose the error
-        if len(self._half_closed) > _MOST_HALF_CLOSED:
+        if len(self._half_closed) > _MAX_HALF_CLOSED:
             self._half_closed.popleft().close()
 
     def _on_connected(self, client: socket.socket, task: asyncio.Task[None]) -> None:
@@ -266,7 +266,7 @@ def start_server(options: tuple[Gedis, Http], patience: float, runtime: Runtime)
     (gedis, http), manager = options, WorkloadManager(runtime)
     own, *others = runtime.loader.packages
     packages = [(f"{each.manifest.threebot}.{each.manifest.name}", each.actors) for each in others]
-    front = Front(
+    front = ServerState(
         calls=runtime.calls,
         names=Names(own.actors, packages),
         context=runtime.context,

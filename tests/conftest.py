@@ -11,8 +11,8 @@ from tempfile import TemporaryDirectory
 import pykka
 import pytest
 from hypothesis import HealthCheck, settings
-from postgres_server import Missing, running_server
-from world import Clock, World
+from support.postgres_server import Missing, running_server
+from support.world import Clock, World
 
 import workloadmanager
 from workloadmanager.models import FOLDER
@@ -59,7 +59,7 @@ def world():
 
 
 @pytest.fixture
-def own(request):
+def new_world(request):
     """A world for one test, which may change its clock and its nodes; with settings where they are parametrized."""
     with World(getattr(request, "param", {})) as alone:
         yield alone

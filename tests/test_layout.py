@@ -47,8 +47,8 @@ LAYERS = {
     "": 12,
 }
 COPIED_TO_USERS = Path("cli/shop/test_shop.py")  # it imports as their programs do
-LONGEST_FUNCTION = 60
-LONGEST_MODULE = 400
+MAX_FUNCTION_LINES = 60
+MAX_MODULE_LINES = 400
 
 
 def package_modules():
@@ -237,9 +237,9 @@ def test_modules_stay_small_and_import_one_way_through_doorways():
         text = (REPOSITORY / module).read_text(encoding="utf-8")
         nodes = list(ast.walk(ast.parse(text)))
         wrong += wrong_imports(module, nodes)
-        wrong += [f"{module} is too long"] if len(text.splitlines()) > LONGEST_MODULE else []
+        wrong += [f"{module} is too long"] if len(text.splitlines()) > MAX_MODULE_LINES else []
         functions = (node for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
-        wrong += [f"{module}: {each.name}" for each in functions if each.end_lineno - each.lineno >= LONGEST_FUNCTION]
+        wrong += [f"{module}: {each.name}" for each in functions if each.end_lineno - each.lineno >= MAX_FUNCTION_LINES]
     assert wrong == []
 
 

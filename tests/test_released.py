@@ -13,8 +13,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from surface import calls, commands, extended, names, released, routes
-from world import EXPIRED
+from support.surface import calls, commands, extended, names, released, routes
+from support.world import EXPIRED
 
 from workloadmanager import actors, bcdb, rules
 from workloadmanager.threebot.service import Configuration, check

@@ -31,7 +31,7 @@ from ._devices import device_page
 from ._farm import earnings_file, farm_page, first_farm_page
 from ._farm_accept import accept_page, unaccept_page
 from ._farm_form import edit_page
-from ._front import Front, entrance_of
+from ._front import ServerState, entrance_of
 from ._health import health_page
 from ._machines import approve_page, pause_page, remove_page
 from ._menu import menu_of, plain_menu
@@ -45,7 +45,7 @@ from ._person import person_page
 from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import extend_page, remind_page, sign_page
-from ._site import Download, Facts, Redirect, Site, Visit, path_of
+from ._site import Download, PageData, PageRequest, Redirect, Site, path_of
 from ._words import noun_of
 
 _SLASH = "\0"
@@ -77,7 +77,7 @@ _HEADERS = {
     "x-content-type-options": "nosniff",
 }
 _DETOUR = re.compile(r"^/\s*/|\\|/\.\.?(/|$)")  # in a path: two slashes first, a backslash, or a segment of dots
-_Page = Callable[[Visit], Facts]
+_Page = Callable[[PageRequest], PageData]
 _STATUS = {"input": 400, "permission": 403, "not_found": 404, "conflict": 409}
 
 
@@ -85,7 +85,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
     """Return the routes of all pages and static files."""
     pages = _Pages(site)
     return [
-        pages.route("/", "front", Front(site).page),
+        pages.route("/", "front", ServerState(site).page),
         pages.route("/apps", "apps", apps_page),
         pages.route("/now", "now", now_page),
         pages.route("/reservations", "reservations", reservations_page),
@@ -136,7 +136,7 @@ def _farmers_routes(pages: "_Pages") -> list[Route]:
 def missing_page(site: Site) -> Callable[[Request], Awaitable[Response]]:
     """Return the handler for a path without a page, such as one that was mistyped."""
 
-    def make(visit: Visit) -> Facts:
+    def make(visit: PageRequest) -> PageData:
         raise NotFound(f"there is no page at {brief(visit.request.url.path)}")
 
     return _Pages(site).handler("refused", make)
@@ -158,7 +158,7 @@ class _Pages:
     def __init__(self, site: Site) -> None:
         self._site = site
 
-    def _render(self, template: str, facts: Facts) -> str:
+    def _render(self, template: str, facts: PageData) -> str:
         return _templates().get_template(f"{template}.html").render(facts, grid=self._site.title)
 
     def route(self, path: str, template: str, make: _Page, *, post: bool = False) -> Route:
@@ -202,7 +202,7 @@ class _Pages:
 
     def _answer(self, request: Request, form: QueryParams | None, template: str, make: _Page) -> Response:
         try:
-            visit = Visit(self._site, request, form)
+            visit = PageRequest(self._site, request, form)
         except WorkloadManagerError:  # a wrong secret, or too many failed logins
             return _to_login(request)
         if visit.caller.role is Role.stranger and template != "front":
@@ -214,7 +214,7 @@ class _Pages:
             return Response(None, 205 if visit.has_missed(seen) else 204, _HEADERS)
         return self._page(visit, template, make)
 
-    def _page(self, visit: Visit, template: str, make: _Page) -> Response:
+    def _page(self, visit: PageRequest, template: str, make: _Page) -> Response:
         status = 200
         try:
             facts = dict(make(visit))

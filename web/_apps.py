@@ -4,23 +4,23 @@ from itertools import islice
 
 from ..bcdb import Filter
 from ..rules import SIGNING, Case, NextAction, ends_soon
-from ._site import Facts, Redirect, Visit
+from ._site import PageData, PageRequest, Redirect
 from ._state import CHANGING, RUNNING, app_state
 from ._waiting import waiting_for
 from ._words import title_of
 
 _PAGE = 50
-_MOST_ADDRESSES = 3
+_MAX_ADDRESSES = 3
 _ENDED = tuple(map(int, (NextAction.delete, NextAction.deleted, NextAction.invalid)))
 _PRESENT = tuple(map(int, (*SIGNING, NextAction.deploy)))
 
 
-def start_of(visit: Visit) -> str:
+def start_of(visit: PageRequest) -> str:
     """Return the path at which a user begins: her apps, or her farm if she has a farm and no apps."""
     return "/farm" if visit.is_farmer and not _ids(visit, _PRESENT, 1) else "/apps"
 
 
-def apps_page(visit: Visit) -> Facts:
+def apps_page(visit: PageRequest) -> PageData:
     """Return the data of the page; with the parameter ``ended``, of the apps that have ended.
 
     Raises:
@@ -40,14 +40,14 @@ def apps_page(visit: Visit) -> Facts:
     }
 
 
-def _ids(visit: Visit, states: tuple[int, ...], most: int, first: int = 0) -> list[int]:
+def _ids(visit: PageRequest, states: tuple[int, ...], most: int, first: int = 0) -> list[int]:
     """Return the ids of the user's newest apps in some states."""
     wanted = Filter(customer_tid=visit.caller.tid, states=states, to_id=first, newest=True)
     with visit.site.context.store.read() as reader:
         return list(islice(reader.find_ids(wanted), most))
 
 
-def _row(visit: Visit, case: Case) -> Facts:
+def _row(visit: PageRequest, case: Case) -> PageData:
     state, runs = app_state(visit, case), case.state is NextAction.deploy
     names = list(dict.fromkeys(each.name for each in case.terms.sites)) if case.state in _PRESENT else []
     ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, case.ends)
@@ -55,8 +55,8 @@ def _row(visit: Visit, case: Case) -> Facts:
         "id": case.reservation.id,
         "name": title_of(case),
         "state": state,
-        "addresses": names[:_MOST_ADDRESSES],
-        "more": max(len(names) - _MOST_ADDRESSES, 0),
+        "addresses": names[:_MAX_ADDRESSES],
+        "more": max(len(names) - _MAX_ADDRESSES, 0),
         "answers": state.word in (RUNNING, CHANGING),
         "has_services": bool(case.reservation.data_reservation.containers),
         "ends": case.ends if runs else 0,

@@ -15,20 +15,20 @@ from ._calls import calls_of
 from ._change_form import ChangeForm
 from ._revision_words import in_short, name_of
 from ._sign_revision import own_review
-from ._site import Facts, Visit
+from ._site import PageData, PageRequest
 from ._words import title_of
 
-_MOST_VERSIONS = 20
+_MAX_VERSIONS = 20
 _OUTCOMES = {"ok": "ran", "reverted": "failed, and went back", "failed": "failed", "unfinished": "was not finished"}
 """The words for the outcomes of versions that counted."""
 
 
-def may_change(visit: Visit) -> bool:
+def may_change(visit: PageRequest) -> bool:
     """Return whether the user is the customer of the app, or a guest, who may be."""
     return visit.caller.role is Role.guest or visit.caller.tid == visit.case.reservation.customer_tid
 
 
-def changeable(visit: Visit) -> tuple[Any, Present]:
+def changeable(visit: PageRequest) -> tuple[Any, Present]:
     """Return the calls for drafts, and the app as it is.
 
     Raises:
@@ -45,13 +45,13 @@ def changeable(visit: Visit) -> tuple[Any, Present]:
     return manager, drafts.read_present(manager, case.reservation.id, None)
 
 
-def about(visit: Visit) -> Facts:
+def about(visit: PageRequest) -> PageData:
     """Return what each form says about its app."""
     case = visit.case
     return {"id": case.reservation.id, "title": title_of(case), "waiting": case.proposal and case.proposal.number}
 
 
-def change_page(visit: Visit) -> Facts:
+def change_page(visit: PageRequest) -> PageData:
     """Return the data of the form, or of the review of what was typed into it."""
     manager, present = changeable(visit)
     given, shown = visit.form or QueryParams(), str(present.counting.number)
@@ -82,14 +82,14 @@ def change_page(visit: Visit) -> Facts:
     }
 
 
-def _domains(visit: Visit) -> list[str]:
+def _domains(visit: PageRequest) -> list[str]:
     """Return the domains of the gateways in the networks of an app."""
     networks = visit.case.reservation.data_reservation.networks
     known = visit.site.context.parties((), {each.node_id for one in networks for each in one.network_resources})
     return sorted({each.gateway for each in known.availability.values()} - {""})
 
 
-def rollback_page(visit: Visit) -> Facts:
+def rollback_page(visit: PageRequest) -> PageData:
     """Return the versions to choose from, or the review of going back to one."""
     manager, present = changeable(visit)
     versions, to, problem = list(_versions(manager, present)), visit.number("to", visit.form), ""
@@ -110,11 +110,11 @@ def rollback_page(visit: Visit) -> Facts:
     return {**about(visit), "versions": versions, "chosen": chosen, "problem": problem, "version": visit.case.revision}
 
 
-def _versions(manager: Any, present: Present) -> Iterator[Facts]:  # noqa: ANN401 - as drafts take it
+def _versions(manager: Any, present: Present) -> Iterator[PageData]:  # noqa: ANN401 - as drafts take it
     """Yield the earlier versions that counted, the latest first."""
     found = manager.reservation_revisions(reservation_id=present.id).revisions
     earlier = [each for each in found if each.number < present.counting.number and (each.since or each.number == 1)]
-    for each in reversed([*earlier[:1], *earlier[1:][-_MOST_VERSIONS:]]):
+    for each in reversed([*earlier[:1], *earlier[1:][-_MAX_VERSIONS:]]):
         lines = [in_short(step.kind, step.text, step.fields) for step in each.plan] or ["the order"] * (
             each.number == 1
         )

@@ -14,7 +14,7 @@ from .. import drafts
 from ..amounts import millicores_in
 from ..drafts import Edit, Edits, Entry, Present, Publication
 from ..errors import InputError, Problem, WorkloadManagerError
-from ..rules import container_room
+from ..rules import container_resources
 from ..words import as_sentence
 from ._order_form import size_of
 from ._words import as_typed
@@ -149,7 +149,7 @@ class ChangeForm:
 def _fields_of(service: Entry) -> dict[str, str]:
     """Return the fields of a service as the form shows them."""
     fields, options = service
-    room = container_room(fields["capacity"], options.get("millicores", 0))
+    room = container_resources(fields["capacity"], options.get("millicores", 0))
     return {
         "image": as_typed(fields["flist"]),
         "cpu": f"{room.cpu:g}",

@@ -7,12 +7,12 @@ from ._money import amount_of, money_after, parts_of, payments_in
 from ._parts import items_of
 from ._sign import QUESTIONS
 from ._sign_words import afterwards, heading, keep_in_mind, otherwise, words_of
-from ._site import Facts, Redirect, Visit
+from ._site import PageData, PageRequest, Redirect
 from ._warnings import warnings_in
 from ._words import noun_of
 
 
-def delete_page(visit: Visit) -> Facts:
+def delete_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which the operator deletes a reservation, or delete it if its id was typed.
 
     Raises:
@@ -32,7 +32,7 @@ def delete_page(visit: Visit) -> Facts:
     return {**heading(visit, question, words), **sent, "button": "Delete"}
 
 
-def retry_page(visit: Visit) -> Facts:
+def retry_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which the customer lets a failed workload be tried again, or do so.
 
     Raises:
@@ -55,7 +55,7 @@ def retry_page(visit: Visit) -> Facts:
     }
 
 
-def returned_page(visit: Visit) -> Facts:
+def returned_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which the customer says that a farmer has returned money, or do so.
 
     Raises:
@@ -80,7 +80,7 @@ def returned_page(visit: Visit) -> Facts:
     }
 
 
-def _deleted(visit: Visit, event: Retried | PaymentReturned) -> set[str] | None:
+def _deleted(visit: PageRequest, event: Retried | PaymentReturned) -> set[str] | None:
     """Return the workloads that a decision of the customer deletes; None if it is impossible, or was made before."""
     try:
         step = rules.apply(visit.case, event, visit.deadline_time)
@@ -91,7 +91,7 @@ def _deleted(visit: Visit, event: Retried | PaymentReturned) -> set[str] | None:
     )
 
 
-def _send(visit: Visit, call: str, command: str = "", *, loses: bool, **arguments: object) -> Facts:
+def _send(visit: PageRequest, call: str, command: str = "", *, loses: bool, **arguments: object) -> PageData:
     """Make a call if its form was sent, and return what the form needs. Others get the command for the customer.
 
     ``loses`` is whether data is lost, which has to be confirmed with the id of the reservation.

@@ -16,9 +16,9 @@ from ._calls import calls_of
 from ._change import about, changeable, may_change
 from ._revision_words import device_names
 from ._sign_revision import own_review, text_of
-from ._site import Facts, Visit
+from ._site import PageData, PageRequest
 
-_MOST_LETTERS = 15  # in the name of a file, for WireGuard
+_MAX_LETTERS = 15  # in the name of a file, for WireGuard
 
 
 class Listed(NamedTuple):
@@ -32,7 +32,7 @@ class Listed(NamedTuple):
     waits: bool  # whether the version that adds it waits for signatures
 
 
-def devices_of(visit: Visit, case: Case) -> list[Listed]:
+def devices_of(visit: PageRequest, case: Case) -> list[Listed]:
     """Return the devices of an app, also those of a version that waits; none for users who are not its parties."""
     if not sees_secrets(visit.caller, case):
         return []
@@ -54,7 +54,7 @@ def _path(case: Case, public_key: str) -> str:
     return f"/reservations/{case.reservation.id}/device?key={quote(public_key, safe='')}"
 
 
-def device_page(visit: Visit) -> Facts:
+def device_page(visit: PageRequest) -> PageData:
     """Return the form for a new device, the page of the one that the address names, or the review of either."""
     if public_key := visit.request.query_params.get("key"):
         return _one(visit, public_key)
@@ -76,7 +76,7 @@ def device_page(visit: Visit) -> Facts:
     return {**about(visit), **facts, "name": typed["name"], "most": drafts.MAX_DEVICE_NAME}
 
 
-def _one(visit: Visit, public_key: str) -> Facts:
+def _one(visit: PageRequest, public_key: str) -> PageData:
     """Return the page of a device, with its file but for the private key; or the review of its removal."""
     case = visit.case
     if not sees_secrets(visit.caller, case):
@@ -94,6 +94,6 @@ def _one(visit: Visit, public_key: str) -> Facts:
         "template": "device_file",
         "device": device,
         "file": drafts.configuration_of(_versions(case)[device.waits][1], public_key, node_of),
-        "file_name": f"{(case.terms.name or f'app-{case.reservation.id}')[:_MOST_LETTERS]}.conf",
+        "file_name": f"{(case.terms.name or f'app-{case.reservation.id}')[:_MAX_LETTERS]}.conf",
         "may_change": may_change(visit) and case.state is NextAction.deploy,
     }

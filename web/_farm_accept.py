@@ -12,7 +12,7 @@ from ..schema import NOT_SET
 from ..words import DAY, EVERYBODY, NOBODY, as_sentence, count, duration, size
 from ._calls import calls_of
 from ._farms import own_farm
-from ._site import Facts, Redirect, Visit
+from ._site import PageData, PageRequest, Redirect
 
 
 def _mebibytes_in(text: str) -> int:
@@ -46,7 +46,7 @@ def limit_words(terms: Any) -> str:  # noqa: ANN401 - the reply of a call
     return ", ".join(filter(None, limits))
 
 
-def accept_page(visit: Visit) -> Facts:
+def accept_page(visit: PageRequest) -> PageData:
     """Return the data of the page, or add to the rule: a ``customer``, or else everybody within limits.
 
     Raises:
@@ -77,7 +77,7 @@ def _texts_of(terms: Any) -> dict[str, str]:  # noqa: ANN401 - as above
     return {name: text if getattr(terms, name) else "" for name, text in texts.items()}
 
 
-def _trust(visit: Visit, farm_id: int, name: str, wrong: dict[str, str]) -> None:
+def _trust(visit: PageRequest, farm_id: int, name: str, wrong: dict[str, str]) -> None:
     if name.lower() in EVERYBODY | NOBODY:
         wrong["customer"] = "Type the name or the id of one customer. The form below is for everybody."
         return
@@ -87,7 +87,7 @@ def _trust(visit: Visit, farm_id: int, name: str, wrong: dict[str, str]) -> None
         wrong["customer"] = as_sentence(error.message).replace("?.", "?")
 
 
-def _accept_everybody(visit: Visit, farm_id: int, typed: Mapping[str, str], wrong: dict[str, str]) -> None:
+def _accept_everybody(visit: PageRequest, farm_id: int, typed: Mapping[str, str], wrong: dict[str, str]) -> None:
     limits = dict.fromkeys(_LIMITS, 0)
     for name, read in _LIMITS.items():
         try:
@@ -100,7 +100,7 @@ def _accept_everybody(visit: Visit, farm_id: int, typed: Mapping[str, str], wron
         visit.call("farms_accept", farm_id=farm_id, everybody=True, **limits)
 
 
-def unaccept_page(visit: Visit) -> Facts:
+def unaccept_page(visit: PageRequest) -> PageData:
     """Take a ``customer`` out of the rule, or else everybody, if a form was sent.
 
     Raises:

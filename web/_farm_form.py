@@ -6,20 +6,20 @@ from decimal import Decimal
 from typing import Any
 
 from ..amounts import money_in
-from ..directory import LONGEST_TEXT, MODEL_CURRENCIES, FarmEntry, digits_of
+from ..directory import MAX_TEXT_LENGTH, MODEL_CURRENCIES, FarmEntry, digits_of
 from ..errors import Conflict, InputError
-from ..rules import Room, Tariff, prices_of
+from ..rules import Resources, Tariff, prices_of
 from ..schema import to_dict
 from ..words import DAY, as_sentence
 from ._farms import own_farm, town_of, unit_price
-from ._site import Facts, Redirect, Visit
+from ._site import PageData, PageRequest, Redirect
 
 _PRICES = ("cru", "mru", "sru", "hru")
 _FIELDS = ("name", "town", "currency", *_PRICES, "account", "contact", "no_account", "free")
 _FIELD_OF = {"name": "name", "location": "town", "wallet_addresses": "account", "contact": "contact"}
 """The fields of the form, by the arguments of the calls."""
 _SIGNS = {"€": "EUR", "EURO": "EUR", "£": "GBP"}
-_EXAMPLE = Room(cpu=1, memory=1024, ssd=5)
+_EXAMPLE = Resources(cpu=1, memory=1024, ssd=5)
 _LIKE_THOUSANDS = re.compile(r"[1-9][0-9]*\.[0-9]{3}")
 
 
@@ -31,7 +31,7 @@ class FarmForm:
         wrong: a sentence for each wrong field; that about the whole form has the key ``""``.
     """
 
-    def __init__(self, visit: Visit, farm: FarmEntry | None = None) -> None:
+    def __init__(self, visit: PageRequest, farm: FarmEntry | None = None) -> None:
         self._visit = visit
         stored = _texts_of(visit, farm) if farm else {"currency": "EUR", "free": "on"}
         sent: Mapping[str, str] = stored if visit.form is None else visit.form
@@ -41,7 +41,7 @@ class FarmForm:
         self._may_lack_prices = farm is not None and not stored.get("cru")
         self._tariff = self._read_tariff()
 
-    def facts(self) -> Facts:
+    def facts(self) -> PageData:
         """Return what the template ``farm_fields.html`` needs."""
         tariff = self._tariff
         example = prices_of([("", _EXAMPLE)], {"": tariff}, 30 * DAY) if tariff else ()
@@ -84,8 +84,8 @@ class FarmForm:
         if not typed["name"]:
             self.wrong["name"] = "Give the farm a name."
         for name in ("town", "account", "contact"):
-            if len(typed[name]) > LONGEST_TEXT or not typed[name].isprintable():
-                self.wrong[name] = f"Type at most {LONGEST_TEXT} characters, and no invisible ones."
+            if len(typed[name]) > MAX_TEXT_LENGTH or not typed[name].isprintable():
+                self.wrong[name] = f"Type at most {MAX_TEXT_LENGTH} characters, and no invisible ones."
         if self._lacks_account and not typed["no_account"]:
             self.wrong["account"] = "With prices and no account, your customers cannot see where to pay."
         if self.wrong:
@@ -125,7 +125,7 @@ class FarmForm:
                 self.wrong[field] = "This name is taken, or looks like one that is. Choose another one."
 
 
-def _texts_of(visit: Visit, farm: FarmEntry) -> dict[str, str]:
+def _texts_of(visit: PageRequest, farm: FarmEntry) -> dict[str, str]:
     """Return what the fields have for a stored farm."""
     terms = visit.call("farms_terms", farm_id=farm.id)
     texts = {"name": farm.name, "town": town_of(farm), "account": terms.account, "contact": terms.contact}
@@ -152,7 +152,7 @@ def _sentence(words: str) -> str:
     return as_sentence(words).replace("?.", "?")
 
 
-def edit_page(visit: Visit) -> Facts:
+def edit_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which a farmer edits her farm, or store it.
 
     Raises:

@@ -7,10 +7,10 @@ from ..actors import Role
 from ..directory import FarmEntry
 from ..errors import NotFound, PermissionDenied
 from ..schema import NOT_SET
-from ._site import Redirect, Visit
+from ._site import PageRequest, Redirect
 
 
-def contact_of(visit: Visit, farm_id: int) -> str:
+def contact_of(visit: PageRequest, farm_id: int) -> str:
     """Return how customers reach the farmer of a farm, as plain text; empty if she has not said it, or it is gone."""
     try:
         return str(visit.call("farms_terms", farm_id=farm_id).contact)
@@ -18,17 +18,17 @@ def contact_of(visit: Visit, farm_id: int) -> str:
         return ""
 
 
-def farms_of_farmer(visit: Visit, tid: int) -> list[FarmEntry]:
+def farms_of_farmer(visit: PageRequest, tid: int) -> list[FarmEntry]:
     """Return the farms of a farmer, oldest first."""
     return [farm for farm in visit.call("farms_list").farms if farm.threebot_id == tid]
 
 
-def manages(visit: Visit, farmer_tid: int) -> bool:
+def manages(visit: PageRequest, farmer_tid: int) -> bool:
     """Return whether the user is a certain farmer, or the operator. Only they get buttons; the calls check it again."""
     return visit.caller.role is Role.operator or 0 < visit.caller.tid == farmer_tid
 
 
-def ask_to_manage(visit: Visit, farmer_tid: int) -> None:
+def ask_to_manage(visit: PageRequest, farmer_tid: int) -> None:
     """Let only a certain farmer and the operator go on.
 
     Raises:
@@ -40,13 +40,13 @@ def ask_to_manage(visit: Visit, farmer_tid: int) -> None:
         raise PermissionDenied(f"only its farmer, {visit.person(farmer_tid)}, and the operator can open this")
 
 
-def ask_to_log_in(visit: Visit) -> None:
+def ask_to_log_in(visit: PageRequest) -> None:
     """Raise `Redirect` for a guest: to the page for joining and logging in, which leads back here."""
     if visit.caller.role is Role.guest:
         raise Redirect(f"/login?next={quote(visit.link())}")
 
 
-def own_farm(visit: Visit, farm_id: int) -> FarmEntry:
+def own_farm(visit: PageRequest, farm_id: int) -> FarmEntry:
     """Return a farm to its farmer or the operator; raise as `ask_to_manage` does for others."""
     try:
         farm: FarmEntry = visit.call("farms_get", farm_id=min(farm_id, NOT_SET - 1))

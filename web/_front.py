@@ -7,20 +7,20 @@ from threading import Lock
 from typing import NamedTuple
 
 from ..actors import Context, Role
-from ..directory import Directory, NodeRoom, Phonebook, rooms_of_nodes
-from ..rules import KnownEntries, Price, Room, Tariff, prices_of
+from ..directory import Directory, NodeCapacity, Phonebook, capacity_of_nodes
+from ..rules import KnownEntries, Price, Resources, Tariff, prices_of
 from ..words import DAY
 from ._apps import start_of
 from ._farms import town_of, unit_price
 from ._now import now_page
-from ._site import Facts, Redirect, Site, Visit
+from ._site import PageData, PageRequest, Redirect, Site
 from ._words import in_a_line
 
 _KEPT = 10
 """The seconds for which the places are kept, as strangers can ask for them at will."""
-_MOST_PLACES = 20
-_LONGEST_TOWN, _LONGEST_AMOUNT = 60, 16
-_SMALL, _SMALL_DISK = Room(cpu=1, memory=1024), 5
+_MAX_PLACES = 20
+_MAX_TOWN_LENGTH, _MAX_AMOUNT_LENGTH = 60, 16
+_SMALL, _SMALL_DISK = Resources(cpu=1, memory=1024), 5
 """The app by whose price places are compared. It has a web address, too."""
 
 
@@ -39,7 +39,7 @@ class Offer(NamedTuple):
     order: tuple[bool, bool, str, Decimal]  # free ones first, then the cheapest of each currency
 
 
-def entrance_of(site: Site) -> Facts:
+def entrance_of(site: Site) -> PageData:
     """Return what the pages for joining and logging in need."""
     context = site.context
     return {
@@ -49,14 +49,14 @@ def entrance_of(site: Site) -> Facts:
     }
 
 
-class Front:
+class ServerState:
     """Makes the data of the page at ``/``."""
 
     def __init__(self, site: Site) -> None:
         self._site, self._lock = site, Lock()
         self._kept: tuple[int, list[Offer]] | None = None
 
-    def page(self, visit: Visit) -> Facts:
+    def page(self, visit: PageRequest) -> PageData:
         """Return the data of the front page for strangers and guests, and of Now for the operator.
 
         Strangers see places only where anybody can join, and would see them then.
@@ -79,8 +79,8 @@ class Front:
             "operator": self._site.operator,
             "is_guest": role is Role.guest,
             "shows_places": shows_places,
-            "offers": offers[:_MOST_PLACES],
-            "more": max(len(offers) - _MOST_PLACES, 0),
+            "offers": offers[:_MAX_PLACES],
+            "more": max(len(offers) - _MAX_PLACES, 0),
             "currency": currencies.pop() if len(currencies) == 1 else "",
         }
 
@@ -93,8 +93,8 @@ class Front:
 
 def _offers_of(context: Context) -> list[Offer]:
     """Return the farms that take orders now, the cheapest first."""
-    roomy, gateways = dict[int, NodeRoom](), dict[int, NodeRoom]()
-    for node in rooms_of_nodes(context):
+    roomy, gateways = dict[int, NodeCapacity](), dict[int, NodeCapacity]()
+    for node in capacity_of_nodes(context):
         offer = node.availability
         if not (offer.waits or offer.paused or node.is_silent):
             if offer.gateway:
@@ -109,14 +109,14 @@ def _offers_of(context: Context) -> list[Offer]:
     return sorted(found, key=lambda each: (each.order, each.farm))
 
 
-def _runs_a_small_app(node: NodeRoom) -> bool:
+def _runs_a_small_app(node: NodeCapacity) -> bool:
     free, kinds = node.total.minus(node.reserved), node.availability.kinds
     has_room = free.cpu >= _SMALL.cpu and free.memory >= _SMALL.memory
     return (not kinds or "container" in kinds) and (has_room or not any(node.total))
 
 
 def _offer(
-    context: Context, directory: Directory, known: KnownEntries, node: NodeRoom, gateway: NodeRoom | None
+    context: Context, directory: Directory, known: KnownEntries, node: NodeCapacity, gateway: NodeCapacity | None
 ) -> Offer:
     farm, tariff = directory.get_farm(node.farm_id), known.tariffs.get(node.node_id)
     is_hard = node.total.hdd > 0 and not node.total.ssd
@@ -130,7 +130,7 @@ def _offer(
     return Offer(
         farm=farm.name,
         farmer=context.name_of(farm.threebot_id),
-        town=in_a_line(town_of(farm), _LONGEST_TOWN),
+        town=in_a_line(town_of(farm), _MAX_TOWN_LENGTH),
         disk="hard disk" if is_hard else "SSD" if node.total.ssd else "",
         currency=currency,
         units=[_amount(each, tariff.digits) for each in units] if tariff else (),
@@ -152,8 +152,8 @@ def _sum(prices: Sequence[Price]) -> str:
     sums = defaultdict[str, Decimal](Decimal)
     for each in prices:
         sums[each.currency] += Decimal(each.amount)
-    return " and ".join(f"{in_a_line(f'{amount:,f}', _LONGEST_AMOUNT)} {name}" for name, amount in sums.items())
+    return " and ".join(f"{in_a_line(f'{amount:,f}', _MAX_AMOUNT_LENGTH)} {name}" for name, amount in sums.items())
 
 
 def _amount(price: Decimal, digits: int) -> str:
-    return in_a_line(unit_price(str(price), digits), _LONGEST_AMOUNT)
+    return in_a_line(unit_price(str(price), digits), _MAX_AMOUNT_LENGTH)

@@ -5,14 +5,14 @@ from collections.abc import Sequence
 from ..bcdb import Histogram
 from ..errors import PermissionDenied
 from ..host import State
-from ._site import Facts, Visit
+from ._site import PageData, PageRequest
 
 _MINUTES = 60
 _WIDTH, _HEIGHT = 600, 90
 """The size of the commit chart."""
 
 
-def health_page(visit: Visit) -> Facts:
+def health_page(visit: PageRequest) -> PageData:
     """Return the data of the page.
 
     Raises:
@@ -37,9 +37,9 @@ def health_page(visit: Visit) -> Facts:
     }
 
 
-def _calls(visit: Visit) -> list[Facts]:
+def _calls(visit: PageRequest) -> list[PageData]:
     """Return the figures of all calls since the start, with times in milliseconds; the most frequent call first."""
-    found: list[Facts] = []
+    found: list[PageData] = []
     meters = visit.site.context.meters.all()
     for name, meter in sorted(meters.items(), key=lambda item: -sum(item[1].handled.counts)):
         times = meter.stored if sum(meter.stored.counts) else meter.handled

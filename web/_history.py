@@ -9,7 +9,7 @@ from ..actors import ASSUMED, HOLD_RELEASED
 from ..rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ..words import count
 from ._money import as_ordered, state_word, without_proposal
-from ._site import Visit
+from ._site import PageRequest
 from ._words import noun_of, part_label
 
 _REPORT = "set_workload_result"
@@ -58,7 +58,7 @@ class Line(NamedTuple):
     alike: str = ""  # consecutive entries with the same key of `_TOGETHER` are merged; empty for never
 
 
-def lines_of(visit: Visit, case: Case, entries: Sequence[Any]) -> list[Line]:
+def lines_of(visit: PageRequest, case: Case, entries: Sequence[Any]) -> list[Line]:
     """Return the history of a reservation in words, oldest first."""
     results, signed = _results(case, entries), Counter[str]()
     lines = []
@@ -171,7 +171,7 @@ def _workload(case: Case, result: Result) -> str:
     return f"{noun_of(kinds[number])} {part_label(case, number)}"
 
 
-def _who(visit: Visit, entry: Any) -> str:  # noqa: ANN401 - an object of a model
+def _who(visit: PageRequest, entry: Any) -> str:  # noqa: ANN401 - an object of a model
     if entry.call in ("deadline", HOLD_RELEASED):
         return "A deadline"
     if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):

@@ -2,18 +2,18 @@
 
 from typing import Any
 
-from ..directory import NodeRoom
+from ..directory import NodeCapacity
 from ..errors import Conflict
 from ..words import as_sentence, span
 from ._farms import ask_to_manage
-from ._site import Facts, Redirect, Visit, node_path
+from ._site import PageData, PageRequest, Redirect, node_path
 
 _MARKS = {"Waiting for approval": "wait", "Silent": "bad", "Paused": "open", "Online": "ok"}
 """The states of a machine with their symbols, first those that need a look."""
 _GIB = 1024  # in MiB
 
 
-def look_of(visit: Visit, node: NodeRoom) -> str:
+def look_of(visit: PageRequest, node: NodeCapacity) -> str:
     """Return ``silent``, ``never`` (seen), or an empty text for a node that polls."""
     if node.node_id in visit.silences:
         return "silent" if visit.silence(node.node_id) else ""
@@ -22,18 +22,18 @@ def look_of(visit: Visit, node: NodeRoom) -> str:
     return "silent" if node.is_silent else ""
 
 
-def _word(visit: Visit, node: NodeRoom) -> str:
+def _word(visit: PageRequest, node: NodeCapacity) -> str:
     if node.availability.waits:
         return "Waiting for approval"
     return "Silent" if look_of(visit, node) else "Paused" if node.availability.paused else "Online"
 
 
-def urgency(visit: Visit, node: NodeRoom) -> int:
+def urgency(visit: PageRequest, node: NodeCapacity) -> int:
     """Return a number by which machines that wait or are silent come first. Pausing one does not move it."""
     return min(list(_MARKS).index(_word(visit, node)), 2)
 
 
-def machine_of(visit: Visit, node: NodeRoom) -> Facts:
+def machine_of(visit: PageRequest, node: NodeCapacity) -> PageData:
     """Return a machine for the page of its farm: its state, what else to know, and how much of it is ordered."""
     offer, look, word = node.availability, look_of(visit, node), _word(visit, node)
     notes = [
@@ -66,14 +66,14 @@ def _number(amount: float) -> str:
     return f"{amount:,.2f}".rstrip("0").rstrip(".") if amount < 10 else f"{amount:,.0f}"
 
 
-def _own_node(visit: Visit) -> Any:  # noqa: ANN401 - an object of a schema
+def _own_node(visit: PageRequest) -> Any:  # noqa: ANN401 - an object of a schema
     """Return the node in the path to its farmer or the operator; raise as `ask_to_manage` does for others."""
     node_id = visit.call("nodes_resolve", name=visit.request.path_params["id"]).node_id
     ask_to_manage(visit, visit.place(node_id).farmer_tid)
     return visit.call("nodes_get", node_id=node_id)
 
 
-def pause_page(visit: Visit, *, paused: bool) -> Facts:
+def pause_page(visit: PageRequest, *, paused: bool) -> PageData:
     """Pause or resume a machine, if a form was sent.
 
     Raises:
@@ -86,7 +86,7 @@ def pause_page(visit: Visit, *, paused: bool) -> Facts:
     raise Redirect(f"/farms/{node.farm_id}{f'?page={page}' * (page > 1)}" if page else node_path(node.node_id))
 
 
-def approve_page(visit: Visit) -> Facts:
+def approve_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which a farmer approves a machine, or approve it.
 
     Raises:
@@ -104,7 +104,7 @@ def approve_page(visit: Visit) -> Facts:
     return {"node": node, "path": node_path(node.node_id), "problem": problem}
 
 
-def remove_page(visit: Visit) -> Facts:
+def remove_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which a farmer removes a machine, or remove it.
 
     One with apps is only given up after a second question, as their customers lose them.

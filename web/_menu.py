@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from ._site import Visit
+from ._site import PageRequest
 
 FARMERS_TASKS = frozenset(
     ("sign_farmer", "sign_extend_paid", "sign_change_paid", "refund", "nodes_approve", "node_offline")
@@ -26,7 +26,7 @@ class Menu(NamedTuple):
     grid: list[Entry]
 
 
-def menu_of(visit: Visit) -> Menu:
+def menu_of(visit: PageRequest) -> Menu:
     """Return the menu, with how many things wait on each page."""
     of_farm = sum(each.number for each in visit.tasks if each.does in FARMERS_TASKS)
     of_apps = sum(each.number for each in visit.tasks) - of_farm
@@ -34,7 +34,7 @@ def menu_of(visit: Visit) -> Menu:
     return Menu([Entry("/farm", "Farm", "node", of_farm), *main] if visit.is_farmer else main, grid)
 
 
-def plain_menu(visit: Visit, of_apps: int = 0, urgent: int = 0) -> Menu:
+def plain_menu(visit: PageRequest, of_apps: int = 0, urgent: int = 0) -> Menu:
     """Return the menu without making a call, as a page that tells of a failure needs it."""
     main = [Entry("/order", "Order", "plus"), Entry("/now", "Grid", "network")]
     grid = [

@@ -7,7 +7,7 @@ from decimal import Decimal
 from .. import rules
 from ..actors import payments_for, with_accepted
 from ..rules import Case, Payment, PaymentState, Price, Refund
-from ._site import Visit
+from ._site import PageRequest
 
 PAID_DAYS = "Paid days begin when it starts."
 _PARTS = {
@@ -20,7 +20,7 @@ _PARTS = {
 """What became of the parts of a payment."""
 
 
-def foreseen(visit: Visit, case: Case) -> Case:
+def foreseen(visit: PageRequest, case: Case) -> Case:
     """Return a reservation with what the rules of its farmers will accept once its signers have signed."""
     return with_accepted(visit.site.context, case)
 
@@ -36,7 +36,7 @@ def as_ordered(case: Case) -> Case:
 
 
 def payments_in(
-    visit: Visit, case: Case, number: int | None = None, farmer: int = 0, revision: int = 0
+    visit: PageRequest, case: Case, number: int | None = None, farmer: int = 0, revision: int = 0
 ) -> list[Payment]:
     """Return the payments of a reservation: all, or those to one farmer, or those with a number and a revision.
 
@@ -84,7 +84,7 @@ def parts_of(payment: Payment) -> str:
     return ", ".join(f"{amount} {words}" for part, words in _PARTS.items() if (amount := amount_of(payment, part)))
 
 
-def price_words(visit: Visit, payments: Sequence[Payment]) -> Iterator[tuple[str, list[str]]]:
+def price_words(visit: PageRequest, payments: Sequence[Payment]) -> Iterator[tuple[str, list[str]]]:
     """Yield the price and the references of some payments, as names with lines."""
     if payments:
         is_free = all(each.state is PaymentState.free for each in payments)
@@ -93,7 +93,7 @@ def price_words(visit: Visit, payments: Sequence[Payment]) -> Iterator[tuple[str
         yield "Reference", references
 
 
-def _price_line(visit: Visit, payment: Payment) -> str:
+def _price_line(visit: PageRequest, payment: Payment) -> str:
     farmer = visit.person(payment.farmer_tid)
     if payment.state is PaymentState.free:
         return f"free on the machines of {farmer}"
@@ -105,7 +105,7 @@ def _price_line(visit: Visit, payment: Payment) -> str:
     return ", ".join(filter(None, (words, credit, account)))
 
 
-def money_after(visit: Visit, case: Case, ended: Case) -> list[str]:
+def money_after(visit: PageRequest, case: Case, ended: Case) -> list[str]:
     """Return what happens to the money if a reservation ends early. ``ended`` is the reservation as it is then."""
     if costs_nothing(case):
         return ["It is free, so nothing is owed."]

@@ -6,10 +6,10 @@ from ..actors import Caller, Request, Role
 from ..directory import KINDS
 from ..errors import InputError, PermissionDenied, WorkloadManagerError
 from ..words import as_sentence
-from ._site import Facts, Redirect, Site, Visit, is_number
+from ._site import PageData, PageRequest, Redirect, Site, is_number
 
 
-def notify_page(visit: Visit) -> Facts:
+def notify_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which users choose their messages, or store it.
 
     Raises:
@@ -33,13 +33,13 @@ def notify_page(visit: Visit) -> Facts:
     return {"wishes": wishes, "problem": problem}
 
 
-def confirm_page(site: Site, link: QueryParams, *, is_pressed: bool) -> Facts:
+def confirm_page(site: Site, link: QueryParams, *, is_pressed: bool) -> PageData:
     """Return the data of the page behind the link in a first message. It needs no login.
 
     Only its button confirms the address, as mail scanners follow links.
     """
     tid, token = link.get("tid", "").strip(), link.get("token", "")
-    facts: Facts = {"tid": tid, "token": token, "problem": "", "confirmed": None}
+    facts: PageData = {"tid": tid, "token": token, "problem": "", "confirmed": None}
     if not (is_number(tid) and token):
         return facts | {"problem": "This link is incomplete. Copy all of it from the message."}
     if not is_pressed:

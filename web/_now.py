@@ -12,25 +12,25 @@ from ..rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
 from ..words import DAY, HOUR, count, span
 from ._history import Line, lines_of
 from ._parts import first_failure, items_of
-from ._site import EVERYBODY, Facts, Visit, node_path, task_path
+from ._site import EVERYBODY, PageData, PageRequest, node_path, task_path
 from ._words import ACTS, in_a_line, isolated, line_of, noun_of
 
 _FEW = 7
 """People and nodes that are shown without "Show all"."""
-_MOST_TITLES = 3
+_MAX_TITLES = 3
 """The reservations that are named for each person."""
-_MOST_DOTS = 40
+_MAX_DOTS = 40
 """More reservations are drawn as columns instead of dots."""
 _COLUMNS = 20
 _LONGEST = 30 * DAY
-_MOST_MESSAGE = 200
+_MAX_MESSAGE = 200
 """The maximum length of a node's error message."""
-_MOST_ROWS = 500
+_MAX_ROWS = 500
 """More people and nodes would make the page slow."""
-_MOST_DEADLINES = 20_000
-_MOST_NEWS = 7
+_MAX_DEADLINES = 20_000
+_MAX_NEWS = 7
 _PAGE = 50
-_MOST_COUNTED = 100
+_MAX_COUNTED = 100
 
 
 class Actor(NamedTuple):
@@ -47,13 +47,13 @@ class Actor(NamedTuple):
     button: str = "View"
 
 
-def now_page(visit: Visit) -> Facts:
+def now_page(visit: PageRequest) -> PageData:
     """Return the data of the page."""
     attention, counts = visit.attention, visit.attention.counts
     is_all = "all" in visit.request.query_params
     listed = visit.call("reservations_attention", limit=EVERYBODY).actors if is_all else attention.actors
     actors = [each for each in listed if each.urgent or each.nodes or each.does in _DOES]
-    shown = actors[: _MOST_ROWS if is_all else _FEW]
+    shown = actors[: _MAX_ROWS if is_all else _FEW]
     first = next((each for each in actors if each.until), None)
     is_empty = not actors and not any(getattr(counts, state.name) for state in NextAction)
     return {
@@ -74,13 +74,13 @@ def now_page(visit: Visit) -> Facts:
     }
 
 
-def _first(visit: Visit, actor: Any) -> tuple[str, int, str, str]:  # noqa: ANN401 - an object of a schema
+def _first(visit: PageRequest, actor: Any) -> tuple[str, int, str, str]:  # noqa: ANN401 - an object of a schema
     """Return who has to act first, on which reservation, and what happens when otherwise."""
     (case,) = visit.cases(actor.reservations[:1])
     return visit.person(int(actor.who)), case.reservation.id, line_of(case), _otherwise(visit, actor, "becomes invalid")
 
 
-def _otherwise(visit: Visit, actor: Any, invalid: str) -> str:  # noqa: ANN401 - as above
+def _otherwise(visit: PageRequest, actor: Any, invalid: str) -> str:  # noqa: ANN401 - as above
     """Return what happens if nobody acts, and when. ``invalid`` has the words for a missing signature."""
     does = invalid if PURPOSE_OF.get(actor.does) in SIGNING.values() else "ends"
     return f"{does} in {visit.left(actor.until)}"
@@ -120,7 +120,7 @@ _FOR_NODES = {
 }
 
 
-def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
+def _actor(visit: PageRequest, actor: Any) -> Actor:  # noqa: ANN401 - as above
     """Return a row of the list of people and nodes that have to act."""
     if actor.nodes:
         return _farmer(visit, actor)
@@ -132,7 +132,7 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
         does = f"has not reported; {count(actor.number, 'reservation')} {waits} it"
         name, link = f"node {visit.node(actor.who)}", node_path(actor.who)
         return Actor("node", name, does, (), note, silence, is_urgent=True, link=link)
-    cases, name = visit.cases(actor.reservations[:_MOST_TITLES]), visit.person(int(actor.who))
+    cases, name = visit.cases(actor.reservations[:_MAX_TITLES]), visit.person(int(actor.who))
     one, several = _DOES[actor.does]
     free = [is_free(case, int(actor.who)) for case in cases] if actor.does in _FREE else []
     if any(free):
@@ -159,23 +159,23 @@ def _actor(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
     )
 
 
-def _failure(visit: Visit, name: str, case: Case) -> Actor:
+def _failure(visit: PageRequest, name: str, case: Case) -> Actor:
     """Return the row of a customer whose workload failed, or went back to its earlier version."""
     first = first_failure(items_of(visit, case))
     kind, message, word = (
         (first.kind, first.message, first.word) if first else ("container", "it no longer exists", "failed")
     )
     message, link = (
-        in_a_line(message, _MOST_MESSAGE) or "the node gave no reason",
+        in_a_line(message, _MAX_MESSAGE) or "the node gave no reason",
         f"/reservations/{case.reservation.id}",
     )
     return Actor(kind, name, _DOES["look"][0].format(noun_of(kind), word), (), message, word, is_urgent=True, link=link)
 
 
-def _farmer(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
+def _farmer(visit: PageRequest, actor: Any) -> Actor:  # noqa: ANN401 - as above
     """Return the row of a farmer whose nodes wait for her."""
     one, several = _FOR_NODES[actor.does]
-    names = [f"node {visit.node(each)}" for each in actor.nodes[:_MOST_TITLES]]
+    names = [f"node {visit.node(each)}" for each in actor.nodes[:_MAX_TITLES]]
     return Actor(
         icon="node",
         who=visit.person(int(actor.who)),
@@ -188,7 +188,7 @@ def _farmer(visit: Visit, actor: Any) -> Actor:  # noqa: ANN401 - as above
     )
 
 
-def _state(visit: Visit, name: str) -> Facts:
+def _state(visit: PageRequest, name: str) -> PageData:
     """Return a state with its waiting reservations by age, as dots or, if there are many, as columns."""
     waiting = [each for each in visit.attention.waiting if each.state == name]
     ages = [(max(visit.now - each.since, 60), each) for each in waiting]
@@ -202,8 +202,8 @@ def _state(visit: Visit, name: str) -> Facts:
         "number": getattr(visit.attention.counts, name),
         "urgent": sum(each.urgent for each in waiting),
         "longest": span(max(age for age, _ in ages)) if ages else "",
-        "dots": dots if len(dots) <= _MOST_DOTS else (),
-        "columns": columns if len(dots) > _MOST_DOTS else (),
+        "dots": dots if len(dots) <= _MAX_DOTS else (),
+        "columns": columns if len(dots) > _MAX_DOTS else (),
     }
 
 
@@ -212,35 +212,35 @@ def _place(age: float) -> float:
     return 4 + 92 * math.log(min(age, _LONGEST) / 60) / math.log(_LONGEST / 60)
 
 
-def _hours(visit: Visit) -> list[tuple[int, int]]:
+def _hours(visit: PageRequest) -> list[tuple[int, int]]:
     """Return how many reservations become invalid and how many end as planned, for each of the next 24 hours."""
     lost, planned, context = [0] * 24, [0] * 24, visit.site.context
     with context.store.read() as reader:
-        ids = islice(reader.due(visit.now + DAY - 1), _MOST_DEADLINES)
+        ids = islice(reader.due(visit.now + DAY - 1), _MAX_DEADLINES)
         for record in reader.get_each(ids):
             hour = min(max(record.deadline - visit.now, 0) // HOUR, 23)
             (lost if NextAction(record.state) in SIGNING else planned)[hour] += 1
     return list(zip(lost, planned, strict=True))
 
 
-def _news(visit: Visit) -> list[tuple[int, str, Line]]:
+def _news(visit: PageRequest) -> list[tuple[int, str, Line]]:
     """Return the latest changes with their reservations, newest first."""
     feed, documents = visit.site.context.feed, visit.site.context.documents
     latest: list[Happened] = (feed.after(max(feed.number - 50, 0)) or [])[::-1]
-    ids = list(dict.fromkeys(each.reservation_id for each in latest if each.entry))[:_MOST_NEWS]
+    ids = list(dict.fromkeys(each.reservation_id for each in latest if each.entry))[:_MAX_NEWS]
     with visit.site.context.store.read() as reader:
-        if len(ids) < _MOST_NEWS:  # after a server start, the newest reservations stand in
-            ids += [each for each in islice(reader.find_ids(Filter(newest=True)), _MOST_NEWS) if each not in ids]
+        if len(ids) < _MAX_NEWS:  # after a server start, the newest reservations stand in
+            ids += [each for each in islice(reader.find_ids(Filter(newest=True)), _MAX_NEWS) if each not in ids]
         entries = {number: [documents.history.decode(each) for each in reader.history(number)] for number in ids}
     found = [
         (case.reservation.id, line_of(case), line)
         for case in visit.cases(ids)
         for line in reversed(lines_of(visit, case, entries[case.reservation.id]))
     ]
-    return sorted(found, key=lambda each: -each[2].at)[:_MOST_NEWS]
+    return sorted(found, key=lambda each: -each[2].at)[:_MAX_NEWS]
 
 
-def people_page(visit: Visit) -> Facts:
+def people_page(visit: PageRequest) -> PageData:
     """Return the data of the page."""
     first = visit.number("cursor")
     users = visit.call("users_list", cursor=first, limit=_PAGE + 1).users
@@ -264,10 +264,10 @@ def people_page(visit: Visit) -> Facts:
     return {"people": people, "next": users[_PAGE].id if len(users) > _PAGE else 0}
 
 
-def _orders(visit: Visit, tid: int) -> str:
+def _orders(visit: PageRequest, tid: int) -> str:
     """Return the number of reservations of a customer in words; empty for none."""
     with visit.site.context.store.read() as reader:
-        number = sum(1 for _ in islice(reader.find_ids(Filter(customer_tid=tid)), _MOST_COUNTED))
-    if number == _MOST_COUNTED:
+        number = sum(1 for _ in islice(reader.find_ids(Filter(customer_tid=tid)), _MAX_COUNTED))
+    if number == _MAX_COUNTED:
         return f"{number} or more reservations"
     return count(number, "reservation") if number else ""

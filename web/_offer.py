@@ -7,7 +7,7 @@ from ..directory import FarmEntry, same_name
 from ..errors import NotFound, PermissionDenied
 from ._farm_form import FarmForm
 from ._farms import ask_to_log_in, farms_of_farmer, own_farm
-from ._site import Facts, Visit
+from ._site import PageData, PageRequest
 
 _INSTALL = """\
 sudo apt-get install podman catatonit wireguard-tools nftables python3-venv
@@ -16,7 +16,7 @@ sudo /opt/workloadmanager/bin/pip install '.[server]'
 sudo ln -s /opt/workloadmanager/bin/workloadmanager /usr/local/bin/"""
 
 
-def offer_page(visit: Visit) -> Facts:
+def offer_page(visit: PageRequest) -> PageData:
     """Return the data of the page. Only the answer to a form has a token, so no address and no cache has one."""
     ask_to_log_in(visit)
     if farm_id := visit.number("farm"):
@@ -33,7 +33,7 @@ def offer_page(visit: Visit) -> Facts:
     return {"farm": None, "farms": farms, **form.facts()}
 
 
-def _create(visit: Visit, form: FarmForm, farms: list[FarmEntry]) -> int:
+def _create(visit: PageRequest, form: FarmForm, farms: list[FarmEntry]) -> int:
     """Make the farm of a form, and return its id; 0 if there are mistakes. Sending the form again makes no other."""
     known = next((each for each in farms if same_name(each.name) == same_name(form.typed["name"])), None)
     if known and visit.call("nodes_list", farm_id=known.id, limit=1).nodes:
@@ -43,7 +43,7 @@ def _create(visit: Visit, form: FarmForm, farms: list[FarmEntry]) -> int:
     return farm_id
 
 
-def _second_step(visit: Visit, farm: FarmEntry, farms: list[FarmEntry]) -> Facts:
+def _second_step(visit: PageRequest, farm: FarmEntry, farms: list[FarmEntry]) -> PageData:
     """Return the command after a form was sent, and how far the machine with a token has come."""
     address, _ = visit.site.command_address(visit.request)
     command, number = "", visit.number("number")
@@ -62,9 +62,9 @@ def _second_step(visit: Visit, farm: FarmEntry, farms: list[FarmEntry]) -> Facts
     }
 
 
-def _arrival(visit: Visit, farm: FarmEntry, number: int) -> Facts:
+def _arrival(visit: PageRequest, farm: FarmEntry, number: int) -> PageData:
     """Return the ``step`` of the machine with a token: ``waits``, ``ended``, ``joined`` or ``online``."""
-    facts: Facts = {"path": f"/offer?farm={farm.id}&number={number}", "step": "ended"}
+    facts: PageData = {"path": f"/offer?farm={farm.id}&number={number}", "step": "ended"}
     try:
         token = visit.call("farms_joined", farm_id=farm.id, number=number)
         found = visit.call("nodes_find", node_id=token.node_id).nodes if token.node_id else ()

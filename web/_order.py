@@ -17,10 +17,10 @@ from ._order_image import ImageForm
 from ._order_places import Places
 from ._order_review import register, review
 from ._order_secrets import boxed, is_secret, names_only, with_secrets
-from ._site import Facts, Redirect, Visit
+from ._site import PageData, PageRequest, Redirect
 
 
-def order_page(visit: Visit) -> Facts:
+def order_page(visit: PageRequest) -> PageData:
     """Return the data of the form or of the review, or register the order that was reviewed.
 
     Raises:
@@ -65,7 +65,7 @@ def order_page(visit: Visit) -> Facts:
     }
 
 
-def _form_of(visit: Visit, calls: Any, owner: str) -> tuple[OrderForm, Earlier | None]:  # noqa: ANN401 - of drafts
+def _form_of(visit: PageRequest, calls: Any, owner: str) -> tuple[OrderForm, Earlier | None]:  # noqa: ANN401 - of drafts
     """Return the form as it was sent, or as an address or an earlier order fills it in."""
     query = visit.request.query_params
     if visit.form is None:  # addresses end up in logs, so they bring no passwords
@@ -79,7 +79,7 @@ def _form_of(visit: Visit, calls: Any, owner: str) -> tuple[OrderForm, Earlier |
     return ImageForm(given, calls, visit.deadline_time, earlier), earlier
 
 
-def _change_parts(visit: Visit, form: OrderForm) -> str:
+def _change_parts(visit: PageRequest, form: OrderForm) -> str:
     """Add or remove the part of the order whose button was pressed. Return the kind that was added."""
     added, (kind, _, number) = form.given.get("add", ""), form.given.get("drop", "").partition("-")
     if visit.form is None and not any(parts for kind, parts in form.parts.items() if kind != "computer"):

@@ -14,10 +14,10 @@ from starlette.datastructures import QueryParams
 from ..errors import InputError, NotFound, Problem
 from ..rules import (
     LIVE,
-    Found,
     Site,
     WorkloadKind,
-    container_room,
+    WorkloadRef,
+    container_resources,
     describe_options,
     format_gwid,
     options_of,
@@ -26,7 +26,7 @@ from ..rules import (
 )
 from ..schema import to_dict
 from ..words import DAY, HOUR
-from ._site import Visit
+from ._site import PageRequest
 from ._words import as_typed, noun_of
 
 _DATA = "/data"  # where the form mounts the first disk of a container
@@ -55,7 +55,7 @@ class Earlier:
         name: what its customer calls it.
     """
 
-    def __init__(self, visit: Visit, reservation_id: int) -> None:
+    def __init__(self, visit: PageRequest, reservation_id: int) -> None:
         self._visit = visit
         self._reservation = visit.call("reservation_get", reservation_id=reservation_id, current=True)
         self._data, text = self._reservation.data_reservation, self._reservation.json
@@ -94,7 +94,7 @@ class Earlier:
     def _workloads(self) -> Iterator[_Fields]:
         sizes = {str(each.workload_id): each.size for each in self._data.volumes}
         for place, one in enumerate(self._data.containers, 1):
-            room = container_room(to_dict(one.capacity))
+            room = container_resources(to_dict(one.capacity))
             mounted = [(each.mountpoint, self._volumes.get(each.volume_id, "")) for each in one.volumes]
             mounts = {path: (like, sizes.pop(like)) for path, like in mounted if like in sizes}
             data_like, disk = mounts.pop(_DATA, ("", 0))
@@ -192,7 +192,7 @@ class Earlier:
 
     # The draft
 
-    def _container(self, like: str) -> Found | None:
+    def _container(self, like: str) -> WorkloadRef | None:
         found = self._found.get(like)
         return found if found and found.kind is WorkloadKind.container else None
 
@@ -239,7 +239,7 @@ class Earlier:
         InputError.raise_if_any(problems)
         return remarks
 
-    def _copy_container(self, new: _Fields, found: Found, volumes: Mapping[str, _Fields]) -> list[str]:
+    def _copy_container(self, new: _Fields, found: WorkloadRef, volumes: Mapping[str, _Fields]) -> list[str]:
         """Copy what depends on the other parts of the draft, and return what the container lacks."""
         old, lacks = found.workload, []
         unlisted = {name: text for name, text in old.environment.items() if not _fits_a_line(text)}
@@ -271,7 +271,7 @@ def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[
     return lacks
 
 
-def _title(found: Found) -> str:
+def _title(found: WorkloadRef) -> str:
     name = found.options.name if found.options else ""
     return f"{noun_of(found.kind.name)} {name or found.workload.workload_id}"
 
@@ -281,11 +281,11 @@ def _fits_a_line(value: object) -> bool:
     return isinstance(value, str) and value.isprintable() and value == value.rstrip()
 
 
-def _has_sealed(found: Found) -> bool:
+def _has_sealed(found: WorkloadRef) -> bool:
     """Return whether a workload has something that only its node can read, and that a draft does not make anew."""
     is_container = found.kind is WorkloadKind.container
     return is_container and bool(found.workload.secret_environment or (found.options and found.options.sealed))
 
 
-def _is_public(found: Found) -> bool:
+def _is_public(found: WorkloadRef) -> bool:
     return any(each.public_ip6 for each in found.workload.network_connection)

@@ -16,7 +16,7 @@ from ._order_secrets import VARIABLE
 
 _SMALL = Container(cpu=0.25)  # whose prices show before there is a file
 _LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
-_MOST_PORTS = 8  # of a service, to choose from
+_MAX_PORTS = 8  # of a service, to choose from
 _SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
 _BESIDE = {"for": "How long", "farm": "Where"}  # what a file can say, and the form asks for
 
@@ -119,7 +119,7 @@ class ComposeForm(OrderForm):
         """Return where a web address can lead, each with its words. Services with ports come first."""
         services = self.project.services if self.project else {}
         ports = {name: [each[:-4] for each in one.ports if each.endswith("/tcp")] for name, one in services.items()}
-        known = [(f"{name}:{port}", f"{name}, port {port}") for name in ports for port in ports[name][:_MOST_PORTS]]
+        known = [(f"{name}:{port}", f"{name}, port {port}") for name in ports for port in ports[name][:_MAX_PORTS]]
         return known + [(f"{name}:", f"{name}, {'another' if ports[name] else 'a'} port…") for name in ports]
 
     @property

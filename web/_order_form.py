@@ -13,7 +13,7 @@ from starlette.datastructures import QueryParams
 
 from ..actors import Context, id_of
 from ..amounts import size_in
-from ..drafts import Draft, Part, Publication, Wish
+from ..drafts import Draft, Part, Publication, Requirements
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError
 from ..words import DAY, HOUR, as_sentence
 
@@ -31,7 +31,7 @@ _PATHS = {
 }
 """The field of the form for each field of a reservation."""
 
-_MOST_PARTS = 250  # of each kind
+_MAX_PARTS = 250  # of each kind
 
 
 class OrderForm(ABC):
@@ -58,11 +58,11 @@ class OrderForm(ABC):
         self.once["name"] = self.once["name"] or given.get("description", "")  # as released addresses have it
         self.parts: dict[str, list[dict[str, str]]] = {}
         self.wrong = defaultdict[str, str](str)
-        self.wish, self.needs, self.names = Wish(), list[Part](), list[Publication]()
+        self.wish, self.needs, self.names = Requirements(), list[Part](), list[Publication]()
         for kind, fields in self.PARTS.items():
             typed = {name: given.getlist(name) for name in fields}
-            if (number := len(next(iter(typed.values())))) > _MOST_PARTS:
-                raise InputError(f"the form takes {_MOST_PARTS} parts of each kind")
+            if (number := len(next(iter(typed.values())))) > _MAX_PARTS:
+                raise InputError(f"the form takes {_MAX_PARTS} parts of each kind")
             self.parts[kind] = [
                 {name: values[place] if place < len(values) else fields[name] for name, values in typed.items()}
                 for place in range(number)

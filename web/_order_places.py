@@ -7,12 +7,12 @@ from decimal import Decimal
 from functools import reduce
 from typing import Any, NamedTuple
 
-from ..drafts import Route, farms_with_room, route_of
+from ..drafts import Route, farms_with_capacity, route_of
 from ..errors import InputError, WorkloadManagerError
-from ..rules import NOTHING, AcceptRule, KnownEntries, Price, Room, prices_of
+from ..rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, prices_of
 from ..words import as_sentence
 from ._order_form import OrderForm
-from ._site import Visit
+from ._site import PageRequest
 
 _MOST = 8
 """The places to choose from. Others can be found by country."""
@@ -20,7 +20,7 @@ _PREFERRED = frozenset({"options", "change"})  # a node with these takes names, 
 _NODE = re.compile(r"\b(?:(?<=[Tt]he )|(?<=[Nn]o )|(?<=its )|(?<=other ))(?:node|gateway)(?=(?:s|'s)?(?:[ ,]|\.?$))")
 _SMALLER = {"cpu": "fewer cores", "memory": "less memory", "disk": "a smaller disk"}
 
-_Rooms = Sequence[tuple[Any, Room]]
+_Rooms = Sequence[tuple[Any, Resources]]
 _Rank = tuple[int, str, Decimal]
 
 
@@ -52,7 +52,7 @@ class Places:
         countries: those of all places.
     """
 
-    def __init__(self, visit: Visit, calls: Any, form: OrderForm, seconds: int) -> None:  # noqa: ANN401 - of drafts
+    def __init__(self, visit: PageRequest, calls: Any, form: OrderForm, seconds: int) -> None:  # noqa: ANN401 - of drafts
         self._visit, self._calls, self._form, self._seconds = visit, calls, form, seconds
         farms = self._farms() if form.needs and seconds else {}
         known = self._known(node.node_id for rooms in farms.values() for node, _ in rooms)
@@ -70,9 +70,9 @@ class Places:
         if self.listed and not self.chosen:
             form.wrong["farm"] = "There is no room for this where you chose. This is the next place."
 
-    def _farms(self) -> dict[int, list[tuple[Any, Room]]]:
+    def _farms(self) -> dict[int, list[tuple[Any, Resources]]]:
         try:
-            return farms_with_room(self._calls, self._form.wish, self._form.needs, preferred=_PREFERRED)
+            return farms_with_capacity(self._calls, self._form.wish, self._form.needs, preferred=_PREFERRED)
         except WorkloadManagerError as error:
             self._form.wrong["farm"] = self._advice(error)
             return {}
@@ -85,7 +85,7 @@ class Places:
 
     def _unpriced(self, known: KnownEntries, rooms: _Rooms) -> list[str]:
         """Return the nodes whose room costs what is agreed with their farmer."""
-        whole, tid = reduce(Room.plus, (room for _, room in rooms)), self._visit.caller.tid
+        whole, tid = reduce(Resources.plus, (room for _, room in rooms)), self._visit.caller.tid
         rules = {
             node.node_id: known.accept_rules.get(node.node_id, AcceptRule())
             for node, _ in rooms
@@ -117,7 +117,7 @@ class Places:
         prices, unpriced = self._prices(known, rooms, route.names), self._unpriced(known, rooms)
         amounts = [f"{amount} {currency}" for currency, amount in _sums(prices).items()]
         farms = dict.fromkeys(visit.place(node.node_id).farm for node in sorted(nodes, key=lambda each: each.farm_id))
-        whole = reduce(Room.plus, (room for _, room in rooms), NOTHING)
+        whole = reduce(Resources.plus, (room for _, room in rooms), NOTHING)
         return self._rank(known, rooms, route.names), Offer(
             farm_id=str(farm_id),
             name=" and ".join(farms),
@@ -148,7 +148,7 @@ class Places:
             return f"No machine takes orders now: they {why}. {later}"
         if "has room" not in error.message:
             return f"{reason} Leave out what needs that. Or: {later.lower()[:1]}{later[1:]}"
-        most = Room(*map(max, zip(*(each.free for each in taking), strict=True)))
+        most = Resources(*map(max, zip(*(each.free for each in taking), strict=True)))
         if not (most.cpu and most.memory):
             return f"All machines are full. {later}"
         needs = self._form.needs

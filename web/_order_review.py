@@ -28,13 +28,13 @@ from ._order_form import OrderForm, person_of
 from ._order_places import Offer, in_page_words
 from ._order_secrets import without_secrets
 from ._sign_words import afterwards, keep_in_mind, signing, terms_of_order, words_of
-from ._site import Facts, Visit, sign_path
+from ._site import PageData, PageRequest, sign_path
 from ._warnings import warnings_in
 
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 
-def review(visit: Visit, calls: Any, form: OrderForm, place: Offer, seconds: int) -> Facts | None:  # noqa: ANN401
+def review(visit: PageRequest, calls: Any, form: OrderForm, place: Offer, seconds: int) -> PageData | None:  # noqa: ANN401
     """Make the draft, check that it can be registered, and return the data of its page; None after mistakes."""
     context, now = visit.site.context, visit.deadline_time
     tid = visit.caller.tid or person_of(context, form.once["customer"])
@@ -111,14 +111,14 @@ def _limits(form: OrderForm, place: Offer) -> Iterator[str]:
         yield "Its machine has an earlier version, so you cannot change what runs there."
 
 
-def _worded(visit: Visit, place: Offer, remarks: Iterable[str]) -> Iterator[str]:
+def _worded(visit: PageRequest, place: Offer, remarks: Iterable[str]) -> Iterator[str]:
     """Yield the remarks of a draft with the words and the short ids that pages have for nodes."""
     node_ids = {*place.route.gateways, *(each.node_id for each in place.nodes)}
     for remark in map(in_page_words, remarks):
         yield re.sub(r"\w{20,}", lambda word: visit.node(word[0]) if word[0] in node_ids else word[0], remark)
 
 
-def _case_of(visit: Visit, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
+def _case_of(visit: PageRequest, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
     """Return the reservation of a dry run, with the terms that its status tells."""
     made, status = checked.reservation, checked.status
     made.id = 0
@@ -133,7 +133,7 @@ def _case_of(visit: Visit, checked: Any) -> Case:  # noqa: ANN401 - the reply of
     ).case
 
 
-def register(visit: Visit, given: QueryParams) -> str:
+def register(visit: PageRequest, given: QueryParams) -> str:
     """Register an order as it was shown, once, and return the path on which the customer signs it."""
     tid = visit.caller.tid or person_of(visit.site.context, given.get("tid", ""))
     order = {"customer_tid": tid, "json": given.get("json", "")}

@@ -9,14 +9,14 @@ from ..address import is_loopback
 from ..bcdb import Filter
 from ..rules import Case, Data, NextAction, WorkloadStatus
 from ._parts import Item
-from ._site import Facts, Visit
+from ._site import PageData, PageRequest
 from ._state import FAILED, RUNNING
 
-_MOST_ORIGINS = 20  # with more machines, the page has only links, as a header names each
-_MOST_OTHERS = 50  # orders that are searched for the network of a container
+_MAX_ORIGINS = 20  # with more machines, the page has only links, as a header names each
+_MAX_OTHERS = 50  # orders that are searched for the network of a container
 
 
-def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
+def log_facts(visit: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     """Return the services that have a log, and the ways into the chosen one. They are for the customer alone.
 
     ``frames`` has the origins that the page may load from, also before anything runs, as it stays open until then.
@@ -27,7 +27,7 @@ def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
     containers = found if is_own and case.state <= NextAction.deploy else []
     origins = {each.id: _origin(visit, case, each) for each in containers}
     frames = sorted({each for each in origins.values() if each and "[" not in each})  # a policy cannot name IPv6
-    frames = frames if len(frames) <= _MOST_ORIGINS else []
+    frames = frames if len(frames) <= _MAX_ORIGINS else []
     begun = [each for each in containers if _has_begun(case, each.status)]
     offers = visit.site.context.parties((), {each.node_id for each in begun}).availability if begun else {}
     tid, data = case.reservation.customer_tid, case.reservation.data_reservation
@@ -47,7 +47,7 @@ def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
         "logged": logged,
         "chosen": chosen,
         "origin": origins[chosen.id],
-        "is_framed": origins[chosen.id] in frames and bool(rules.guests_of(data) or not data.networks),
+        "is_framed": origins[chosen.id] in frames and bool(rules.client_peers(data) or not data.networks),
         "has_ssh": has_ssh,
         "follow": follow if has_commands else None,
         "shell": visit.command(f"workload exec {chosen.id} --key KEY", tid) if has_shell and is_open else None,
@@ -55,7 +55,7 @@ def log_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
     }
 
 
-def _chosen(visit: Visit, case: Case, logged: Sequence[Item]) -> Item:
+def _chosen(visit: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
     """Return the service that the address names; else one that failed, one with a web address, or the first."""
     asked, public = visit.request.query_params.get("service"), {each.workload_id for each in case.terms.sites}
     return max(
@@ -64,7 +64,7 @@ def _chosen(visit: Visit, case: Case, logged: Sequence[Item]) -> Item:
     )
 
 
-def _origin(visit: Visit, case: Case, container: Item) -> str:
+def _origin(visit: PageRequest, case: Case, container: Item) -> str:
     """Return where a container's node serves logs, as ``http://10.20.1.1``; empty if it is in no network."""
     for connection in container.found.workload.network_connection[:1]:
         for data in _orders_on(visit, case, container.node_id):
@@ -79,10 +79,10 @@ def _has_begun(case: Case, status: WorkloadStatus) -> bool:
     return is_starting or status.status in ("ok", "error")
 
 
-def _orders_on(visit: Visit, case: Case, node_id: str) -> Iterator[Data]:
+def _orders_on(visit: PageRequest, case: Case, node_id: str) -> Iterator[Data]:
     """Yield an order, then the others of its customer that run on a node, as one of them can have its network."""
     yield case.reservation.data_reservation
     wanted = Filter(node_id=node_id, states=(int(NextAction.deploy),), customer_tid=case.reservation.customer_tid)
     with visit.site.context.store.read() as reader:
-        ids = list(islice(reader.find_ids(wanted), _MOST_OTHERS))
+        ids = list(islice(reader.find_ids(wanted), _MAX_OTHERS))
     yield from (other.reservation.data_reservation for other in visit.cases(ids))

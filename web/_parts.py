@@ -5,20 +5,20 @@ from typing import NamedTuple
 
 from .. import rules
 from ..actors import sees_secrets
-from ..rules import Case, Found, NextAction, WorkloadKind, WorkloadStatus
+from ..rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
 from ..schema import NOT_SET
 from ..words import count
-from ._site import Facts, Visit
+from ._site import PageData, PageRequest
 from ._state import DONE, FAILED, RUNNING, State, service_state
 from ._words import contents_of, image_of, in_a_line, noun_of, part_name
 
-_MOST_IMAGE = 120  # characters in the list of services
+_MAX_IMAGE = 120  # characters in the list of services
 
 
 class Item(NamedTuple):
     """A workload on one node."""
 
-    found: Found
+    found: WorkloadRef
     status: WorkloadStatus
     state: State
     name: str  # its own, or else its kind and id
@@ -84,7 +84,7 @@ def _memory(mebibytes: int) -> str:
     return f"{mebibytes:,} MiB" if mebibytes % 1024 else f"{mebibytes // 1024:,} GiB"
 
 
-def items_of(visit: Visit, case: Case) -> list[Item]:
+def items_of(visit: PageRequest, case: Case) -> list[Item]:
     """Return every workload on each of its nodes, with its status there."""
     workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
     found = {each.workload.workload_id: each for each in workloads}
@@ -107,7 +107,7 @@ def first_failure(items: Sequence[Item]) -> Item | None:
     return next(failed, None) or next((each for each in items if each.status.reverted), None)
 
 
-def part_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
+def part_facts(visit: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     """Return the lists of services and disks. Only parties see images, and all else that a container runs."""
     containers = [each for each in items if each.kind == "container"]
     seen = containers if sees_secrets(visit.caller, case) else []
@@ -116,7 +116,7 @@ def part_facts(visit: Visit, case: Case, items: Sequence[Item]) -> Facts:
         "disks": [
             (each, _kind_of_disk(each), _mounts(case, each, containers)) for each in items if each.kind == "volume"
         ],
-        "images": {each.id: in_a_line(image_of(each.found), _MOST_IMAGE) for each in seen},
+        "images": {each.id: in_a_line(image_of(each.found), _MAX_IMAGE) for each in seen},
         "contents": [(each, contents_of(each.found, _digest(each.status))) for each in seen],
         "well": (RUNNING, DONE),
         "failed": [each for each in items if each.state.word == FAILED and case.state is NextAction.deploy],

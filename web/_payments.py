@@ -8,10 +8,10 @@ from ..rules import SIGNING, Acceptance, Case, NextAction, Payment, PaymentState
 from ..words import DAY
 from ._farms import contact_of
 from ._money import PAID_DAYS, amount_of, costs_nothing, key_of, parts_of, payments_in, sum_of
-from ._site import Facts, Visit, sign_path
+from ._site import PageData, PageRequest, sign_path
 
 
-def payment_facts(visit: Visit, case: Case, ahead: Case) -> Facts:
+def payment_facts(visit: PageRequest, case: Case, ahead: Case) -> PageData:
     """Return the payments, the refunds, and a sentence on the price while it is not due.
 
     ``ahead`` is the reservation with what the rules of its farmers will accept.
@@ -51,7 +51,7 @@ def monthly_price(case: Case) -> str:
     return sum_of(each for tid, found in prices.items() for each in found if each.farmer_tid == tid)
 
 
-def _row(visit: Visit, case: Case, payment: Payment) -> Facts:
+def _row(visit: PageRequest, case: Case, payment: Payment) -> PageData:
     """Return a payment in words. ``is_asked`` is whether the customer should send it now."""
     key, state = (payment.farmer_tid, payment.number), payment.state
     if state is PaymentState.credit:
@@ -85,7 +85,7 @@ def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
     return [one for each in rules.changes_of(case).growths if each.revision == revision for one in each.accepted]
 
 
-def _confirm_path(visit: Visit, case: Case, payment: Payment) -> str:
+def _confirm_path(visit: PageRequest, case: Case, payment: Payment) -> str:
     """Return where the farmer confirms a payment that is on credit; empty for other users."""
     purpose, tid = Purpose.extend_paid if payment.number else Purpose.farmer, payment.farmer_tid
     path = sign_path(case.reservation.id, Purpose.change_paid if payment.revision else purpose, tid, payment.revision)

@@ -16,7 +16,7 @@ from ._payments import payment_facts
 from ._reservations import can_extend
 from ._revisions import revision_facts
 from ._signings import deletion_in_words, signatures_wanted, signings_of
-from ._site import CHANGING, Facts, Visit, sign_path, task_path
+from ._site import CHANGING, PageData, PageRequest, sign_path, task_path
 from ._state import CHANGING as IS_CHANGING
 from ._state import SILENT, STARTING, app_state, can_retry
 from ._warnings import warnings_in
@@ -26,7 +26,7 @@ _OUTPUT = "; its last output: "
 """Stands before the lines that a node quotes in a message. It joins them with bars."""
 
 
-def reservation_page(visit: Visit) -> Facts:
+def reservation_page(visit: PageRequest) -> PageData:
     """Return the data of the page."""
     case, reservation_id = visit.case, visit.case.reservation.id
     reply = visit.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
@@ -65,12 +65,12 @@ def reservation_page(visit: Visit) -> Facts:
     }
 
 
-def _place(visit: Visit, node_id: str) -> str:
+def _place(visit: PageRequest, node_id: str) -> str:
     """Return where a node is, as ``mill in Ghent``."""
     return " in ".join(filter(None, visit.place(node_id)[:2])) or f"the machine {visit.node(node_id)}"
 
 
-def _left(visit: Visit, case: Case) -> str:
+def _left(visit: PageRequest, case: Case) -> str:
     """Return how long a running app has left; empty if its end has passed."""
     seconds = case.ends - visit.deadline_time
     if seconds >= 2 * DAY:
@@ -85,7 +85,7 @@ def _quoted(message: str) -> tuple[str, list[str]]:
     return first, more + (output.split(" | ") if found else [])
 
 
-def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> Facts:
+def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> PageData:
     """Return the web addresses, those for everybody, and those inside the network with the name of their service."""
     data, is_over = case.reservation.data_reservation, case.state > NextAction.deploy
     answers = [(each.name, rules.answers_at(data, [each.status])) for each in items if each.status.address]
@@ -96,7 +96,7 @@ def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> Facts
     }
 
 
-def _notices(visit: Visit, case: Case, items: Sequence[Item]) -> Iterator[Facts]:
+def _notices(visit: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:
     """Yield what an app waits for, why it has ended, or what is wrong with its machines or its time."""
     if case.state in SIGNING:
         left = visit.left(rules.next_deadline(case))
@@ -113,7 +113,7 @@ def _notices(visit: Visit, case: Case, items: Sequence[Item]) -> Iterator[Facts]
         yield from _while_running(visit, case, items)
 
 
-def _while_running(visit: Visit, case: Case, items: Sequence[Item]) -> Iterator[Facts]:
+def _while_running(visit: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:
     for node_id, state in {each.node_id: each.state for each in items if each.state.word == SILENT}.items():
         lost = "Nobody waits for it any more. If it comes back, it goes on."
         note = lost if node_id in case.terms.lost else "What runs on it may have stopped."
@@ -131,7 +131,7 @@ def _while_running(visit: Visit, case: Case, items: Sequence[Item]) -> Iterator[
         yield _notice("Its end has passed", f"Without {awaited}, it is deleted in {left}.", is_bad=True)
 
 
-def _notice(headline: str, note: str, node_id: str = "", *, is_bad: bool = False) -> Facts:
+def _notice(headline: str, note: str, node_id: str = "", *, is_bad: bool = False) -> PageData:
     return {"headline": headline, "note": note, "node_id": node_id, "is_bad": is_bad}
 
 
@@ -139,14 +139,14 @@ def _machines(names: Sequence[str]) -> str:
     return f"the machine {names[0]}" if len(names) == 1 else count(len(names), "machine")
 
 
-def _what_is_left(visit: Visit, items: Sequence[Item]) -> str:
+def _what_is_left(visit: PageRequest, items: Sequence[Item]) -> str:
     """Return what nodes may still have of a deleted reservation."""
     if lost := dict.fromkeys(visit.node(each.node_id) for each in items if each.status.status == "lost"):
         return f"Its data may still be on what was given up, and never confirmed the removal: {', '.join(lost)}."
     return "Nothing of it is left on any machine."
 
 
-def _may(visit: Visit, case: Case) -> Facts:
+def _may(visit: PageRequest, case: Case) -> PageData:
     """Return what the reader can do. A guest may be anybody, and gets what a key in her browser can sign."""
     tid, number, asked = visit.caller.tid, case.reservation.id, signatures_wanted(case)
     is_customer, is_guest = 0 < tid == case.reservation.customer_tid, visit.caller.role is Role.guest
@@ -169,12 +169,12 @@ def _may(visit: Visit, case: Case) -> Facts:
     }
 
 
-def _takes_changes(visit: Visit, case: Case) -> bool:
+def _takes_changes(visit: PageRequest, case: Case) -> bool:
     offers = visit.site.context.parties((), {each.node_id for each in case.placements}).availability
     return any("change" in each.features for each in offers.values())
 
 
-def _buttons(visit: Visit, case: Case, asked: Sequence[tuple[int, Purpose]]) -> Facts:
+def _buttons(visit: PageRequest, case: Case, asked: Sequence[tuple[int, Purpose]]) -> PageData:
     """Return which of some signatures the reader can make, and whether she can remind others of theirs."""
     caller = visit.caller
     own = [each for each in asked if caller.role is Role.guest or caller.tid == each[0]]

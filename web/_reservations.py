@@ -12,11 +12,11 @@ from ..errors import InputError, NotFound
 from ..rules import SIGNING, Case, NextAction, Purpose
 from ..words import count, span
 from ._money import state_word
-from ._site import Facts, Redirect, Visit
+from ._site import PageData, PageRequest, Redirect
 from ._words import STATES, kinds_of, title_of
 
 _PAGE = 50
-_MOST_READ = 1000
+_MAX_READ = 1000
 _LOOK = "look"
 _RESERVATION = re.compile(r"#?\s*([0-9]{1,18})(-[0-9]{1,9})?")
 
@@ -31,7 +31,7 @@ class Standing(NamedTuple):
     all_run: bool = False
 
 
-def standing_of(visit: Visit, case: Case) -> Standing:
+def standing_of(visit: PageRequest, case: Case) -> Standing:
     """Return the progress of a reservation."""
     tasks = rules.tasks_of(case)
     if case.state in SIGNING:
@@ -69,7 +69,7 @@ def can_extend(case: Case) -> bool:
     return any(rules.can_extend(case, farmer, case.end_of(farmer) + 1) for farmer in farmers)
 
 
-def row_of(visit: Visit, case: Case) -> Facts:
+def row_of(visit: PageRequest, case: Case) -> PageData:
     """Return the data of a reservation for a list."""
     reservation, state = case.reservation, case.state.name
     return {
@@ -87,7 +87,7 @@ def row_of(visit: Visit, case: Case) -> Facts:
     }
 
 
-def reservations_page(visit: Visit) -> Facts:
+def reservations_page(visit: PageRequest) -> PageData:
     """Return the data of the page."""
     counts, state = visit.attention.counts, visit.request.query_params.get("state", "")
     numbers = {each.name: getattr(counts, each.name) for each in NextAction}
@@ -117,13 +117,13 @@ def reservations_page(visit: Visit) -> Facts:
 
 
 def list_rows(
-    visit: Visit, wanted: Filter, *, only_urgent: bool = False, signer: int | None = None
-) -> tuple[list[Facts], int]:
+    visit: PageRequest, wanted: Filter, *, only_urgent: bool = False, signer: int | None = None
+) -> tuple[list[PageData], int]:
     """Return a page of reservations, newest first, and the first id of the next page or 0.
 
     Those of a signer are looked for among a limited number for each page, as there is no index of them.
     """
-    size = _PAGE if signer is None else _MOST_READ
+    size = _PAGE if signer is None else _MAX_READ
     urgent = visit.urgent if only_urgent else frozenset[int]()
     with visit.site.context.store.read() as reader:
         if not only_urgent:
@@ -139,7 +139,7 @@ def list_rows(
     return [row_of(visit, case) for case in cases], older
 
 
-def find(visit: Visit) -> Facts:
+def find(visit: PageRequest) -> PageData:
     """Return the search text if nothing matches. A list of reservations keeps the chosen state.
 
     Raises:

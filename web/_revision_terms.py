@@ -8,11 +8,11 @@ from typing import NamedTuple
 
 from .. import rules
 from ..errors import WorkloadManagerError
-from ..rules import Answer, Case, Growth, PaymentState, Purpose, RevisionAnswered, Room
+from ..rules import Answer, Case, Growth, PaymentState, Purpose, Resources, RevisionAnswered
 from ..words import DAY, date, span
 from ._money import amount_of, foreseen, payments_in
 from ._revision_words import room_in_words
-from ._site import Visit
+from ._site import PageRequest
 
 
 class Cost(NamedTuple):
@@ -30,7 +30,7 @@ class Signer(NamedTuple):
     when: str
 
 
-def price_of(visit: Visit, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Cost:
+def price_of(visit: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Cost:
     """Return the amount that is due and the new price, for a signer. A farmer gets her part."""
     later = _new_price(visit, ahead, farmer) if growth is ahead.growth else []
     if growth is None:
@@ -51,18 +51,18 @@ def price_of(visit: Visit, ahead: Case, growth: Growth | None, tid: int, farmer:
         credit = "On credit: it is paid afterwards. " * (each.state is PaymentState.credit)
         details.append(f"{credit}Reference “{each.reference}”{f', account {each.account}' * bool(each.account)}.")
     shares = [each for node_id, each in growth.shares.items() if farmer in (0, ahead.owner_of(node_id))]
-    rooms = ", ".join(room_in_words(Room.of(each.room), each.names) for each in shares)
+    rooms = ", ".join(room_in_words(Resources.of(each.room), each.names) for each in shares)
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
     times = " and ".join(f"{span(end - growth.begins)}, until {date(end)}" for end in ends)
     return Cost(amounts, [" ".join((f"For the added {rooms}, over the remaining {times}.", *later)), *details])
 
 
-def _signed(visit: Visit, case: Case, purpose: Purpose, tid: int, number: int) -> Case:
+def _signed(visit: PageRequest, case: Case, purpose: Purpose, tid: int, number: int) -> Case:
     now = visit.deadline_time
     return rules.apply(case, RevisionAnswered(purpose, Answer(tid, number, "?", now)), now).case
 
 
-def _new_price(visit: Visit, ahead: Case, farmer: int) -> list[str]:
+def _new_price(visit: PageRequest, ahead: Case, farmer: int) -> list[str]:
     """Return what 30 more days cost once everybody has signed, if that differs."""
     with suppress(WorkloadManagerError):  # it cannot count any more
         for purpose in (Purpose.change, Purpose.change_paid):
@@ -85,7 +85,7 @@ def _month(case: Case, farmer: int) -> str:
     return " and ".join(f"{amount:,} {currency}" for currency, amount in sums.items())
 
 
-def signers_of(visit: Visit, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Iterator[Signer]:
+def signers_of(visit: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Iterator[Signer]:
     """Yield who has signed a version, and who has to. ``tid`` signs now; ``farmer`` is the same if she does as one."""
     customer, consent = ahead.reservation.customer_tid, rules.quorum(ahead, Purpose.change)
     you = Signer("wait", "You" if tid == visit.caller.tid else visit.person(tid), "now")

@@ -7,12 +7,12 @@ from typing import NamedTuple
 from .. import rules
 from ..drafts import Device
 from ..errors import printable
-from ..rules import Case, Difference, Found, Peer, Proposal, Room, WorkloadKind, WorkloadOptions
+from ..rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
 from ..schema import to_dict
 from ..words import count, date
 from ._words import as_typed, isolated, noun_of, site_in_words
 
-_MOST_STAYING = 6
+_MAX_STAYING = 6
 _HIDDEN = "It differs in a part that only the exact text has."
 _OPTIONS = (
     "aliases",
@@ -103,7 +103,7 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]
 
 
 def _network_changes(
-    case: Case, proposal: Proposal, step: Difference, versions: tuple[Found, Found], devices: Devices
+    case: Case, proposal: Proposal, step: Difference, versions: tuple[WorkloadRef, WorkloadRef], devices: Devices
 ) -> Iterator[Change]:
     """Yield what changes about the web addresses, the devices and the other peers of a network."""
     sites = [
@@ -135,11 +135,11 @@ def _network_changes(
         yield Change("network", f"Network {printable(step.name)}", "", rows)
 
 
-def _peers(network: Found) -> list[Peer]:
+def _peers(network: WorkloadRef) -> list[Peer]:
     return [each for resource in network.workload.network_resources for each in resource.peers]
 
 
-def _other_peers(network: Found, devices: Sequence[Device]) -> dict[str, list[str]]:
+def _other_peers(network: WorkloadRef, devices: Sequence[Device]) -> dict[str, list[str]]:
     """Return the peers of each node by a label, without some devices and the ways to them."""
     keys, ways = {each.public_key for each in devices}, {text for each in devices for text in each.ranges}
     return {
@@ -173,11 +173,11 @@ def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str
         each for each in rules.workloads_of(proposal.data, proposal.options) if each.kind is not WorkloadKind.network
     ]
     parts = [name_of(case, each.workload.workload_id) for each in found if each.workload.workload_id not in touched]
-    parts = parts if len(parts) <= _MOST_STAYING else [f"{len(parts)} other parts"]
+    parts = parts if len(parts) <= _MAX_STAYING else [f"{len(parts)} other parts"]
     names = {each.name for each in changes if each.icon == "network"}
     if proposal.sites and "Web addresses" not in names:
         parts.append("the web addresses" if len(proposal.sites) > 1 else "the web address")
-    parts += ["the devices"] * bool(rules.guests_of(proposal.data) and "Devices" not in names)
+    parts += ["the devices"] * bool(rules.client_peers(proposal.data) and "Devices" not in names)
     return f"The rest stays: {', '.join(parts)}{' and ' * bool(parts)}the end on {date(case.ends)}."
 
 
@@ -214,7 +214,7 @@ def losses_of(case: Case, proposal: Proposal) -> list[str]:
     return lines
 
 
-def room_in_words(room: Room, names: int = 0) -> str:
+def room_in_words(room: Resources, names: int = 0) -> str:
     """Return an amount of room, as ``1 core, 20 GiB of hard disk, 2 web addresses``."""
     parts = (count(room.cpu, "core"), f"{_memory(room.memory)} of memory")
     disks = (f"{room.hdd:,} GiB of hard disk", f"{room.ssd:,} GiB of SSD")
@@ -226,7 +226,7 @@ def _memory(size: int) -> str:
     return f"{size:,} MiB" if size % 512 or size < 1024 else f"{size / 1024:,g} GiB"
 
 
-def _by_id(workloads: Sequence[Found]) -> dict[int, Found]:
+def _by_id(workloads: Sequence[WorkloadRef]) -> dict[int, WorkloadRef]:
     return {each.workload.workload_id: each for each in workloads}
 
 
@@ -235,7 +235,7 @@ def _label(case: Case, step: Difference) -> str:
     return f"{gwid} ({printable(step.name)})" if step.name else gwid
 
 
-def _name_of(case: Case, found: Found) -> str:
+def _name_of(case: Case, found: WorkloadRef) -> str:
     gwid = rules.format_gwid(case.reservation.id, found.workload.workload_id)
     return f"{gwid} ({found.options.name})" if found.options and found.options.name else gwid
 
@@ -249,7 +249,7 @@ def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[R
     return rows or [Row(label, "; ".join(before), "; ".join(after))]
 
 
-def _differing(field: str, was: _Field | None, becomes: _Field | None, old: Found, new: Found) -> list[Row]:
+def _differing(field: str, was: _Field | None, becomes: _Field | None, old: WorkloadRef, new: WorkloadRef) -> list[Row]:
     """Return the rows of a field that changes. There is one even if its lines do not tell the values apart."""
     if field in _UNSHOWN:
         return [Row(_UNSHOWN[field][0], after=_UNSHOWN[field][1])]
@@ -264,7 +264,7 @@ def _differing(field: str, was: _Field | None, becomes: _Field | None, old: Foun
     return [Row(label, after=each) for each in (*after, _HIDDEN)]
 
 
-def _other_secrets(old: Found, new: Found) -> list[str]:
+def _other_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
     """Return the names of the sealed options that differ, as their customer's digests say."""
     before, after = (each.options.secrets if each.options else {} for each in (old, new))
     variables = {*old.workload.secret_environment, *new.workload.secret_environment}
@@ -272,7 +272,7 @@ def _other_secrets(old: Found, new: Found) -> list[str]:
     return [printable(name) for name in names if name.removeprefix("environment.") not in variables]
 
 
-def _fields_of(found: Found, disks: dict[str, str]) -> dict[str, _Field]:
+def _fields_of(found: WorkloadRef, disks: dict[str, str]) -> dict[str, _Field]:
     """Return the fields of a workload that are set, by the names that `Difference.fields` has."""
     workload, options = found.workload, found.options or WorkloadOptions()
     fields: list[tuple[str, str, Sequence[str]]] = [("name", "name", [options.name] * bool(options.name))]
@@ -283,10 +283,12 @@ def _fields_of(found: Found, disks: dict[str, str]) -> dict[str, _Field]:
     return {field: _Field(label, [*map(printable, lines)]) for field, label, lines in fields if lines}
 
 
-def _container(found: Found, options: WorkloadOptions, disks: dict[str, str]) -> Iterator[tuple[str, str, list[str]]]:
+def _container(
+    found: WorkloadRef, options: WorkloadOptions, disks: dict[str, str]
+) -> Iterator[tuple[str, str, list[str]]]:
     """Yield the name, the label and the lines of each field of a container's model."""
     container = found.workload
-    room = rules.container_room(to_dict(container.capacity), options.millicores)
+    room = rules.container_resources(to_dict(container.capacity), options.millicores)
     yield "flist", "image", [as_typed(container.flist)]
     yield "hub_url", "hub", [container.hub_url] * bool(container.hub_url)
     yield "cpu", "cores", [f"{room.cpu:g}"]
@@ -303,7 +305,7 @@ def _container(found: Found, options: WorkloadOptions, disks: dict[str, str]) ->
         yield f"secret_environment.{name}", "password", [name]
 
 
-def _options(found: Found, options: WorkloadOptions) -> Iterator[tuple[str, str, list[str]]]:
+def _options(found: WorkloadRef, options: WorkloadOptions) -> Iterator[tuple[str, str, list[str]]]:
     """Yield the same for its options."""
     alone = {"entrypoint": WorkloadOptions(entrypoint=options.entrypoint)}
     alone |= {field: WorkloadOptions(**{field: getattr(options, field)}) for field in _OPTIONS}

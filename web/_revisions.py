@@ -10,7 +10,7 @@ from ..rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
 from ._money import payments_in, sum_of
 from ._parts import Item
 from ._revision_words import in_short, losses_of
-from ._site import Facts, Visit, sign_path
+from ._site import PageData, PageRequest, sign_path
 from ._words import as_typed
 
 _OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did not finish", "reverted": "failed"}
@@ -18,7 +18,7 @@ _OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did n
 _BAD = ("declined", "reverted", "failed")
 
 
-def revision_facts(visit: Visit, case: Case, ahead: Case, items: Sequence[Item]) -> Facts:
+def revision_facts(visit: PageRequest, case: Case, ahead: Case, items: Sequence[Item]) -> PageData:
     """Return the revision that waits, and all revisions, newest first. Only parties see what they do.
 
     ``ahead`` is the reservation with what the rules of its farmers will accept.
@@ -41,7 +41,7 @@ def revision_facts(visit: Visit, case: Case, ahead: Case, items: Sequence[Item])
     }
 
 
-def _earlier_images(visit: Visit, counted: Sequence[Any], reverted: Sequence[Item]) -> Iterator[tuple[str, str]]:
+def _earlier_images(visit: PageRequest, counted: Sequence[Any], reverted: Sequence[Item]) -> Iterator[tuple[str, str]]:
     """Yield the image to which each container went back, where the revisions leave no doubt about it."""
     texts = dict[int, Any]()
     for item in reverted:
@@ -61,7 +61,7 @@ def _earlier_images(visit: Visit, counted: Sequence[Any], reverted: Sequence[Ite
             break
 
 
-def _waiting(visit: Visit, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> Facts:
+def _waiting(visit: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:
     """Return what a revision waits for, what it does, and what it costs."""
     payments, tid = payments_in(visit, ahead, 0, revision=proposal.number), visit.caller.tid
     if price := sum_of(payments):
@@ -81,7 +81,7 @@ def _waiting(visit: Visit, case: Case, ahead: Case, proposal: Proposal, *, is_pa
     }
 
 
-def _listed(case: Case, revision: Any, runs: int) -> Facts:  # noqa: ANN401 - an object of a model
+def _listed(case: Case, revision: Any, runs: int) -> PageData:  # noqa: ANN401 - an object of a model
     """Return a revision for the list. ``runs`` is the number of the one that runs."""
     outcome = revision.outcome
     word = ("runs" if revision.number == runs else "") if outcome == "ok" else _OUTCOMES.get(outcome, outcome)

@@ -23,7 +23,7 @@ from ._sign_words import (
     words_of,
 )
 from ._signings import signatures_wanted
-from ._site import CHANGING, EVERYBODY, LATER, PAYMENTS, Facts, Redirect, Visit, sign_path, task_path
+from ._site import CHANGING, EVERYBODY, LATER, PAYMENTS, PageData, PageRequest, Redirect, sign_path, task_path
 from ._warnings import warnings_in
 from ._words import line_of
 
@@ -44,7 +44,7 @@ _FREE_QUESTIONS = {
 """The same for farmers who are not paid."""
 
 
-def sign_page(visit: Visit) -> Facts:
+def sign_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which one person signs for one purpose. Reminders link to it.
 
     Its words and the text to sign come from one reading of the reservation.
@@ -93,11 +93,11 @@ def sign_page(visit: Visit) -> Facts:
     }
 
 
-def _payments(visit: Visit, purpose: Purpose, tid: int, number: int) -> list[PaymentState]:
+def _payments(visit: PageRequest, purpose: Purpose, tid: int, number: int) -> list[PaymentState]:
     return [each.state for each in payments_in(visit, visit.case, number if purpose in LATER else 0, tid)]
 
 
-def _command(visit: Visit, purpose: Purpose, number: int, until: int) -> str:
+def _command(visit: PageRequest, purpose: Purpose, number: int, until: int) -> str:
     """Return the words of the command that signs the same. It names the request, which the customer could replace."""
     reservation_id, requests = visit.case.reservation.id, len(visit.case.terms.requests)
     end = f'--until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
@@ -108,7 +108,9 @@ def _command(visit: Visit, purpose: Purpose, number: int, until: int) -> str:
     return f"sign {purpose} {reservation_id} {end if number == requests else f'--extension {number}'}"
 
 
-def _terms(visit: Visit, after: Case, purpose: Purpose, tid: int, number: int) -> Iterator[tuple[str, Iterable[str]]]:
+def _terms(
+    visit: PageRequest, after: Case, purpose: Purpose, tid: int, number: int
+) -> Iterator[tuple[str, Iterable[str]]]:
     """Yield what a signature means for time and money. ``after`` has it."""
     case = visit.case
     if purpose in PAYMENTS:
@@ -124,7 +126,7 @@ def _terms(visit: Visit, after: Case, purpose: Purpose, tid: int, number: int) -
         yield "Money", money_after(visit, case, after)
 
 
-def _replaced(visit: Visit, tid: int) -> list[str]:
+def _replaced(visit: PageRequest, tid: int) -> list[str]:
     """Return a sentence if the latest request replaced one that a signer may have read, and may have been paid for."""
     case = visit.case
     end = case.end_of(tid) if tid in case.farmers else case.ends
@@ -136,7 +138,7 @@ def _replaced(visit: Visit, tid: int) -> list[str]:
     ]
 
 
-def _purpose(visit: Visit, case: Case) -> Purpose:
+def _purpose(visit: PageRequest, case: Case) -> Purpose:
     """Return what is signed on this page.
 
     Raises:
@@ -151,7 +153,7 @@ def _purpose(visit: Visit, case: Case) -> Purpose:
     return Purpose(word)
 
 
-def _asked(visit: Visit, case: Case, purpose: Purpose) -> tuple[int, Case]:
+def _asked(visit: PageRequest, case: Case, purpose: Purpose) -> tuple[int, Case]:
     """Return who signs on this page, and the reservation as it is with this signature.
 
     Raises:
@@ -177,7 +179,7 @@ def _asked(visit: Visit, case: Case, purpose: Purpose) -> tuple[int, Case]:
     return tid, after
 
 
-def extend_page(visit: Visit) -> Facts:
+def extend_page(visit: PageRequest) -> PageData:
     """Return the data of the page on which a customer chooses a later end.
 
     Raises:
@@ -202,7 +204,7 @@ def extend_page(visit: Visit) -> Facts:
     return {**heading(visit, "How long should this app run?", words), "days": days, "day": day, "problem": problem}
 
 
-def remind_page(visit: Visit) -> Facts:
+def remind_page(visit: PageRequest) -> PageData:
     """Return a message for one person, or for all others who have to sign a reservation.
 
     Raises:

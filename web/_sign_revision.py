@@ -5,12 +5,12 @@ from collections.abc import Iterator, Sequence
 from .. import drafts, rules
 from ..actors import sees_secrets
 from ..errors import Conflict
-from ..rules import Answer, Case, Growth, NextAction, Proposal, Purpose, RevisionAnswered, Room
+from ..rules import Answer, Case, Growth, NextAction, Proposal, Purpose, Resources, RevisionAnswered
 from ._calls import calls_of
 from ._revision_terms import price_of, signers_of
 from ._revision_words import Change, Row, changes_in, losses_of, name_of, room_in_words, what_stays
 from ._sign_words import signing
-from ._site import Facts, Redirect, Visit, sign_path
+from ._site import PageData, PageRequest, Redirect, sign_path
 from ._words import line_of, title_of
 
 _QUESTIONS = {
@@ -22,14 +22,14 @@ _FREE_QUESTION = ("Give this more room, for free?", "Accept")
 
 
 def own_review(
-    visit: Visit,
+    visit: PageRequest,
     change: drafts.Change,
     verb: str,
     typed: Sequence[tuple[str, str]],
     *,
     after: str = "",
     back_to: int = 0,
-) -> Facts:
+) -> PageData:
     """Return the data of the page on which a customer signs a version that is not stored yet.
 
     ``typed`` has the fields of the form that it comes from, and ``after`` is the path to go on to.
@@ -54,7 +54,7 @@ def own_review(
     }
 
 
-def revision_page(visit: Visit, purpose: Purpose) -> Facts:
+def revision_page(visit: PageRequest, purpose: Purpose) -> PageData:
     """Return the data of the page on which one person signs one revision. The text of a revision never changes.
 
     Raises:
@@ -97,8 +97,8 @@ def revision_page(visit: Visit, purpose: Purpose) -> Facts:
 
 
 def _review(
-    visit: Visit, ahead: Case, number: int, who: tuple[Purpose, int], text: str, shown: Proposal | None
-) -> Facts:
+    visit: PageRequest, ahead: Case, number: int, who: tuple[Purpose, int], text: str, shown: Proposal | None
+) -> PageData:
     """Return what all reviews have. ``ahead`` is the app with the version. Unless that is ``shown``, its room is."""
     case, (purpose, tid), growth = visit.case, who, _growth(ahead, number)
     about = {"json": text, "purpose": purpose, "reservation_id": case.reservation.id, "tid": tid, "number": number}
@@ -127,7 +127,7 @@ def _growth(case: Case, number: int) -> Growth | None:
     return next((each for each in rules.changes_of(case).growths if each.revision == number), None)
 
 
-def _asked(visit: Visit, case: Case, purpose: Purpose) -> tuple[int, int, Case]:
+def _asked(visit: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, Case]:
     """Return who signs on this page, which revision, and the reservation as it is with this signature."""
     reservation_id, now, named = case.reservation.id, visit.deadline_time, visit.number("revision")
     done, asked = Redirect(f"/reservations/{reservation_id}"), rules.can_sign(case, purpose, now)
@@ -154,7 +154,7 @@ def _is_accepted(case: Case, purpose: Purpose, tid: int) -> bool:
     return any(each.tid == tid for each in accepted)
 
 
-def text_of(visit: Visit, case: Case, number: int) -> str:
+def text_of(visit: PageRequest, case: Case, number: int) -> str:
     """Return the text of a revision; empty for users who are not a party."""
     if not sees_secrets(visit.caller, case):
         return ""
@@ -163,19 +163,19 @@ def text_of(visit: Visit, case: Case, number: int) -> str:
     return str(visit.call("reservation_revisions", reservation_id=case.reservation.id, number=number).revisions[0].json)
 
 
-def _added_room(visit: Visit, growth: Growth, farmer: int) -> Iterator[Change]:
+def _added_room(visit: PageRequest, growth: Growth, farmer: int) -> Iterator[Change]:
     """Yield the added room on each machine. A farmer gets her own, with the web addresses that they publish."""
     case = visit.case
     sites = case.proposal.sites if farmer and case.proposal and case.proposal.number == growth.revision else ()
     for node_id, share in growth.shares.items():
         if farmer in (0, case.owner_of(node_id)):
             names = [each.name for each in sites if each.node_id == node_id and each not in case.terms.sites]
-            rows = [Row("room", after=room_in_words(Room.of(share.room), share.names), note="added")]
+            rows = [Row("room", after=room_in_words(Resources.of(share.room), share.names), note="added")]
             rows += [Row("public at", after=f"https://{name}", note="added") for name in names]
             yield Change("node", f"Machine {visit.node(node_id)}", "", rows)
 
 
-def _remarks(visit: Visit, purpose: Purpose, number: int) -> list[str]:
+def _remarks(visit: PageRequest, purpose: Purpose, number: int) -> list[str]:
     """Return a remark if the link was for an earlier revision, which the signer may have read, or been paid for."""
     if 1 < (was := visit.number("was")) < number:
         return [f"Version {was} no longer waits. This page is about version {number}."]
@@ -200,7 +200,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
         yield "If the new version fails to start, the old one starts again by itself. Data does not go back."
     yield from (f"Then {name_of(case, each.workload_id)} starts anew." for each in changed if each not in running)
     keys = [
-        {each.public_key for each in rules.guests_of(data)}
+        {each.public_key for each in rules.client_peers(data)}
         for data in (case.reservation.data_reservation, proposal.data)
     ]
     if keys[1] - keys[0]:
@@ -211,7 +211,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
         yield "No service restarts." if plan else "Everything runs on as it is."
 
 
-def _too_late(visit: Visit, growth: Growth | None, tid: int) -> Iterator[str]:
+def _too_late(visit: PageRequest, growth: Growth | None, tid: int) -> Iterator[str]:
     """Yield what it means to confirm the payment of a revision that does not wait for it."""
     if growth and (growth.since or growth is visit.case.growth) and any(each.tid == tid for each in growth.accepted):
         yield "It no longer counts as credit. Nothing else changes."

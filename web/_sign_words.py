@@ -8,24 +8,24 @@ from ..rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
 from ..words import as_sentence, date, span
 from ._money import PAID_DAYS, foreseen, payments_in, price_words, without_proposal
 from ._parts import items_of
-from ._site import LATER, PAYMENTS, Facts, Visit
+from ._site import LATER, PAYMENTS, PageData, PageRequest
 from ._words import contents_of, image_of, part_label, present, site_in_words, title_of, variables_of
 
 _Words = Iterator[tuple[str, Iterable[str]]]
 
 
-def signing(visit: Visit, purpose: Purpose, tid: int, text: bytes) -> Facts:
+def signing(visit: PageRequest, purpose: Purpose, tid: int, text: bytes) -> PageData:
     """Return what the browser needs to sign a text. It gets the bytes, too, as it changes the ends of lines."""
     signer = {"tid": tid, "name": visit.person(tid), "key": visit.key(tid)}
     return {"purpose": purpose, "signer": signer, "text": text.decode(), "bytes": text.hex()}
 
 
-def heading(visit: Visit, question: str, words: Iterable[tuple[str, Iterable[str]]]) -> Facts:
+def heading(visit: PageRequest, question: str, words: Iterable[tuple[str, Iterable[str]]]) -> PageData:
     """Return what each page says about its reservation."""
     return {"id": visit.case.reservation.id, "title": title_of(visit.case), "question": question, "words": list(words)}
 
 
-def words_of(visit: Visit, case: Case, farmer: int = 0, *, is_whole: bool = False) -> _Words:
+def words_of(visit: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool = False) -> _Words:
     """Yield what an order is, as names with lines. A farmer sees the part that runs on her nodes.
 
     ``is_whole`` is whether it says what containers run, which only participants see.
@@ -48,7 +48,7 @@ def words_of(visit: Visit, case: Case, farmer: int = 0, *, is_whole: bool = Fals
     )
 
 
-def terms_of_order(visit: Visit, case: Case) -> _Words:
+def terms_of_order(visit: PageRequest, case: Case) -> _Words:
     """Yield for how long an order is, what it costs and who can delete it, for its customer and co-signers."""
     payments = payments_in(visit, foreseen(visit, case), 0)
     yield "How long", _time_of_order(visit, case, payments, case.first_end)
@@ -57,14 +57,14 @@ def terms_of_order(visit: Visit, case: Case) -> _Words:
         yield "Deleted by", [rules.quorum(case, Purpose.delete).who(visit.person)]
 
 
-def terms_of_request(visit: Visit, case: Case) -> _Words:
+def terms_of_request(visit: PageRequest, case: Case) -> _Words:
     """Yield how much time the latest request adds and what it costs, for the customer and co-signers."""
     if (until := case.terms.requests[-1].until) > case.ends:
         yield "How long", [f"{span(until - case.ends)} more, until {date(until)}"]
     yield from price_words(visit, payments_in(visit, foreseen(visit, case), len(case.terms.requests)))
 
 
-def terms_of_payment(visit: Visit, case: Case, after: Case, farmer: int, number: int) -> _Words:
+def terms_of_payment(visit: PageRequest, case: Case, after: Case, farmer: int, number: int) -> _Words:
     """Yield the time, amount and reference of what a farmer confirms. ``after`` has her signature."""
     confirmed = payments_in(visit, after, number, farmer)
     for each in confirmed[:1]:
@@ -75,7 +75,7 @@ def terms_of_payment(visit: Visit, case: Case, after: Case, farmer: int, number:
     yield from price_words(visit, payments_in(visit, case, number, farmer) or confirmed)
 
 
-def _time_of_order(visit: Visit, case: Case, payments: Sequence[Payment], end: int) -> list[str]:
+def _time_of_order(visit: PageRequest, case: Case, payments: Sequence[Payment], end: int) -> list[str]:
     """Return for how long an order runs. With a price, that does not shrink while it waits."""
     if not (case.terms.prices and payments):
         return [f"{visit.left(end)}, until {date(end)}"]
@@ -83,7 +83,7 @@ def _time_of_order(visit: Visit, case: Case, payments: Sequence[Payment], end: i
     return [f"{words} or later", PAID_DAYS] if case.state in SIGNING else [words]
 
 
-def otherwise(visit: Visit, case: Case) -> tuple[str, Iterable[str]]:
+def otherwise(visit: PageRequest, case: Case) -> tuple[str, Iterable[str]]:
     """Return when a reservation ends if nobody deletes it."""
     if case.state in SIGNING:
         return "Otherwise", [f"it waits for its signatures until {date(rules.next_deadline(case))}"]
@@ -112,7 +112,7 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
             yield name, dict.fromkeys(lines)
 
 
-def who_else(visit: Visit, case: Case, purpose: Purpose) -> Iterator[str]:
+def who_else(visit: PageRequest, case: Case, purpose: Purpose) -> Iterator[str]:
     """Yield who else has to sign, and who has to be paid."""
     for step, counted in rules.still_needed(case, purpose):
         if step not in (*PAYMENTS, Purpose.change_paid):
@@ -136,7 +136,7 @@ def _acceptances(case: Case) -> list[rules.Acceptance]:
     return [*case.growth.accepted] if case.growth else [*case.terms.accepted]
 
 
-def afterwards(visit: Visit, case: Case, purpose: Purpose, tid: int = 0) -> Iterator[str]:
+def afterwards(visit: PageRequest, case: Case, purpose: Purpose, tid: int = 0) -> Iterator[str]:
     """Yield what happens after a signature, which the reservation has: who else has to sign, and what the nodes do."""
     case = without_proposal(case)
     if purpose in PAYMENTS and case.terms.paid and case.terms.paid[-1].is_late:

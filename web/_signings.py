@@ -6,7 +6,7 @@ from typing import Any
 from .. import rules
 from ..rules import PURPOSE_OF, Answer, Case, NextAction, Purpose
 from ._money import as_ordered, costs_nothing, without_proposal
-from ._site import LATER, PAYMENTS, Facts, Visit
+from ._site import LATER, PAYMENTS, PageData, PageRequest
 
 _TITLES = {
     Purpose.customer: "Order",
@@ -23,7 +23,7 @@ def signatures_wanted(case: Case) -> list[tuple[int, Purpose]]:
     return [(int(task.who), PURPOSE_OF[task.does]) for task in rules.tasks_of(case) if task.does in PURPOSE_OF]
 
 
-def signings_of(visit: Visit, case: Case, ahead: Case, history: Sequence[Any]) -> list[Facts]:
+def signings_of(visit: PageRequest, case: Case, ahead: Case, history: Sequence[Any]) -> list[PageData]:
     """Return each purpose with its signers. ``ahead`` is the reservation with what its farmers' rules will accept."""
     has_others = case.reservation.data_reservation.signing_request_provision.signers
     hidden = [] if has_others else [Purpose.provision, Purpose.extend]
@@ -32,7 +32,7 @@ def signings_of(visit: Visit, case: Case, ahead: Case, history: Sequence[Any]) -
     return [*found, *_of_revision(visit, case, ahead)]
 
 
-def _signing(visit: Visit, case: Case, ahead: Case, purpose: Purpose, history: Sequence[Any]) -> Facts:
+def _signing(visit: PageRequest, case: Case, ahead: Case, purpose: Purpose, history: Sequence[Any]) -> PageData:
     counted, reservation, terms = (
         rules.quorum(ahead if purpose in PAYMENTS else case, purpose),
         case.reservation,
@@ -56,7 +56,7 @@ def _signing(visit: Visit, case: Case, ahead: Case, purpose: Purpose, history: S
     return {"title": (_UNPAID_TITLES if is_unpaid else {}).get(purpose, _TITLES[purpose]), "signers": signers}
 
 
-def _of_revision(visit: Visit, case: Case, ahead: Case) -> Iterator[Facts]:
+def _of_revision(visit: PageRequest, case: Case, ahead: Case) -> Iterator[PageData]:
     """Yield the signers of the revision that waits."""
     if case.proposal is None or case.state is not NextAction.deploy:
         return
@@ -71,13 +71,13 @@ def _of_revision(visit: Visit, case: Case, ahead: Case) -> Iterator[Facts]:
         yield {"title": f"{title} of the added room", "signers": signers}
 
 
-def _signer(visit: Visit, tid: int, at: int | None, *, by_rule: bool = False) -> Facts:
+def _signer(visit: PageRequest, tid: int, at: int | None, *, by_rule: bool = False) -> PageData:
     """Return a signer. ``at`` is None if she has not signed, and 0 if it is unknown when she did."""
     word = "signed" if at is not None else "by a rule" if by_rule else "not signed"
     return {"name": visit.person(tid), "word": word, "at": at or 0}
 
 
-def deletion_in_words(visit: Visit, case: Case) -> str:
+def deletion_in_words(visit: PageRequest, case: Case) -> str:
     """Return whose signatures delete an app, and who has given hers."""
     counted = rules.quorum(case, Purpose.delete)
     signed = f"Deletion: signed by {', '.join(map(visit.person, counted.signed))}" if counted.signed else ""

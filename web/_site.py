@@ -21,7 +21,7 @@ from ..schema import brief
 from ..words import span
 from ._words import isolated, short
 
-Facts: TypeAlias = dict[str, object]
+PageData: TypeAlias = dict[str, object]
 """The variables of a template."""
 
 PAYMENTS = (Purpose.farmer, Purpose.extend_paid)
@@ -105,7 +105,7 @@ class Place(NamedTuple):
     farmer_tid: int = 0
 
 
-class Visit:
+class PageRequest:
     """A request for a page, with its form if one was sent. It caches names and places while the page is rendered."""
 
     def __init__(self, site: Site, request: HttpRequest, form: QueryParams | None) -> None:
@@ -197,7 +197,7 @@ class Visit:
         """Return how much time is left until a deadline."""
         return span(until - self.deadline_time)
 
-    def command(self, words: str, tid: int, *, needs_login: bool = False) -> Facts:
+    def command(self, words: str, tid: int, *, needs_login: bool = False) -> PageData:
         """Return a command that does the same as a page, for a user, and whether it works only beside the server."""
         address, is_closed = self.site.command_address(self.request)
         text = f"workloadmanager {words}{f' --connect {address}' if address else ''}"

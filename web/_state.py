@@ -6,7 +6,7 @@ from .. import rules
 from ..errors import Conflict
 from ..rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
 from ..words import span
-from ._site import Visit
+from ._site import PageRequest
 from ._words import in_a_line, number_of_part, part_name
 
 WAITING, STARTING, RUNNING, CHANGING = "Waiting", "Starting", "Running", "Changing"
@@ -16,7 +16,7 @@ DONE = "Done"
 
 _MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", SILENT: "bad", ENDED: "open"}
 _WORST_FIRST = (FAILED, SILENT, CHANGING, STARTING)
-_MOST_REASON = 200
+_MAX_REASON = 200
 
 
 class State(NamedTuple):
@@ -31,7 +31,7 @@ class State(NamedTuple):
         return _MARKS.get(self.word, "wait")
 
 
-def app_state(visit: Visit, case: Case) -> State:
+def app_state(visit: PageRequest, case: Case) -> State:
     """Return how an app is doing: as its worst part. One whose change failed is running, as the old version is."""
     if case.state in SIGNING:
         return State(WAITING, f"it waits for {rules.who_signs(case, visit.person)}")
@@ -47,10 +47,10 @@ def app_state(visit: Visit, case: Case) -> State:
     return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier version" if went_back else "")
 
 
-def service_state(visit: Visit, case: Case, status: WorkloadStatus) -> State:
+def service_state(visit: PageRequest, case: Case, status: WorkloadStatus) -> State:
     """Return how a service, or another part of an app, is doing on its machine."""
     node_id, number = status.node_id, number_of_part(status)
-    said = in_a_line(status.message.strip().partition("\n")[0], _MOST_REASON).removesuffix(".")
+    said = in_a_line(status.message.strip().partition("\n")[0], _MAX_REASON).removesuffix(".")
     is_tried_again = (node_id, number) in case.terms.retries and case.state is NextAction.deploy
     if case.state in SIGNING:
         return State(WAITING)
@@ -69,7 +69,7 @@ def service_state(visit: Visit, case: Case, status: WorkloadStatus) -> State:
     return State(DONE if status.done else RUNNING, "it went back to its earlier version" * status.reverted)
 
 
-def can_retry(visit: Visit, case: Case, workload_id: int) -> bool:
+def can_retry(visit: PageRequest, case: Case, workload_id: int) -> bool:
     """Return whether the customer can let a part be tried again. A gateway tries its names again by itself."""
     try:
         return rules.apply(case, Retried(workload_id, delete_data=True), visit.deadline_time).changed
@@ -77,7 +77,7 @@ def can_retry(visit: Visit, case: Case, workload_id: int) -> bool:
         return False
 
 
-def _why_ended(visit: Visit, case: Case) -> str:
+def _why_ended(visit: PageRequest, case: Case) -> str:
     if case.state is NextAction.invalid:
         return f"it {rules.why_invalid(case, visit.person) or 'was not signed or paid in time'}"
     return "its machines are removing it" if case.state is NextAction.delete else "it was deleted, or its time was over"

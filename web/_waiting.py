@@ -10,7 +10,7 @@ from ._menu import FARMERS_TASKS
 from ._money import costs_nothing, payments_in, sum_of
 from ._payments import monthly_price
 from ._reservations import can_extend
-from ._site import CHANGING, PAYMENTS, Visit, node_path, task_path
+from ._site import CHANGING, PAYMENTS, PageRequest, node_path, task_path
 from ._state import app_state
 from ._words import line_of, present
 
@@ -64,7 +64,7 @@ class Waiting(NamedTuple):
     lacks_signature: bool  # whether one of them is a signature, about which others can remind the person
 
 
-def waiting_for(visit: Visit, tid: int, *, of_farm: bool | None = None) -> Waiting:
+def waiting_for(visit: PageRequest, tid: int, *, of_farm: bool | None = None) -> Waiting:
     """Return what waits for a person: as a farmer, in every other role, or by default both.
 
     Another user gets buttons that only show it, as she has not got the key.
@@ -79,7 +79,7 @@ def waiting_for(visit: Visit, tid: int, *, of_farm: bool | None = None) -> Waiti
     return Waiting(things, sum(actor.number for actor in actors), any(actor.does in PURPOSE_OF for actor in actors))
 
 
-def _machines(visit: Visit, actor: Any, _tid: int) -> Iterator[Thing]:  # noqa: ANN401 - an object of a schema
+def _machines(visit: PageRequest, actor: Any, _tid: int) -> Iterator[Thing]:  # noqa: ANN401 - an object of a schema
     """Yield the machines that wait for one task of their farmer."""
     for node_id in actor.nodes[:_MOST]:
         path, name, farm = node_path(node_id), visit.node(node_id), visit.place(node_id).farm
@@ -92,7 +92,7 @@ def _machines(visit: Visit, actor: Any, _tid: int) -> Iterator[Thing]:  # noqa: 
             yield Thing("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
 
 
-def _apps(visit: Visit, actor: Any, tid: int) -> Iterator[Thing]:  # noqa: ANN401 - as above
+def _apps(visit: PageRequest, actor: Any, tid: int) -> Iterator[Thing]:  # noqa: ANN401 - as above
     """Yield the apps that wait for one task of a person."""
     for case in visit.cases(actor.reservations[:_MOST]):
         number, until = case.reservation.id, actor.until and next_deadline(case)
@@ -104,7 +104,7 @@ def _apps(visit: Visit, actor: Any, tid: int) -> Iterator[Thing]:  # noqa: ANN40
         yield thing._replace(link=link, due=due, until=until, id=number, is_urgent=is_urgent)
 
 
-def _failure(visit: Visit, case: Case) -> Thing:
+def _failure(visit: PageRequest, case: Case) -> Thing:
     path, name = f"/reservations/{case.reservation.id}", line_of(case)
     note = app_state(visit, case).reason
     if not case.failed():
@@ -114,7 +114,7 @@ def _failure(visit: Visit, case: Case) -> Thing:
     return Thing("container", f"{name} does not run", note, "View…", path)
 
 
-def _end(visit: Visit, case: Case) -> Thing:
+def _end(visit: PageRequest, case: Case) -> Thing:
     path, head = f"/reservations/{case.reservation.id}", f"{line_of(case)} ends in {visit.left(next_deadline(case))}"
     data = present(case).reservation.data_reservation
     then = "Then its data is erased." if data.volumes or data.zdbs else "Then it stops."
@@ -125,7 +125,7 @@ def _end(visit: Visit, case: Case) -> Thing:
     return Thing("clock", head, f"{then} It cannot be extended, so copy what you need.", "View…", path)
 
 
-def _payment(visit: Visit, case: Case) -> Thing:
+def _payment(visit: PageRequest, case: Case) -> Thing:
     due = _due(payments_in(visit, case))
     farmers = " and ".join(dict.fromkeys(visit.person(each.farmer_tid) for each in due)) or "the farmer"
     head = f"Pay {sum_of(due) or 'the agreed price'} to {farmers} for {line_of(case)}"
@@ -133,7 +133,7 @@ def _payment(visit: Visit, case: Case) -> Thing:
     return Thing("pay", head, note, "Pay…", f"/reservations/{case.reservation.id}")
 
 
-def _answer(visit: Visit, case: Case, does: str, tid: int) -> Thing:
+def _answer(visit: PageRequest, case: Case, does: str, tid: int) -> Thing:
     """Return a signature that is missing, or money that has to go back."""
     purpose, name, customer = PURPOSE_OF.get(does), line_of(case), visit.person(case.reservation.customer_tid)
     confirms = purpose in (*PAYMENTS, Purpose.change_paid)

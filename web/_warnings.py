@@ -5,13 +5,13 @@ from dataclasses import dataclass
 from ..actors import warnings_for
 from ..rules import Case, Gwid, Wording
 from ..words import date
-from ._site import Visit
+from ._site import PageRequest
 from ._words import isolated, noun_of, part_label
 
 _NOUNS = {"node": "machine", "interactive": "the option “interactive”"}
 
 
-def warnings_in(visit: Visit, case: Case) -> list[str]:
+def warnings_in(visit: PageRequest, case: Case) -> list[str]:
     """Return the warnings that the status of an app has. It need not be stored yet."""
     return warnings_for(visit.site.context, case, _OfPages(visit, case))
 
@@ -20,7 +20,7 @@ def warnings_in(visit: Visit, case: Case) -> list[str]:
 class _OfPages(Wording):
     """The words on a page about one app."""
 
-    visit: Visit
+    visit: PageRequest
     own: Case
 
     def noun(self, word: str) -> str:

@@ -5,9 +5,9 @@ from unicodedata import bidirectional
 
 from ..rules import (
     Case,
-    Found,
     Site,
     WorkloadKind,
+    WorkloadRef,
     WorkloadStatus,
     describe_options,
     label_of,
@@ -17,7 +17,7 @@ from ..rules import (
 from ..words import count
 
 _LONG_ID = 14
-_MOST_TITLE = 80
+_MAX_TITLE = 80
 
 ACTS = {
     "create": "customer signs",
@@ -76,7 +76,7 @@ def kinds_of(case: Case) -> str:
     return ", ".join(others) or count(counted["network"], "network")
 
 
-def image_of(found: Found) -> str:
+def image_of(found: WorkloadRef) -> str:
     """Return the image of a container, as people write it."""
     return as_typed(found.workload.flist)
 
@@ -93,13 +93,13 @@ def as_typed(image: str) -> str:
     return rest if first == "library" and slash and "/" not in rest else name
 
 
-def variables_of(found: Found) -> list[str]:
+def variables_of(found: WorkloadRef) -> list[str]:
     """Return the environment of a container, a line for each variable."""
     plain = [f"{name}={value}" for name, value in found.workload.environment.items()]
     return plain + [f"{name}, which only its machine can read" for name in found.workload.secret_environment]
 
 
-def contents_of(found: Found, digest: str = "") -> list[tuple[str, str]]:
+def contents_of(found: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
     """Return all that a container runs, as labels with lines. It is for the parties of its reservation."""
     return [
         ("image", image_of(found)),
@@ -122,7 +122,7 @@ def title_of(case: Case) -> str:
 
 def line_of(case: Case) -> str:
     """Return the title of a reservation in one short line, for a sentence."""
-    return isolated(in_a_line(title_of(case), _MOST_TITLE))
+    return isolated(in_a_line(title_of(case), _MAX_TITLE))
 
 
 def site_in_words(case: Case, site: Site) -> str:

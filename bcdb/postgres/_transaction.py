@@ -38,7 +38,7 @@ LATEST = RESERVATIONS, b""  # the key in the cache for an id and an epoch that n
 _CONFLICTS = (errors.SerializationFailure, errors.DeadlockDetected, errors.UniqueViolation, errors.LockNotAvailable)
 """Other servers wrote at the same time. Nothing was stored, and the next try sees what they wrote."""
 
-_MOST_CONFLICTS = 50
+_MAX_CONFLICTS = 50
 
 _BEGIN = """
     SELECT set_config('client_min_messages', 'warning', true), set_config('lock_timeout', %s, true),
@@ -281,7 +281,7 @@ class PostgresCommitter(Committer):
                 if self._was_stored(error):
                     break
             except _CONFLICTS as error:
-                if tries == _MOST_CONFLICTS:
+                if tries == _MAX_CONFLICTS:
                     raise translated(error) from error
             except psycopg.Error as error:
                 if self._connection is not None and isinstance(error, errors.ReadOnlySqlTransaction):

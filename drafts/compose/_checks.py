@@ -12,7 +12,7 @@ _LIMITS = Settings()
 _RESOLVER = "127.0.0.11"
 _NO_RESOLVER = f"asks Docker's name server, {_RESOLVER}, which nodes lack; use the names of services without a resolver"
 _BOX = 48  # the bytes that sealing adds
-_DIGEST, _MOST_DIGESTS = 80, 512  # the bytes of an entry of the option ``secrets``, and how many that can have
+_DIGEST, _MAX_DIGESTS = 80, 512  # the bytes of an entry of the option ``secrets``, and how many that can have
 _FRAME = 1500  # about what a workload takes of a reservation without its settings, in bytes
 
 
@@ -28,8 +28,8 @@ def check_project(project: Project) -> Iterator[Problem]:
             yield project.placed(Problem(f"{about}: {problem.message}".removeprefix(": "), path))
         yield from _resolver(service)
         labels = _labels(project, service)
-        if len(labels) > _MOST_DIGESTS:
-            message = f"has and reads {len(labels)} variables and files; the most is {_MOST_DIGESTS}"
+        if len(labels) > _MAX_DIGESTS:
+            message = f"has and reads {len(labels)} variables and files; the most is {_MAX_DIGESTS}"
             yield service.part.problem(f"{message}: mount some variables as a file")
         # A reservation has each variable twice, in its data and in its signed text, and sealed bytes in hex.
         size += sum(2 * len(name) + 4 * (len(value.encode()) + _BOX) for name, value in service.environment.items())

@@ -22,7 +22,7 @@ OVERRIDE_FILES = (
 )
 """The files that Docker looks for, in its order."""
 
-_MOST_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
+_MAX_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
 _DEEPEST = 16
 _KEEPERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini")
 """Files that git or a file manager puts into a folder, which counts as empty with them."""
@@ -55,14 +55,14 @@ class Folder(ABC):
 
     def files_below(self, name: str) -> list[str]:
         """Return the paths of all files in a folder and below it, relative to it."""
-        found, waiting, room = list[str](), [""], _MOST_ENTRIES
+        found, waiting, room = list[str](), [""], _MAX_ENTRIES
         while waiting:
             inner = waiting.pop()
             if inner.count("/") >= _DEEPEST:
                 raise InputError(f"{brief(name)} has folders more than {_DEEPEST} deep, or a link to itself")
             entries = list(islice(self.entries(joined(name, inner)), room + 1))
             if (room := room - len(entries)) < 0:
-                raise InputError(f"{brief(name)} has more than {_MOST_ENTRIES} entries; put them into the image")
+                raise InputError(f"{brief(name)} has more than {_MAX_ENTRIES} entries; put them into the image")
             for path in (posixpath.join(inner, each) for each in entries if each not in _KEEPERS):
                 kind = self.kind(joined(name, path))
                 if kind == "missing":

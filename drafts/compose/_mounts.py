@@ -29,7 +29,7 @@ _FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|
 """The name of a file, as nginx.conf or Caddyfile. Of a source that is missing, nothing else tells what it is."""
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
 _SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
-_MOST_FILES = 128
+_MAX_FILES = 128
 _TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put these into the image, or use a volume"
 
 
@@ -218,8 +218,8 @@ class Mounts:
             self._reader.spend(service.part, 256 + len(file.content) // 16)
             if (room := room - len(file.content)) < 0:
                 raise InputError(_TOO_MUCH)
-        if (count := len(service.files) + len(files)) > _MOST_FILES:
-            raise InputError(f"makes {count} files; a service carries {_MOST_FILES}: put these into the image")
+        if (count := len(service.files) + len(files)) > _MAX_FILES:
+            raise InputError(f"makes {count} files; a service carries {_MAX_FILES}: put these into the image")
         self._room = room
         service.files |= files
         self._reader.project.files += [joined(name, path) for path in paths]

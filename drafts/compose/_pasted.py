@@ -13,7 +13,7 @@ from ._reader import Reader
 from ._reading import read_with
 from ._tree import Part, read_tree
 
-MOST_VARIABLES = 200
+MAX_VARIABLES = 200
 
 _SOURCE = "the file"
 _NO_FILES = "files of your computer cannot be pasted"
@@ -56,8 +56,8 @@ def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
     else:
         notes = [each for each in project.notes if not each.path.endswith(".build")]  # which is refused
         problems, project.notes = [], _in_order([*notes, *_folders(project)])
-    if len(reader.uses) > MOST_VARIABLES:
-        return Pasted(None, [Problem(f"it reads more than {MOST_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
+    if len(reader.uses) > MAX_VARIABLES:
+        return Pasted(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
     variables = sorted((_variable(*each) for each in reader.uses.items()), key=lambda each: each.line)
     return Pasted(project, _in_order([*problems, *_lacking(reader.project)]), variables)
 

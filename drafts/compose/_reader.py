@@ -12,11 +12,11 @@ from ._folder import Folder
 from ._interpolation import Value, assignments, interpolated, raw_assignments
 from ._keys import Keys
 from ._project import Project, Reading, Sealed
-from ._tree import MOST_TEXT, NOT_TEXT, Part
+from ._tree import MAX_FILE_SIZE, NOT_TEXT, Part
 
 _OWN = "WORKLOADMANAGER_"  # the beginning of variables with the customer's passphrase and logins
-_MOST_WORK = 4 * 2**20  # characters of all values together, which anchors and variables can repeat
-MOST_PROBLEMS = 99
+_MAX_WORK = 4 * 2**20  # characters of all values together, which anchors and variables can repeat
+MAX_PROBLEMS = 99
 
 
 class PastLimit(Exception):
@@ -60,10 +60,10 @@ class Reader:
     def spend(self, part: Part, amount: int) -> None:
         """Count characters towards the limit of a project."""
         self._work += amount
-        if len(self.problems) > MOST_PROBLEMS:
+        if len(self.problems) > MAX_PROBLEMS:
             raise PastLimit(part.problem("the file is not read further, as it has so many mistakes"))
-        if self._work > _MOST_WORK:
-            raise PastLimit(part.problem(f"the values up to here have more than {_MOST_WORK // 2**20} MiB together"))
+        if self._work > _MAX_WORK:
+            raise PastLimit(part.problem(f"the values up to here have more than {_MAX_WORK // 2**20} MiB together"))
 
     def table(self, part: Part, keys: Keys) -> dict[str, Part]:
         """Return the fields of a mapping that are taken and have a value. Note or refuse the others."""
@@ -152,9 +152,11 @@ class Reader:
 
     def text_file(self, name: str) -> str:
         """Return a text of the folder, in any Unicode encoding."""
-        content = self.folder.read(name, MOST_TEXT).content
-        if len(content) > MOST_TEXT:
-            raise PastLimit(Problem(f"is larger than {MOST_TEXT // 1024} KiB, the most for such a file", source=name))
+        content = self.folder.read(name, MAX_FILE_SIZE).content
+        if len(content) > MAX_FILE_SIZE:
+            raise PastLimit(
+                Problem(f"is larger than {MAX_FILE_SIZE // 1024} KiB, the most for such a file", source=name)
+            )
         self.project.files.append(name)
         return text_of(content, name)
 

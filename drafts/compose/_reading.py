@@ -11,7 +11,7 @@ from ...amounts import millicores_in, size_in
 from ...errors import InputError, Problem
 from ...rules import Settings
 from ...schema import brief, near_miss
-from .._wish import image_address
+from .._requirements import image_address
 from . import _keys as keys
 from ._checks import check_project
 from ._environment import read_environment
@@ -20,13 +20,13 @@ from ._links import read_links
 from ._mounts import Mounts
 from ._project import Choices, Project, Reading, Service, Volume
 from ._publishing import read_names
-from ._reader import MOST_PROBLEMS, PastLimit, Reader
+from ._reader import MAX_PROBLEMS, PastLimit, Reader
 from ._services import read_settings, set_memory, set_millicores
 from ._tree import Part, merged, read_tree
 
 _OWN = "x-workloadmanager"
-_MOST_WORKLOADS = Settings().maximum_workloads - 1  # beside the network
-_MOST_SERVICES = 253  # the addresses that a network has on one node
+_MAX_WORKLOADS = Settings().maximum_workloads - 1  # beside the network
+_MAX_SERVICES = 253  # the addresses that a network has on one node
 _LARGEST_VOLUME = 2**20  # GiB
 _SERVICES = re.compile(r"""^["']?(?:services|include)["']?[ \t]*:""", re.MULTILINE)
 
@@ -81,7 +81,7 @@ def read_with(reader: Reader, choices: Choices, *, merges_override: bool = False
         _read_files(reader, merges_override=merges_override)
         _read_project(reader, choices)
     except PastLimit as error:
-        raise InputError.of([*_in_order(reader.problems, source)[:MOST_PROBLEMS], *error.args]) from None
+        raise InputError.of([*_in_order(reader.problems, source)[:MAX_PROBLEMS], *error.args]) from None
     project = reader.project
     if reader.problems:
         raise InputError.of(_in_order(reader.problems, source))
@@ -126,15 +126,15 @@ def _read_project(reader: Reader, choices: Choices) -> None:
     with reader.at(top.get(_OWN)):
         _read_wishes(reader)
     left_out = _choose_services(reader)
-    if len(project.services) > _MOST_SERVICES:
-        raise PastLimit(top.get("services").problem(f"a project has at most {_MOST_SERVICES} services"))
+    if len(project.services) > _MAX_SERVICES:
+        raise PastLimit(top.get("services").problem(f"a project has at most {_MAX_SERVICES} services"))
     mounts = Mounts(reader)
     for service in project.services.values():
         read_settings(reader, service)
         read_environment(reader, service)
         mounts.read(service)
-        if len(project.services) + len(project.volumes) > _MOST_WORKLOADS:
-            raise PastLimit(top.get("services").problem(f"a project has at most {_MOST_WORKLOADS} services and disks"))
+        if len(project.services) + len(project.volumes) > _MAX_WORKLOADS:
+            raise PastLimit(top.get("services").problem(f"a project has at most {_MAX_WORKLOADS} services and disks"))
         if service.part.get(_OWN).content:
             reader.refuse(service.part.get(_OWN), "belongs at the top level, beside services")
     mounts.finish()

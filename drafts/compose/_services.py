@@ -24,8 +24,8 @@ _CORES = re.compile(r"[0-9]{1,6}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}")
 _RESTARTS = {"always": "", "unless-stopped": "", "any": "", "no": "no", "false": "no", "none": "no"}
 _RESTARTS |= {"on-failure": "on-failure"}
 _LAST_PORT = 65535
-_LEAST_MILLICORES, _MOST_CORES = 10, 1024
-_LEAST_MEMORY, _MOST_MEMORY = 6, 2**24  # MiB; the least is Docker's
+_LEAST_MILLICORES, _MAX_CORES = 10, 1024
+_LEAST_MEMORY, _MAX_MEMORY = 6, 2**24  # MiB; the least is Docker's
 
 
 def read_settings(reader: Reader, service: Service) -> None:
@@ -44,16 +44,16 @@ def tcp_ports(reader: Reader, service: Service) -> tuple[int, ...]:
 
 def set_millicores(service: Service, millicores: int) -> None:
     """State the cores of a service."""
-    if not _LEAST_MILLICORES <= millicores <= _MOST_CORES * 1000:
-        raise InputError(f"must be {_LEAST_MILLICORES / 1000} to {_MOST_CORES} cores")
+    if not _LEAST_MILLICORES <= millicores <= _MAX_CORES * 1000:
+        raise InputError(f"must be {_LEAST_MILLICORES / 1000} to {_MAX_CORES} cores")
     service.millicores = millicores
     service.stated.add("cpu")
 
 
 def set_memory(service: Service, mebibytes: int) -> None:
     """State the memory of a service."""
-    if not _LEAST_MEMORY <= mebibytes <= _MOST_MEMORY:
-        raise InputError(f"must be {_LEAST_MEMORY} MiB to {_MOST_MEMORY // 2**20} TiB")
+    if not _LEAST_MEMORY <= mebibytes <= _MAX_MEMORY:
+        raise InputError(f"must be {_LEAST_MEMORY} MiB to {_MAX_MEMORY // 2**20} TiB")
     service.memory = mebibytes
     service.stated.add("memory")
 

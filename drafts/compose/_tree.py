@@ -7,7 +7,7 @@ from typing import TypeAlias
 from ...errors import InputError, Problem
 from .._syntax import OrderText, read_yaml
 
-MOST_TEXT = 256 * 1024  # characters of a Compose file, and bytes of a file of variables
+MAX_FILE_SIZE = 256 * 1024  # characters of a Compose file, and bytes of a file of variables
 _DEEPEST = 32
 NOT_TEXT = re.compile("[\0\ud800-\udfff]")
 _TAGS = ("!reset", "!override")
@@ -71,8 +71,10 @@ class Part:
 
 def read_tree(text: str, source: str) -> Part:
     """Read a file. One that is too large or too deep is refused at once."""
-    if len(text) > MOST_TEXT:
-        raise Part(None, source=source).error(f"is larger than {MOST_TEXT // 1024} KiB, the most for a Compose file")
+    if len(text) > MAX_FILE_SIZE:
+        raise Part(None, source=source).error(
+            f"is larger than {MAX_FILE_SIZE // 1024} KiB, the most for a Compose file"
+        )
     read = read_yaml(re.sub("\r\n?", "\n", text.removeprefix("\ufeff")), source, _TAGS)
     return _part(read, read.data, "", 0)
 

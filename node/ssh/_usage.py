@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from ...client import ssh_protocol as protocol
-from ...rules import container_room
+from ...rules import container_resources
 from .._tasks import Task
 from ._inside import runs
 
@@ -16,7 +16,7 @@ _SAMPLE = 0.5  # seconds over which the use of the cores is measured
 
 def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], object]) -> protocol.UsageReport:
     """Measure a container, which can have ended. ``volumes`` are by mount point."""
-    room, cores, memory = container_room(task.workload.spec["capacity"]), 0.0, 0
+    room, cores, memory = container_resources(task.workload.spec["capacity"]), 0.0, 0
     if is_running := runs(task):
         lines = (line.split(":", 2) for line in Path(f"/proc/{task.pid}/cgroup").read_text("utf-8").splitlines())
         groups = {name: _GROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}

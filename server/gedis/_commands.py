@@ -9,15 +9,15 @@ from ...actors import Role
 from ...bcdb import next_origin, origin_name
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from ...schema import brief
-from .._front import LONGEST_NAME, Route
+from .._state import MAX_NAME_LENGTH, Route
 from ._own_calls import OWN_CALLS
 from ._resp import OK, PONG, Format, Reply, bulk, reply, verbatim
 from ._session import Pending, Session
 
 logger = logging.getLogger(__name__)
 
-_LONGEST_CLIENT_NAME = 255
-_LONGEST_ECHO = 64 * 1024
+_MAX_CLIENT_NAME_LENGTH = 255
+_MAX_ECHO_LENGTH = 64 * 1024
 _DAY = 86400
 _IGNORED = frozenset({b"setinfo", b"no-evict", b"no-touch"})  # after CLIENT; they have no effect here
 
@@ -45,13 +45,13 @@ def handle(session: Session, command: list[bytes]) -> Pending:
     try:
         answer = session.prepare(route, command) if route and not session.in_transaction else _answer(session, command)
     except Exception as error:  # noqa: BLE001 - a client can send anything
-        answer = _refusal(session, error, command[0][:LONGEST_NAME].lower(), route)
+        answer = _refusal(session, error, command[0][:MAX_NAME_LENGTH].lower(), route)
     return Pending(answer) if isinstance(answer, bytes) else answer
 
 
 def _answer(session: Session, command: list[bytes]) -> bytes | Pending:
     """Answer a command that is not the call of an actor."""
-    name = command[0][:LONGEST_NAME].lower()
+    name = command[0][:MAX_NAME_LENGTH].lower()
     if session.in_transaction and name not in (b"quit", b"reset"):
         session.in_transaction = name not in (b"exec", b"discard")
         if name == b"discard":
@@ -87,8 +87,8 @@ def _ping(session: Session, words: list[bytes]) -> bytes:
 
 def _echo(_session: Session, words: list[bytes]) -> bytes:
     _check_count(words, "ECHO", 1, 1)
-    if len(words[0]) > _LONGEST_ECHO:
-        raise InputError(f"ECHO takes at most {_LONGEST_ECHO} bytes")
+    if len(words[0]) > _MAX_ECHO_LENGTH:
+        raise InputError(f"ECHO takes at most {_MAX_ECHO_LENGTH} bytes")
     return bulk(words[0])
 
 
@@ -236,8 +236,8 @@ def _configure(session: Session, command: list[bytes]) -> bytes:
 def _client_name(word: bytes) -> str:
     """Return the name that a client gives its connection, or refuse it if it is not one printable word."""
     name = word.decode("ascii", "replace")
-    if len(name) > _LONGEST_CLIENT_NAME or not (name.isascii() and name.isprintable()) or " " in name:
-        raise InputError(f"the name of a client is one word in ASCII of at most {_LONGEST_CLIENT_NAME} characters")
+    if len(name) > _MAX_CLIENT_NAME_LENGTH or not (name.isascii() and name.isprintable()) or " " in name:
+        raise InputError(f"the name of a client is one word in ASCII of at most {_MAX_CLIENT_NAME_LENGTH} characters")
     return name
 
 

@@ -13,7 +13,7 @@ from typing import cast
 from ...actors import Role, WaitingRequest
 from ...address import Address
 from ...errors import InputError, Overloaded, WorkloadManagerError
-from .._front import STOP_SECONDS, Front
+from .._state import STOP_SECONDS, ServerState
 from ._commands import handle
 from ._resp import error_line, next_command
 from ._session import Pending, Session
@@ -31,7 +31,7 @@ _STRANGER_IDLE_SECONDS = 60  # after this, a stranger loses its connection to ot
 class Connections:
     """The open connections of a server, and the memory that they hold together."""
 
-    def __init__(self, front: Front) -> None:
+    def __init__(self, front: ServerState) -> None:
         self.front = front
         self.open: set[Connection] = set()
         self.polling: set[Connection] = set()  # those whose poll waits for work: most sweeps skip them

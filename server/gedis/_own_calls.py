@@ -14,7 +14,7 @@ from ...actors import Access, Caller, read_call, schemas_of, sees_queues
 from ...errors import InputError, NotFound, PermissionDenied, Problem
 from ...schema import NOT_SET, NOT_SET_64, Property, Schema, brief, near_miss, shown
 from .._access import LOGIN, WATCH
-from .._front import OWN_NAMESPACE, Front, Route
+from .._state import OWN_NAMESPACE, Route, ServerState
 from ._resp import Encode, read_payload
 from ._session import Pending, Session
 
@@ -204,7 +204,7 @@ _PYTHON = {
 """Python types by the letters of the schema language; all others are ``str``."""
 
 
-def describe(front: Front, package: str = "") -> dict[str, Any]:
+def describe(front: ServerState, package: str = "") -> dict[str, Any]:
     """Describe the calls of a package, or of all, and the schemas that they use. The server's own calls come last.
 
     Raises:

@@ -21,7 +21,7 @@ _EMPTY = re.compile(rb"(?:\*(?:0|-1)\r\n|\r?\n)+").match
 """Arrays without parts and empty lines, with which Redis tools separate commands."""
 _PING = re.compile(rb"PING\r?\n", re.IGNORECASE).match
 """The only command that is accepted as plain text: tools use it to test whether a server answers."""
-_LONGEST_LINE = 32  # bytes; the lines that begin a command and its parts are shorter
+_MAX_LINE_LENGTH = 32  # bytes; the lines that begin a command and its parts are shorter
 
 _NO_COMMAND = (
     "the server speaks the Redis protocol here, not HTTP: a command is an array of bulk strings, which begins with *; "
@@ -66,7 +66,7 @@ def next_command(data: bytearray, limits: Limits) -> tuple[list[bytes], int]:
 
 def _incomplete(data: bytearray, begin: int, message: str) -> tuple[list[bytes], int]:
     """Return that a command is incomplete. Refuse the data at an index if it cannot become a line of the protocol."""
-    if len(data) - begin >= _LONGEST_LINE or b"\n" in data[begin:]:
+    if len(data) - begin >= _MAX_LINE_LENGTH or b"\n" in data[begin:]:
         raise InputError(message)
     return [], 0
 
@@ -124,8 +124,8 @@ Encode = Callable[[Any], bytes]
 
 _FIRST_BINARY = b"\x80"  # no JSON text begins with this byte or a higher one, and every MessagePack map does
 _SMALL = 64 * 1024
-_LONGEST_HEADER = 512
-_LONGEST_NUMBER = 19
+_MAX_HEADER_LENGTH = 512
+_MAX_NUMBER_LENGTH = 19
 
 
 class Format(StrEnum):
@@ -196,15 +196,15 @@ def _example(command: list[bytes]) -> str:
     name, *words = (word.decode(errors="replace") for word in command)
     pairs = zip(words[::2], words[1::2], strict=False)
     arguments = {
-        key: int(value) if value.isdecimal() and len(value) < _LONGEST_NUMBER else value for key, value in pairs
+        key: int(value) if value.isdecimal() and len(value) < _MAX_NUMBER_LENGTH else value for key, value in pairs
     }
     return f"{name} '{json.dumps(arguments)}'"
 
 
 def _read_header(header: bytes, content: Format, response: Format) -> tuple[Format, Format]:
     """Return the formats of one command."""
-    if len(header) > _LONGEST_HEADER:
-        raise InputError(f"the header after the arguments has at most {_LONGEST_HEADER} bytes", path="header")
+    if len(header) > _MAX_HEADER_LENGTH:
+        raise InputError(f"the header after the arguments has at most {_MAX_HEADER_LENGTH} bytes", path="header")
     try:
         facts = _decoded(header, Format.json)
     except InputError as error:

@@ -15,17 +15,17 @@ from typing import Any
 import msgspec
 
 from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, check_access, seconds_to_wait
-from ...directory import LONGEST_NODE_ID
+from ...directory import MAX_NODE_ID_LENGTH
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
-from .._front import PAGED, Front, Route
 from .._logs import log_fault
+from .._state import PAGED, Route, ServerState
 from ._resp import Encode, Format, error_line, json_reply, read_payload
 
 logger = logging.getLogger(__name__)
 
-_MOST_FAILURES = 5
-_MOST_NODES = 64  # nodes of one host or connection; with more, the sender of a report is unknown
+_MAX_FAILURES = 5
+_MAX_NODES = 64  # nodes of one host or connection; with more, the sender of a report is unknown
 _POLL_SECONDS = 3600  # how long the poll of a host counts
 _TIME_TO_DELETE = 86400  # seconds
 _FIRST_POLL = b"default.workload_manager.workloads_list"
@@ -56,7 +56,7 @@ class Pending(msgspec.Struct, eq=False):
 class Session:
     """The state of one connection."""
 
-    def __init__(self, front: Front, host: str, anonymous: Caller) -> None:
+    def __init__(self, front: ServerState, host: str, anonymous: Caller) -> None:
         self.front = front
         self.host = host
         self.anonymous = anonymous
@@ -80,7 +80,7 @@ class Session:
         """Count a failed login, and close the connection after a few."""
         self._failures += 1
         logger.info("a login from %s failed", self.host)
-        if self._failures >= _MOST_FAILURES:
+        if self._failures >= _MAX_FAILURES:
             logger.warning("closing a connection from %s after %d failed logins", self.host, self._failures)
             self.is_closing = True
 
@@ -127,17 +127,17 @@ class Session:
 
     def _note_poll(self, node_id: object) -> None:
         """Remember that a node polled on this connection, and from this host."""
-        if isinstance(node_id, str) and 0 < len(node_id) <= LONGEST_NODE_ID:
+        if isinstance(node_id, str) and 0 < len(node_id) <= MAX_NODE_ID_LENGTH:
             of_host, now = self.front.polls.get(self.host) or OrderedDict(), self.front.context.clock()
             remember(self.front.polls, self.host, of_host)
             for polls in (self._polls, of_host):
-                remember(polls, node_id, now, most=_MOST_NODES + 1)  # one more shows that there are too many
+                remember(polls, node_id, now, most=_MAX_NODES + 1)  # one more shows that there are too many
 
     def _likely_nodes(self) -> tuple[str, ...]:
         """Return the nodes that polled on this connection, else from its host; none if some may have been dropped."""
         since = self.front.context.clock() - _POLL_SECONDS
         nodes = self._polls or [node for node, when in self.front.polls.get(self.host, {}).items() if when > since]
-        return tuple(nodes) if len(nodes) <= _MOST_NODES else ()
+        return tuple(nodes) if len(nodes) <= _MAX_NODES else ()
 
     def _assume_deletions(self, node_id: str, encode: Encode, reply: Any) -> bytes:  # noqa: ANN401 - an object of a model
         """Report the deletions for which a node of 2019 has had enough time, and encode the reply to its poll."""

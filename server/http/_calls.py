@@ -18,7 +18,7 @@ from ...actors import NAMED, Caller, Role, WaitingRequest, check_access, seconds
 from ...errors import InputError, NotFound, Problem, WorkloadManagerError
 from ...rules import node_key
 from ...schema import brief, near_miss
-from .._front import PAGED, Front, Route
+from .._state import PAGED, Route, ServerState
 from ._identity import caller_of
 from ._requests import Line, human, read_body, read_query, refusal, reply_with
 from ._table import BASE, TABLE, WITH_BODY, Endpoint
@@ -33,7 +33,7 @@ _ORDER = re.compile(r"^data_reservation\b")
 _STEP = re.compile(r"\[([0-9]+)\]|([^.\[\]]+)")  # an index or a name in the path of a mistake
 
 
-def call_routes(front: Front) -> Iterator[Line]:
+def call_routes(front: ServerState) -> Iterator[Line]:
     """Yield the routes for all calls that run on this server."""
     for endpoint in TABLE:
         if route := front.names.routes.get(endpoint.call):
@@ -42,7 +42,7 @@ def call_routes(front: Front) -> Iterator[Line]:
 
 
 async def ask_actor(
-    front: Front,
+    front: ServerState,
     name: str,
     arguments: Mapping[str, object],
     caller: Caller,
@@ -76,7 +76,7 @@ async def _end_with_client(request: Request, poll: WaitingRequest, stopping: asy
     poll.end()
 
 
-async def _call_by_name(front: Front, request: Request) -> Response:
+async def _call_by_name(front: ServerState, request: Request) -> Response:
     """Make any call by name, with the same arguments as over the Redis protocol."""
     name, caller = request.path_params["name"], caller_of(request, front)
     route = front.names.routes.get(name) or front.names.find(name.encode())
@@ -101,7 +101,7 @@ async def _call_by_name(front: Front, request: Request) -> Response:
 class EndpointHandler:
     """Handles requests for one endpoint."""
 
-    def __init__(self, front: Front, endpoint: Endpoint, route: Route) -> None:
+    def __init__(self, front: ServerState, endpoint: Endpoint, route: Route) -> None:
         self._front = front
         self._endpoint = endpoint
         self._route = route

@@ -18,16 +18,16 @@ from ...bcdb import Reader, Record, origin_name
 from ...errors import InputError, Overloaded, PermissionDenied, Problem, WorkloadManagerError
 from ...rules import NextAction
 from ...schema import to_human
-from .._front import Front
+from .._state import ServerState
 from ._identity import caller_of, host_of
 from ._requests import read_query
 from ._table import EVENTS
 
 logger = logging.getLogger(__name__)
 
-_MOST_STREAMS, _MOST_PER_HOST = 512, 16
+_MAX_STREAMS, _MAX_PER_HOST = 512, 16
 _COMMENT = 15.0  # seconds between comments, which make proxies keep the connection open
-_MOST_KEPT = 10_000  # events that are kept for clients that reconnect
+_MAX_KEPT = 10_000  # events that are kept for clients that reconnect
 _BATCH = 0.02  # seconds to wait for further changes before events are published
 _INTERVAL = 1.0  # seconds between checks for changes by other processes and for silent nodes
 _GIVE_WORK = (NextAction.deploy.name, NextAction.delete.name)
@@ -62,7 +62,7 @@ class EventLog:
         self._context = context
         self._stopping = stopping
         self._position = 0  # in the store's feed: events exist up to here
-        self._latest: deque[Event] = deque(maxlen=_MOST_KEPT)
+        self._latest: deque[Event] = deque(maxlen=_MAX_KEPT)
         self._published = asyncio.Event()
         self._silent = frozenset[str]()
 
@@ -189,7 +189,7 @@ class Subscription(NamedTuple):
 class Streams:
     """The open streams."""
 
-    def __init__(self, front: Front) -> None:
+    def __init__(self, front: ServerState) -> None:
         self._front = front
         self._log = EventLog(front.context, front.stopping)
         self._task: asyncio.Task[None] | None = None  # runs the event log
@@ -208,8 +208,8 @@ class Streams:
         for name in given.keys() & {"node_id", "customer_tid"}:
             given[name] = await asyncio.to_thread(id_of, self._front.context, name, given[name])
         subscription = Subscription(caller, **{**given, "reservation_id": int(given["reservation_id"])})
-        if self._open.total() >= _MOST_STREAMS or self._open[host] >= _MOST_PER_HOST:
-            limits = f"at most {_MOST_STREAMS} in total, and {_MOST_PER_HOST} for each address"
+        if self._open.total() >= _MAX_STREAMS or self._open[host] >= _MAX_PER_HOST:
+            limits = f"at most {_MAX_STREAMS} in total, and {_MAX_PER_HOST} for each address"
             raise Overloaded(f"too many streams are open: {limits}; close one, or try again later")
         headers = {"cache-control": "no-store", "x-accel-buffering": "no"}
         if request.method == "HEAD":

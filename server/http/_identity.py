@@ -14,7 +14,7 @@ from ...address import Address, is_loopback
 from ...errors import InputError, PermissionDenied
 from ...schema import brief
 from .._access import SESSION_SECONDS
-from .._front import Front
+from .._state import ServerState
 from ..gedis import texts_of
 from ._requests import Line, problem, read_body, reply_with
 from ._table import BASE
@@ -31,7 +31,7 @@ class Guard:
     ``Origin`` nor ``Sec-Fetch-Site``, and pass.
     """
 
-    def __init__(self, app: ASGIApp, front: Front) -> None:
+    def __init__(self, app: ASGIApp, front: ServerState) -> None:
         self._app = app
         self._front = front
 
@@ -53,7 +53,7 @@ class Guard:
         return None
 
 
-def caller_of(request: Request, front: Front) -> Caller:
+def caller_of(request: Request, front: ServerState) -> Caller:
     """Return the caller of a request. Raise `PermissionDenied` for an unknown secret or token."""
     access = front.access
     if secret := _bearer_of(request):
@@ -90,7 +90,7 @@ def host_of(request: Request) -> str:
     return request.client.host if request.client else "unix"
 
 
-def command_address(request: Request, front: Front) -> tuple[str, bool]:
+def command_address(request: Request, front: ServerState) -> tuple[str, bool]:
     """Return the address for ``--connect``, or an empty text, and whether clients have to log in there."""
     for served in sorted(front.bound, key=lambda each: each.is_local):  # prefer addresses that other machines can reach
         if served.scheme in ("tcp", "tls"):
@@ -99,14 +99,14 @@ def command_address(request: Request, front: Front) -> tuple[str, bool]:
     return "", False
 
 
-def has_own_name(request: Request, front: Front) -> bool:
+def has_own_name(request: Request, front: ServerState) -> bool:
     """Return whether the ``Host`` header is a known name or address of the server."""
     name = _PORT.sub("", request.headers.get("host", "")).strip("[]").lower()
     here, _ = request.scope.get("server") or ("", 0)
     return name in ("", "localhost", here, *front.http.hosts) or is_loopback(name)
 
 
-def address_of(request: Request, front: Front) -> Address:
+def address_of(request: Request, front: ServerState) -> Address:
     """Return the server address that received a request."""
     host, port = request.scope.get("server") or ("", 0)
     if port is None:
@@ -127,7 +127,7 @@ def is_foreign(request: Request) -> bool:
     return site not in (None, "same-origin", "none") or (origin is not None and origin != _origin_of(request))
 
 
-def session_routes(front: Front) -> list[Line]:
+def session_routes(front: ServerState) -> list[Line]:
     """Return the routes to log in and out."""
 
     async def challenge(request: Request) -> Response:
@@ -160,7 +160,7 @@ def session_routes(front: Front) -> list[Line]:
     return [(method, f"{BASE}/session{path}", handler) for method, path, handler in handlers]
 
 
-def _with_cookie(request: Request, front: Front, reply: Response, token: str) -> Response:
+def _with_cookie(request: Request, front: ServerState, reply: Response, token: str) -> Response:
     """Add the session cookie to a response if the connection is private."""
     if _is_private(request, front):
         name, is_encrypted = _cookie_name(request), request.url.scheme == "https"
@@ -169,12 +169,12 @@ def _with_cookie(request: Request, front: Front, reply: Response, token: str) ->
     return reply
 
 
-def _is_private(request: Request, front: Front) -> bool:
+def _is_private(request: Request, front: ServerState) -> bool:
     """Return whether a request came over HTTPS or from this machine."""
     return request.url.scheme == "https" or address_of(request, front).is_local
 
 
-def enter_by_form(request: Request, front: Front, secret: str, reply: Response) -> Response:
+def enter_by_form(request: Request, front: ServerState, secret: str, reply: Response) -> Response:
     """Log in a browser with a secret, and add the session cookie to the reply."""
     if not _is_private(request, front):
         raise PermissionDenied("this connection is not encrypted; log in over https:// or on the server's own machine")
@@ -182,7 +182,7 @@ def enter_by_form(request: Request, front: Front, secret: str, reply: Response) 
     return _with_cookie(request, front, reply, token)
 
 
-def leave(request: Request, front: Front, reply: Response) -> Response:
+def leave(request: Request, front: ServerState, reply: Response) -> Response:
     """End the session, and remove its cookie."""
     for token in (_bearer_of(request), request.cookies.get(_cookie_name(request), "")):
         front.access.close_session(token)

@@ -18,7 +18,7 @@ from ...actors import Caller, Role
 from ...directory import Relay
 from ...errors import Conflict, InputError, PermissionDenied
 from ...rules import signature_bytes, verifies
-from .._front import Front
+from .._state import ServerState
 from ._calls import ask_actor
 from ._identity import address_of, has_own_name, is_foreign
 from ._requests import EXPECTED, Handler, read_body, reply_with, routes, status_of
@@ -35,7 +35,7 @@ _SIGNED = re.compile(r'(\w+)="?([^",]*)')  # a field of the header, such as keyI
 _SECONDS = 60  # maximum age of a signed request
 
 
-def legacy_routes(front: Front) -> list[Mount]:
+def legacy_routes(front: ServerState) -> list[Mount]:
     """Return the routes of the successor's API, or none unless the operator has enabled it."""
     if not front.http.legacy:
         return []
@@ -62,7 +62,7 @@ def legacy_routes(front: Front) -> list[Mount]:
 class LegacyRequest(Request):
     """A request from a client of the successor system."""
 
-    def __init__(self, front: Front, request: Request) -> None:
+    def __init__(self, front: ServerState, request: Request) -> None:
         super().__init__(request.scope, request.receive)
         self.front = front
 

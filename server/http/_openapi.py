@@ -11,10 +11,10 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import FileResponse, HTMLResponse, Response
 
-from ...actors import LONGEST_KEY, NAMED, larger_reply, schemas_of
-from ...directory import LONGEST_NAME, LONGEST_TEXT, MOST_IN_A_LIST
+from ...actors import MAX_KEY_LENGTH, NAMED, larger_reply, schemas_of
+from ...directory import MAX_LIST_LENGTH, MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 from ...schema import Property, Schema
-from .._front import Front, Route
+from .._state import Route, ServerState
 from ._requests import LARGEST_PAGE, USUAL_PAGE, Line
 from ._table import BASE, EVENTS, TABLE, WITH_BODY, Endpoint
 
@@ -40,7 +40,7 @@ _SENTENCE = re.compile(r"\.(?:\s|$)")
 _PARAMETER_TYPES: Mapping[str, _Json] = {
     "registered_after": {"type": "string", "format": "date-time"},
     "order": {"type": "string", "enum": ["oldest", "newest"]},
-    "Idempotency-Key": {"type": "string", "minLength": 1, "maxLength": LONGEST_KEY},
+    "Idempotency-Key": {"type": "string", "minLength": 1, "maxLength": MAX_KEY_LENGTH},
 }
 _VIEWER = "rapidoc-12.3.0.js"
 _PAGE = f"""<!doctype html>
@@ -57,7 +57,7 @@ _POLICY = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' 
 _A_YEAR = "public, max-age=31536000, immutable"
 
 
-def docs_routes(front: Front) -> list[Line]:
+def docs_routes(front: ServerState) -> list[Line]:
     """Return the routes of ``/openapi.json`` and ``/docs``."""
     description = cache(lambda: msgspec.json.encode(describe(front)))
 
@@ -73,7 +73,7 @@ def docs_routes(front: Front) -> list[Line]:
     return [("GET", "/openapi.json", openapi), ("GET", "/docs", page), ("GET", f"/docs/{_VIEWER}", script)]
 
 
-def describe(front: Front) -> _Json:
+def describe(front: ServerState) -> _Json:
     """Return the OpenAPI description as plain data."""
     calls, writer = front.names.routes, _Writer(front)
     paths: dict[str, _Json] = {}
@@ -105,7 +105,7 @@ def describe(front: Front) -> _Json:
 class _Writer:
     """Describes calls, and collects the schemas that they use."""
 
-    def __init__(self, front: Front) -> None:
+    def __init__(self, front: ServerState) -> None:
         most = min(front.limits.maximum_page, LARGEST_PAGE)
         limit = {"type": "integer", "minimum": 1, "maximum": most, "default": min(USUAL_PAGE, most)}
         self._parameter_types = {**_PARAMETER_TYPES, "limit": limit}
@@ -191,9 +191,9 @@ class _Writer:
         if not schema.url.startswith("tfgrid.directory."):
             return {}
         if value.get("type") == "array":
-            return {"maxItems": MOST_IN_A_LIST}
+            return {"maxItems": MAX_LIST_LENGTH}
         is_name = field == "name" and schema.url.startswith("tfgrid.directory.farm.")
-        return {"maxLength": LONGEST_NAME if is_name else LONGEST_TEXT} if value == {**_TEXT, **value} else {}
+        return {"maxLength": MAX_NAME_LENGTH if is_name else MAX_TEXT_LENGTH} if value == {**_TEXT, **value} else {}
 
     def _parameter(self, place: str, name: str, field: Property) -> _Json:
         described: _Json = {"name": name, "in": place, "schema": _TEXT, **_help(field)}

@@ -17,8 +17,8 @@ from ...errors import InputError, Problem, WorkloadManagerError
 from ...schema import Schema, brief, near_miss
 from ...web import NameRoute
 from .._access import TooManyLogins
-from .._front import Front
 from .._logs import log_fault
+from .._state import ServerState
 from ._table import Endpoint
 
 Handler: TypeAlias = Callable[[Request], Awaitable[Response]]
@@ -40,7 +40,7 @@ _KINDS = {
 """The usual status of each kind of error, and its title. RFC 9457 wants the same one for each type of problem."""
 _KIND_OF = {status: kind for kind, (status, _) in _KINDS.items()}
 _HEADERS = {401: {"www-authenticate": "Bearer"}, 429: {"retry-after": "60"}, 503: {"retry-after": "2"}}
-_MOST_IN_DETAIL = 5
+_MAX_IN_DETAIL = 5
 _LOGIN = {"AUTH": "Authorization: Bearer", "auth.challenge": "/api/v2/session/challenge"}
 """What HTTP has for the login commands of the Redis protocol."""
 
@@ -72,8 +72,8 @@ def refusal(error: WorkloadManagerError, caller: Caller | None, errors: Sequence
         advice = advice.replace(command, http)
     detail = error.message.replace(error.advice, advice)
     if errors:
-        named = [": ".join(filter(None, (each["path"], each["detail"]))) for each in errors[:_MOST_IN_DETAIL]]
-        detail = "; ".join([*named, *(["and more"] if len(errors) > _MOST_IN_DETAIL else [])])
+        named = [": ".join(filter(None, (each["path"], each["detail"]))) for each in errors[:_MAX_IN_DETAIL]]
+        detail = "; ".join([*named, *(["and more"] if len(errors) > _MAX_IN_DETAIL else [])])
     facts = {"next_step": "" if advice else error.next_step, "request": getattr(error, "request", "")}
     return problem(status_of(error, caller), detail, error.kind, call=error.call, errors=errors, **facts)
 
@@ -145,7 +145,7 @@ _SECONDS = re.compile(r"[0-9]{1,9}(\.[0-9]{1,17})?")
 _TRUTHS = {"true": True, "false": False}
 
 
-def read_query(request: Request, endpoint: Endpoint, front: Front) -> tuple[dict[str, Any], list[Problem]]:
+def read_query(request: Request, endpoint: Endpoint, front: ServerState) -> tuple[dict[str, Any], list[Problem]]:
     """Return the valid arguments in path, headers and query, and the mistakes."""
     query, problems = request.query_params, list[Problem]()
     arguments = {endpoint.renamed.get(name, name): value for name, value in request.path_params.items()}
@@ -168,7 +168,7 @@ def read_query(request: Request, endpoint: Endpoint, front: Front) -> tuple[dict
     return arguments, problems
 
 
-def _value(name: str, text: str, front: Front) -> object:
+def _value(name: str, text: str, front: ServerState) -> object:
     """Return the value of a parameter. Most stay texts, as calls accept numbers as digits."""
     if name == "registered_after":
         return front.context.registry.get("tfgrid.workloads.reservation.1").convert({"epoch": text}).epoch

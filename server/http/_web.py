@@ -25,8 +25,8 @@ from ...address import Address
 from ...errors import PermissionDenied
 from ...host import CONTENT_TYPE
 from ...web import Site, dashboard_routes, missing_page
-from .._front import STOP_SECONDS, THREAD, Front
 from .._options import PAGES, Limits
+from .._state import STOP_SECONDS, THREAD, ServerState
 from ._calls import call_routes
 from ._events import Streams
 from ._identity import Guard, caller_of, command_address, enter_by_form, leave, session_routes
@@ -41,7 +41,7 @@ logging.getLogger("uvicorn.error").addFilter(
     lambda record: record.levelno > logging.INFO or record.threadName != THREAD
 )
 
-_MOST_HEADERS = 16 * 1024  # bytes of request line and headers
+_MAX_HEADERS = 16 * 1024  # bytes of request line and headers
 _SMALL = 64 * 1024  # bytes; smaller requests are accepted even if large ones have used up the memory limit
 _IDLE = 75
 """Seconds until an idle connection is closed. Nodes poll more often, and proxies close theirs after 60."""
@@ -50,7 +50,7 @@ _IDLE = 75
 class Web:
     """Answers HTTP requests on the connections that the server accepts."""
 
-    def __init__(self, front: Front) -> None:
+    def __init__(self, front: ServerState) -> None:
         self._limits = front.limits
         self._waiting = front.waiting
         self._configs: dict[str, uvicorn.Config] = {}  # by the path of an address
@@ -58,7 +58,7 @@ class Web:
             self._configs[path] = config = uvicorn.Config(
                 _Limited(app, front.limits),
                 http="h11",
-                h11_max_incomplete_event_size=_MOST_HEADERS,
+                h11_max_incomplete_event_size=_MAX_HEADERS,
                 ws="none",
                 lifespan="off",
                 log_config=None,
@@ -169,7 +169,7 @@ class _Limited:
 _FRESH = {"cache-control": "no-store"}
 
 
-def http_app(front: Front) -> Starlette:
+def http_app(front: ServerState) -> Starlette:
     """Return the application with all routes."""
     monitoring = _monitoring(front, lambda request: caller_of(request, front))
     site = Site(  # the dashboard uses the same actors and logins
@@ -196,12 +196,12 @@ def http_app(front: Front) -> Starlette:
     return _application(front, [*routes(lines), *legacy_routes(front), *dashboard_routes(site)], {404: on_missing})
 
 
-def _pages_app(front: Front) -> Starlette:
+def _pages_app(front: ServerState) -> Starlette:
     """Return an application with only health and metrics, for a separate address without logins."""
     return _application(front, routes(_monitoring(front, lambda _: HOST)))
 
 
-def _monitoring(front: Front, identify: Callable[[Request], Caller]) -> list[Line]:
+def _monitoring(front: ServerState, identify: Callable[[Request], Caller]) -> list[Line]:
     """Return the routes for monitoring."""
 
     async def metrics(request: Request) -> Response:
@@ -217,7 +217,7 @@ def _monitoring(front: Front, identify: Callable[[Request], Caller]) -> list[Lin
     return [("GET", "/metrics", metrics), ("GET", "/health", check), ("GET", "/ready", check)]
 
 
-def _application(front: Front, served: Sequence[BaseRoute], handlers: Mapping[Any, Any] = {}) -> Starlette:
+def _application(front: ServerState, served: Sequence[BaseRoute], handlers: Mapping[Any, Any] = {}) -> Starlette:
     origins = Middleware(
         CORSMiddleware,
         allow_origins=tuple(front.http.origins),

@@ -1,7 +1,7 @@
 """Who may make which call, and what each sees (``docs/access.md``)."""
 
 import pytest
-from world import GUEST, HOST, OPERATOR, STRANGER, node, user
+from support.world import GUEST, HOST, OPERATOR, STRANGER, node, user
 
 from workloadmanager.actors import CallActor, Caller, Request, Role
 from workloadmanager.errors import InputError, PermissionDenied

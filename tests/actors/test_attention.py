@@ -2,16 +2,16 @@
 
 import pytest
 from support.money import disks, set_prices
-from world import EXPIRED, GUEST, HOST, NOW, OPERATOR, World, node, user
+from support.world import EXPIRED, GUEST, HOST, NOW, OPERATOR, World, node, user
 
 import workloadmanager
 from workloadmanager.actors import Documents, catch_up, current_tasks
 
 
 @pytest.fixture
-def world(own):
+def world(new_world):
     """A world of one test, in which nothing else waits."""
-    return own
+    return new_world
 
 
 def in_days(number):

@@ -2,7 +2,7 @@
 
 import msgspec
 import pytest
-from world import World
+from support.world import World
 
 from workloadmanager.errors import Internal
 
@@ -49,12 +49,12 @@ def test_a_reservation_of_every_kind_lives_from_register_to_deleted(kind, tmp_pa
     ]
 
 
-def test_a_newer_model_of_a_part_is_taken_up(own):
+def test_a_newer_model_of_a_part_is_taken_up(new_world):
     """Objects are of the type that the schema has now, whichever it was when the host started."""
-    one = own.register()
+    one = new_world.register()
     fields = 'workload_id = (I)\nnode_id = (S)\nsize = (I)\ncolour = "blue" (S)'
-    own.manager.registry.add_text(f"@url = tfgrid.workloads.reservation.volume.1\n{fields}")
-    assert own.get(one).reservation.data_reservation.volumes[0].colour == "blue"
+    new_world.manager.registry.add_text(f"@url = tfgrid.workloads.reservation.volume.1\n{fields}")
+    assert new_world.get(one).reservation.data_reservation.volumes[0].colour == "blue"
 
 
 @pytest.mark.parametrize("reporters", [[], ["node-1", "node-2"]], ids=len)

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from world import GUEST, HOST, NOW, World, user
+from support.world import GUEST, HOST, NOW, World, user
 
 import workloadmanager
 from workloadmanager.errors import Conflict, InputError, PermissionDenied, Problem
@@ -346,7 +346,7 @@ def test_an_environment_is_one_that_a_program_can_have(world, field):
     assert len(second) < 400
 
 
-def test_a_workload_is_no_larger_than_what_its_node_has(own):
+def test_a_workload_is_no_larger_than_what_its_node_has(new_world):
     for has, found in (
         ({}, []),
         ({"cru": 1, "mru": 1, "hru": 10}, []),
@@ -355,27 +355,27 @@ def test_a_workload_is_no_larger_than_what_its_node_has(own):
         ({"cru": 1, "hru": 10}, [f"{CONTAINER}.capacity.memory"]),
     ):
         amounts = {"cru": 0, "mru": 0, "hru": 0, "sru": 0} | has  # as nodes send it before they know
-        own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource=amounts)
+        new_world.call("nodes_update_total_capacity", node_id=new_world.north.node_id, resource=amounts)
         if found:
-            assert paths(refused(own, order(own))) == found
+            assert paths(refused(new_world, order(new_world))) == found
         else:
-            assert own.register(order(own)[DATA]).id
+            assert new_world.register(order(new_world)[DATA]).id
 
 
-@pytest.mark.parametrize("own", [{"unknown_nodes": "declared"}], indirect=True, ids=["declared"])
-def test_a_declared_farmer_counts_if_the_operator_says_so(own):
+@pytest.mark.parametrize("new_world", [{"unknown_nodes": "declared"}], indirect=True, ids=["declared"])
+def test_a_declared_farmer_counts_if_the_operator_says_so(new_world):
     volume = {"workload_id": 1, "node_id": "unknown-node", "size": 1}
     for farmer, words in ((UNSET, "nobody could sign as its farmer"), (77, "threebot 77 is not in the phonebook")):
-        data = own.order(volumes=[{**volume, "farmer_tid": farmer}])
-        (problem,) = refused(own, {"customer_tid": 1, DATA: data})
+        data = new_world.order(volumes=[{**volume, "farmer_tid": farmer}])
+        (problem,) = refused(new_world, {"customer_tid": 1, DATA: data})
         assert (problem.path, words in problem.message) == (f"{VOLUME}.farmer_tid", True)
-    assert own.register(own.every_kind()).id, "the directory knows these nodes"
-    one = own.bring("pay", own.order(volumes=[{**volume, "farmer_tid": own.grace.tid}]))
-    assert own.sign(one, "farmer", own.grace).next_action == "deploy"
+    assert new_world.register(new_world.every_kind()).id, "the directory knows these nodes"
+    one = new_world.bring("pay", new_world.order(volumes=[{**volume, "farmer_tid": new_world.grace.tid}]))
+    assert new_world.sign(one, "farmer", new_world.grace).next_action == "deploy"
 
 
 @pytest.mark.parametrize(
-    ("own", "path"),
+    ("new_world", "path"),
     [
         ({"maximum_workloads": 4}, DATA),
         ({"maximum_signers": 2}, f"{PROVISION}.signers"),
@@ -383,14 +383,14 @@ def test_a_declared_farmer_counts_if_the_operator_says_so(own):
         ({"maximum_document_bytes": 1000}, ""),
         ({"maximum_workloads": 5, "maximum_signers": 3, "maximum_duration": 3600}, None),
     ],
-    indirect=["own"],
+    indirect=["new_world"],
     ids=["workloads", "signers", "duration", "bytes", "enough"],
 )
-def test_the_limits_are_the_operators(own, path):
+def test_the_limits_are_the_operators(new_world, path):
     if path is None:
-        assert own.register(order(own)["data_reservation"]).id
+        assert new_world.register(order(new_world)["data_reservation"]).id
     else:
-        assert path in paths(refused(own, order(own)))
+        assert path in paths(refused(new_world, order(new_world)))
 
 
 # What other reservations have
@@ -403,64 +403,64 @@ def in_network(world, machine, address, name):
     return world.order(volumes=[], containers=[container])
 
 
-def test_a_container_can_be_in_a_network_of_another_reservation(own):
-    name = own.register(own.every_kind()).data_reservation.networks[0].name
-    assert own.register(in_network(own, own.north, "10.1.1.11", name)).id
+def test_a_container_can_be_in_a_network_of_another_reservation(new_world):
+    name = new_world.register(new_world.every_kind()).data_reservation.networks[0].name
+    assert new_world.register(in_network(new_world, new_world.north, "10.1.1.11", name)).id
     for machine, address, field in (
-        (own.north, "10.1.1.10", "ipaddress"),
-        (own.north, "10.1.1.11", "ipaddress"),
-        (own.north, "10.1.2.11", "ipaddress"),
-        (own.north, "10.1.1.1", "ipaddress"),
-        (own.named, "10.1.1.12", "network_id"),
+        (new_world.north, "10.1.1.10", "ipaddress"),
+        (new_world.north, "10.1.1.11", "ipaddress"),
+        (new_world.north, "10.1.2.11", "ipaddress"),
+        (new_world.north, "10.1.1.1", "ipaddress"),
+        (new_world.named, "10.1.1.12", "network_id"),
     ):
-        reservation = {"customer_tid": 1, DATA: in_network(own, machine, address, name)}
-        assert paths(refused(own, reservation)) == [f"{CONNECTION}.{field}"]
-    assert own.register(in_network(own, own.south, "10.1.2.11", name)).id
-    assert own.register(own.every_kind()).id, "addresses in a reservation's own network are its own"
+        reservation = {"customer_tid": 1, DATA: in_network(new_world, machine, address, name)}
+        assert paths(refused(new_world, reservation)) == [f"{CONNECTION}.{field}"]
+    assert new_world.register(in_network(new_world, new_world.south, "10.1.2.11", name)).id
+    assert new_world.register(new_world.every_kind()).id, "addresses in a reservation's own network are its own"
 
 
-def test_a_network_that_the_customer_does_not_have_is_refused(own):
-    order = own.every_kind()
+def test_a_network_that_the_customer_does_not_have_is_refused(new_world):
+    order = new_world.every_kind()
     name = order["networks"][0]["name"]
 
     def found(customer, name=name, address="10.1.1.11"):
-        data = in_network(own, own.north, address, name)
-        return paths(refused(own, {"customer_tid": customer.tid, DATA: data}))
+        data = in_network(new_world, new_world.north, address, name)
+        return paths(refused(new_world, {"customer_tid": customer.tid, DATA: data}))
 
     missing = [f"{CONNECTION}.network_id"]
-    assert found(own.alice) == missing
-    one = own.register(order)
-    assert found(own.alice, name.upper()) == found(own.bob) == missing
-    assert found(own.alice, address="10.1.2.11") == [f"{CONNECTION}.ipaddress"]
-    own.sign(one, "delete", own.bob, own.carol)
-    assert found(own.alice) == missing
-    own.register(order)
-    pass_time(own, 1000)
-    assert found(own.alice) == missing
+    assert found(new_world.alice) == missing
+    one = new_world.register(order)
+    assert found(new_world.alice, name.upper()) == found(new_world.bob) == missing
+    assert found(new_world.alice, address="10.1.2.11") == [f"{CONNECTION}.ipaddress"]
+    new_world.sign(one, "delete", new_world.bob, new_world.carol)
+    assert found(new_world.alice) == missing
+    new_world.register(order)
+    pass_time(new_world, 1000)
+    assert found(new_world.alice) == missing
 
 
-def test_a_volume_of_another_reservation_can_be_mounted(own):
+def test_a_volume_of_another_reservation_can_be_mounted(new_world):
     """While it is there, by its customer, on its node."""
 
-    def mounting(volume_id, customer=own.alice):
-        data = own.every_kind()
+    def mounting(volume_id, customer=new_world.alice):
+        data = new_world.every_kind()
         data["containers"][0]["volumes"] = [{"volume_id": volume_id, "mountpoint": "/old"}]
         return {"customer_tid": customer.tid, DATA: data}
 
-    one, damaged, over = own.bring("deploy"), own.bring("deploy"), own.bring("delete")
-    own.spoil(damaged)
-    mounted = own.call("reservation_register", reservation=mounting(f"{one.id}-1"))
-    told = own.call("workload_get", gwid=f"{mounted.id}-2").content
+    one, damaged, over = new_world.bring("deploy"), new_world.bring("deploy"), new_world.bring("delete")
+    new_world.spoil(damaged)
+    mounted = new_world.call("reservation_register", reservation=mounting(f"{one.id}-1"))
+    told = new_world.call("workload_get", gwid=f"{mounted.id}-2").content
     assert [each["volume_id"] for each in told["volumes"]] == [f"{one.id}-1"]
     elsewhere = mounting(f"{one.id}-1")
-    put(elsewhere, f"{CONTAINER}.node_id", own.south.node_id)
+    put(elsewhere, f"{CONTAINER}.node_id", new_world.south.node_id)
     put(elsewhere, f"{CONNECTION}.ipaddress", "10.1.2.12")
-    wrong = [elsewhere, mounting(f"{one.id}-1", own.bob)]
+    wrong = [elsewhere, mounting(f"{one.id}-1", new_world.bob)]
     wrong += [mounting(volume_id) for volume_id in ("99-1", f"{one.id}-9", f"{damaged.id}-1", f"{over.id}-1")]
     for reservation in wrong:
-        assert paths(refused(own, reservation)) == [f"{MOUNT}.volume_id"]
-    pass_time(own, 3600)
-    assert paths(refused(own, mounting(f"{one.id}-1"))) == [f"{MOUNT}.volume_id"]
+        assert paths(refused(new_world, reservation)) == [f"{MOUNT}.volume_id"]
+    pass_time(new_world, 3600)
+    assert paths(refused(new_world, mounting(f"{one.id}-1"))) == [f"{MOUNT}.volume_id"]
 
 
 def test_a_volume_and_its_container_are_on_one_node(world):
@@ -567,104 +567,110 @@ def test_signed_extras_hide_no_other_mistake(world):
 # Signatures and repeats
 
 
-def test_what_is_the_servers_is_ignored_where_it_is_sent(own):
+def test_what_is_the_servers_is_ignored_where_it_is_sent(new_world):
     entry = {"tid": 2, "signature": "ab" * 64, "epoch": 1}
     sent = {"id": 7, "epoch": 1, "next_action": "deploy", "signatures_farmer": [entry], "results": [{"state": "ok"}]}
-    reservation = own.register(**sent)
+    reservation = new_world.register(**sent)
     assert (reservation.id, reservation.epoch, reservation.next_action) == (1, NOW, "create")
     assert (reservation.signatures_farmer, reservation.results) == ([], [])
-    assert own.get(reservation).reservation == reservation
-    assert own.call("reservation_register", reservation=reservation).id == 2, "an object is taken as what it says"
+    assert new_world.get(reservation).reservation == reservation
+    assert new_world.call("reservation_register", reservation=reservation).id == 2, "an object is taken as what it says"
 
 
-def test_ids_rise_and_epochs_never_fall(own):
-    first = own.register()
-    own.clock.now -= 100
-    second = own.register()
+def test_ids_rise_and_epochs_never_fall(new_world):
+    first = new_world.register()
+    new_world.clock.now -= 100
+    second = new_world.register()
     assert (first.id, first.epoch, second.id, second.epoch) == (1, NOW, 2, NOW)
 
 
-def test_a_signed_registration_goes_on_at_once_and_is_made_once(own):
+def test_a_signed_registration_goes_on_at_once_and_is_made_once(new_world):
     """The same signature returns the same reservation, also when it could not be registered any more."""
-    data = own.order()
+    data = new_world.order()
     text = spelled(data)
-    fields = {"json": text, "customer_signature": signed(own, text)}
-    first = own.register(data, **fields)
+    fields = {"json": text, "customer_signature": signed(new_world, text)}
+    first = new_world.register(data, **fields)
     assert first.next_action == "sign"
-    assert own.register(data, **fields) == first
-    assert own.register(data, json=text, customer_signature=signed(own, text).upper()) == first
-    pass_time(own, 1000)
-    again = own.register(data, **fields)
+    assert new_world.register(data, **fields) == first
+    assert new_world.register(data, json=text, customer_signature=signed(new_world, text).upper()) == first
+    pass_time(new_world, 1000)
+    again = new_world.register(data, **fields)
     assert (again.id, again.next_action) == (first.id, "invalid")
     changed = {"customer_tid": 1, DATA: {**data, "description": "another"}, **fields}
-    assert f"{DATA}.description" in paths(refused(own, changed))
+    assert f"{DATA}.description" in paths(refused(new_world, changed))
 
 
-def test_workloads_of_an_unknown_kind_are_refused_even_if_they_are_signed(own):
+def test_workloads_of_an_unknown_kind_are_refused_even_if_they_are_signed(new_world):
     """Other unknown fields of signed orders are ignored, and so are empty lists, which existing clients send."""
-    order = own.order(subdomains=[], currencies=["TFT"], reverse_proxies=[{"workload_id": 9, "domain": "shop.example"}])
-    assert paths(refused(own, {"customer_tid": own.alice.tid, "json": json.dumps(order)})) == ["json.reverse_proxies"]
-    assert own.register_signed({**order, "reverse_proxies": []}).next_action == "sign"
+    order = new_world.order(
+        subdomains=[], currencies=["TFT"], reverse_proxies=[{"workload_id": 9, "domain": "shop.example"}]
+    )
+    assert paths(refused(new_world, {"customer_tid": new_world.alice.tid, "json": json.dumps(order)})) == [
+        "json.reverse_proxies"
+    ]
+    assert new_world.register_signed({**order, "reverse_proxies": []}).next_action == "sign"
 
 
-def test_a_key_makes_one_reservation_however_often_it_is_sent(own):
+def test_a_key_makes_one_reservation_however_often_it_is_sent(new_world):
     """Also where the client counts the expirations from now, and when they have passed for the first."""
-    order = own.order()
-    first = own.register(order, idempotency_key="order-7")
-    own.clock.now += 3 * 86_400
-    later = dict.fromkeys(("expiration_provisioning", "expiration_reservation"), own.clock.now + 600)
-    assert own.register({**order, **later}, idempotency_key="order-7").id == first.id
-    assert own.register(order | later, idempotency_key="order-8").id == first.id + 1
+    order = new_world.order()
+    first = new_world.register(order, idempotency_key="order-7")
+    new_world.clock.now += 3 * 86_400
+    later = dict.fromkeys(("expiration_provisioning", "expiration_reservation"), new_world.clock.now + 600)
+    assert new_world.register({**order, **later}, idempotency_key="order-7").id == first.id
+    assert new_world.register(order | later, idempotency_key="order-8").id == first.id + 1
 
 
-def test_each_customer_has_keys_of_their_own(own):
+def test_each_customer_has_keys_of_their_own(new_world):
     """And what a guest registers for somebody does not use up a key of theirs."""
     key = {"idempotency_key": "order-1"}
 
     def register(person, caller):
-        reservation = {"customer_tid": person.tid, DATA: own.order()}
-        return own.call("reservation_register", caller=caller, reservation=reservation, **key).id
+        reservation = {"customer_tid": person.tid, DATA: new_world.order()}
+        return new_world.call("reservation_register", caller=caller, reservation=reservation, **key).id
 
-    first = register(own.alice, GUEST)
-    assert [register(person, user(person)) for person in (own.alice, own.bob)] == [first + 1, first + 2]
-    again = own.refused(
+    first = register(new_world.alice, GUEST)
+    assert [register(person, user(person)) for person in (new_world.alice, new_world.bob)] == [first + 1, first + 2]
+    again = new_world.refused(
         "reservation_register",
-        caller=user(own.bob),
+        caller=user(new_world.bob),
         **key,
-        reservation={"customer_tid": own.bob.tid, DATA: own.order()},
+        reservation={"customer_tid": new_world.bob.tid, DATA: new_world.order()},
     )
     assert (again.kind, again.path) == ("conflict", "idempotency_key")
 
 
-def test_keys_that_customers_shared_before_an_upgrade_still_count_for_the_first_of_them(own):
+def test_keys_that_customers_shared_before_an_upgrade_still_count_for_the_first_of_them(new_world):
     """They were stored without a customer."""
-    order = own.order()
-    first = own.register(order, idempotency_key="order-1")
+    order = new_world.order()
+    first = new_world.register(order, idempotency_key="order-1")
 
     def share(store):
         ((key, use),) = store.documents("registration_keys")
         store.delete_document("registration_keys", key)
         store.put_document("registration_keys", "order-1", use)
 
-    own.manager.store.write(share)
-    assert own.register(order, idempotency_key="order-1").id == first.id
-    others = own.register(order, idempotency_key="order-1", customer_tid=own.bob.tid)
-    assert (others.id, others.customer_tid) == (first.id + 1, own.bob.tid)
+    new_world.manager.store.write(share)
+    assert new_world.register(order, idempotency_key="order-1").id == first.id
+    others = new_world.register(order, idempotency_key="order-1", customer_tid=new_world.bob.tid)
+    assert (others.id, others.customer_tid) == (first.id + 1, new_world.bob.tid)
 
 
-def test_a_dry_run_checks_everything_and_stores_nothing(own):
+def test_a_dry_run_checks_everything_and_stores_nothing(new_world):
     """It returns the reservation as it would be, or the one that the same key made before."""
-    order, before = own.order(), own.content()
-    request = {"reservation": {"customer_tid": own.alice.tid, DATA: order}, "dry_run": True}
-    foreseen = own.call("reservation_register", **request, idempotency_key="order-7")
+    order, before = new_world.order(), new_world.content()
+    request = {"reservation": {"customer_tid": new_world.alice.tid, DATA: order}, "dry_run": True}
+    foreseen = new_world.call("reservation_register", **request, idempotency_key="order-7")
     assert (foreseen.next_action, foreseen.data_reservation.volumes[0].size) == ("create", order["volumes"][0]["size"])
-    assert ("id" in to_dict(foreseen), own.content()) == (False, before)
+    assert ("id" in to_dict(foreseen), new_world.content()) == (False, before)
     with pytest.raises(InputError) as refused:
-        own.call("reservation_register", reservation={"customer_tid": own.alice.tid, DATA: {}}, dry_run=True)
+        new_world.call(
+            "reservation_register", reservation={"customer_tid": new_world.alice.tid, DATA: {}}, dry_run=True
+        )
     assert f"{DATA}.expiration_reservation" in [each.path for each in refused.value.errors]
-    first = own.register(order, idempotency_key="order-7")
-    assert own.call("reservation_register", **request, idempotency_key="order-7") == first
-    assert own.call("reservation_register", **request).id is msgspec.UNSET
+    first = new_world.register(order, idempotency_key="order-7")
+    assert new_world.call("reservation_register", **request, idempotency_key="order-7") == first
+    assert new_world.call("reservation_register", **request).id is msgspec.UNSET
 
 
 def test_a_key_is_known_after_a_restart(tmp_path):
@@ -677,44 +683,46 @@ def test_a_key_is_known_after_a_restart(tmp_path):
         assert again.reservation_register(reservation=reservation, idempotency_key="order-7").id == first.id
 
 
-def test_a_key_is_forgotten_after_thirty_days(own):
+def test_a_key_is_forgotten_after_thirty_days(new_world):
     for number in range(150):
-        own.register(own.order(), idempotency_key=f"order-{number}")
-    own.clock.now += 32 * 86_400
-    made = [own.register(own.order(), idempotency_key=f"order-{number}").id for number in (149, 120, 3)]
+        new_world.register(new_world.order(), idempotency_key=f"order-{number}")
+    new_world.clock.now += 32 * 86_400
+    made = [new_world.register(new_world.order(), idempotency_key=f"order-{number}").id for number in (149, 120, 3)]
     assert made == [151, 152, 153]
 
 
-def test_a_key_is_short_and_counts_for_one_order_of_who_can_sign(own):
-    order = own.order()
-    own.register(order, idempotency_key="order-7")
-    sent = {"reservation": {"customer_tid": own.alice.tid, DATA: own.order()}, "idempotency_key": "order-7"}
-    other = own.refused("reservation_register", **sent)
+def test_a_key_is_short_and_counts_for_one_order_of_who_can_sign(new_world):
+    order = new_world.order()
+    new_world.register(order, idempotency_key="order-7")
+    sent = {"reservation": {"customer_tid": new_world.alice.tid, DATA: new_world.order()}, "idempotency_key": "order-7"}
+    other = new_world.refused("reservation_register", **sent)
     assert (other.kind, other.path) == ("conflict", "idempotency_key")
     for key in ("k" * 65, "zwölf", "two\nlines"):
-        wrong = own.refused("reservation_register", **{**sent, "idempotency_key": key})
+        wrong = new_world.refused("reservation_register", **{**sent, "idempotency_key": key})
         assert (wrong.kind, wrong.path) == ("input", "idempotency_key")
-    forged = {"customer_tid": own.alice.tid, "json": json.dumps(order), "customer_signature": "00" * 64}
+    forged = {"customer_tid": new_world.alice.tid, "json": json.dumps(order), "customer_signature": "00" * 64}
     sent["reservation"] = forged
-    assert own.refused("reservation_register", caller=user(own.mallory), **sent).kind == "permission"
+    assert new_world.refused("reservation_register", caller=user(new_world.mallory), **sent).kind == "permission"
 
 
-@pytest.mark.parametrize("own", [{}, {"unbound_signatures": "refuse"}], indirect=True, ids=["single-use", "refuse"])
-def test_a_signature_that_does_not_verify_is_refused_after_all_mistakes(own):
+@pytest.mark.parametrize(
+    "new_world", [{}, {"unbound_signatures": "refuse"}], indirect=True, ids=["single-use", "refuse"]
+)
+def test_a_signature_that_does_not_verify_is_refused_after_all_mistakes(new_world):
     """Where plain ones are refused, the error says what to do."""
-    data, before = own.order(), own.content()
+    data, before = new_world.order(), new_world.content()
     text = spelled(data)
-    is_strict = bool(own.settings)
-    signatures = [signed(own, text)] if is_strict else ["x", "ab" * 64, signed(own, text + " ")]
+    is_strict = bool(new_world.settings)
+    signatures = [signed(new_world, text)] if is_strict else ["x", "ab" * 64, signed(new_world, text + " ")]
     for signature in signatures:
         with pytest.raises(PermissionDenied) as caught:
-            own.register(data, json=text, customer_signature=signature)
+            new_world.register(data, json=text, customer_signature=signature)
         assert caught.value.path == "customer_signature"
         assert ("sign_customer" in caught.value.message) is is_strict
-        assert own.content() == before
-        wrong = {"customer_tid": 1, "customer_signature": signature, DATA: own.order(volumes=[])}
-        assert paths(refused(own, wrong)) == [DATA]
-        assert paths(refused(own, {**wrong, "customer_tid": 77})) == ["customer_tid", DATA]
+        assert new_world.content() == before
+        wrong = {"customer_tid": 1, "customer_signature": signature, DATA: new_world.order(volumes=[])}
+        assert paths(refused(new_world, wrong)) == [DATA]
+        assert paths(refused(new_world, {**wrong, "customer_tid": 77})) == ["customer_tid", DATA]
 
 
 def test_a_signature_that_was_used_for_something_else_cannot_register(world):

@@ -5,7 +5,7 @@ import json
 import pytest
 from support.money import DAY
 from support.revisions import App, container, offer_change
-from world import STRANGER, World, node, user
+from support.world import STRANGER, World, node, user
 
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied
 
@@ -14,16 +14,18 @@ DIGEST = "sha256:" + "ab" * 32
 
 
 @pytest.fixture
-def app(own):
-    return App(own)
+def app(new_world):
+    return App(new_world)
 
 
 @pytest.fixture
-def guarded(own):
+def guarded(new_world):
     """Bob or carol has to agree to provisioning, and dave to the deletion."""
-    provision = {"signers": [own.bob.tid, own.carol.tid], "quorum_min": 2}
+    provision = {"signers": [new_world.bob.tid, new_world.carol.tid], "quorum_min": 2}
     return App(
-        own, signing_request_provision=provision, signing_request_delete={"signers": [own.dave.tid], "quorum_min": 1}
+        new_world,
+        signing_request_provision=provision,
+        signing_request_delete={"signers": [new_world.dave.tid], "quorum_min": 1},
     )
 
 
@@ -63,19 +65,19 @@ def test_revisions_are_the_same_in_a_database(new_database):
         assert ([*app.queued()], outcomes(app), own.manager.store.check()) == ([2], ["ok", "ok", "starting"], [])
 
 
-def test_replies_keep_the_first_text_so_that_earlier_clients_can_extend_and_delete(own, app):
+def test_replies_keep_the_first_text_so_that_earlier_clients_can_extend_and_delete(new_world, app):
     app.change(app.edited(4, flist=NEW))
-    stored = own.call("reservation_get", reservation_id=app.id)
+    stored = new_world.call("reservation_get", reservation_id=app.id)
     assert (stored.json, stored.data_reservation) == (app.reservation.json, app.reservation.data_reservation)
     for reply in (
-        own.call("reservation_get", reservation_id=app.id, current=True),
-        *own.call("reservation_list", name="app", current=True).reservations,
+        new_world.call("reservation_get", reservation_id=app.id, current=True),
+        *new_world.call("reservation_list", name="app", current=True).reservations,
     ):
         assert reply.data_reservation.containers[1].flist == NEW
     until = app.status().ends + DAY
-    own.answer("extend", stored, own.alice, until=until)
-    own.answer("extend-paid", stored, own.frank, until=until)
-    assert own.sign(stored, "delete", own.alice).next_action == "delete"
+    new_world.answer("extend", stored, new_world.alice, until=until)
+    new_world.answer("extend-paid", stored, new_world.frank, until=until)
+    assert new_world.sign(stored, "delete", new_world.alice).next_action == "delete"
 
 
 def test_another_encoding_of_the_same_order_touches_nothing(app):
@@ -84,17 +86,20 @@ def test_another_encoding_of_the_same_order_touches_nothing(app):
     assert (app.change(dict(reversed(draft.items()))).plan, app.queued()) == ([], {})
 
 
-def test_a_dry_run_needs_no_signature_and_stores_nothing_but_is_only_for_its_parties(own, app):
-    arguments, before = app.signed(app.edited(4, flist=NEW)) | {"signature": "", "dry_run": True}, own.content()
-    assert len(own.call("reservation_change", caller=user(own.alice), **arguments).plan) == 1
-    assert own.content() == before
-    for caller in (user(own.mallory), node(own.north), STRANGER):
-        assert own.refused("reservation_change", caller=caller, **arguments).kind == PermissionDenied.kind
+def test_a_dry_run_needs_no_signature_and_stores_nothing_but_is_only_for_its_parties(new_world, app):
+    arguments, before = app.signed(app.edited(4, flist=NEW)) | {"signature": "", "dry_run": True}, new_world.content()
+    assert len(new_world.call("reservation_change", caller=user(new_world.alice), **arguments).plan) == 1
+    assert new_world.content() == before
+    for caller in (user(new_world.mallory), node(new_world.north), STRANGER):
+        assert new_world.refused("reservation_change", caller=caller, **arguments).kind == PermissionDenied.kind
 
 
-def test_only_its_customer_signs_a_revision(own, app):
-    for arguments in (app.signed(app.edited(4, flist=NEW), own.mallory), app.signed(app.draft()) | {"signature": ""}):
-        assert own.refused("reservation_change", **arguments).kind == PermissionDenied.kind
+def test_only_its_customer_signs_a_revision(new_world, app):
+    for arguments in (
+        app.signed(app.edited(4, flist=NEW), new_world.mallory),
+        app.signed(app.draft()) | {"signature": ""},
+    ):
+        assert new_world.refused("reservation_change", **arguments).kind == PermissionDenied.kind
 
 
 def test_of_two_changes_of_one_text_the_second_is_a_conflict_and_a_repeated_one_is_not(app):
@@ -105,25 +110,25 @@ def test_of_two_changes_of_one_text_the_second_is_a_conflict_and_a_repeated_one_
         assert app.refused(stale).kind == Conflict.kind
 
 
-def test_both_quorums_sign_and_a_new_revision_replaces_the_one_that_waits(own, guarded):
+def test_both_quorums_sign_and_a_new_revision_replaces_the_one_that_waits(new_world, guarded):
     reply = guarded.change(guarded.edited(4, flist=NEW))
-    assert (reply.outcome, reply.signers) == ("waiting", [own.bob.tid, own.carol.tid, own.dave.tid])
-    guarded.answer("change", own.bob)
-    guarded.answer("change", own.carol)
+    assert (reply.outcome, reply.signers) == ("waiting", [new_world.bob.tid, new_world.carol.tid, new_world.dave.tid])
+    guarded.answer("change", new_world.bob)
+    guarded.answer("change", new_world.carol)
     assert guarded.status().summary == "4 of 4 ok, revision 2 waits for dave.3bot to sign"
-    assert [(each.name, each.does) for each in own.call("reservations_attention").actors] == [
+    assert [(each.name, each.does) for each in new_world.call("reservations_attention").actors] == [
         ("dave.3bot", "sign_change")
     ]
     guarded.change(guarded.edited(3, environment={"A": "b"}))
     with pytest.raises(Conflict):
-        guarded.answer("change", own.dave, 2)
+        guarded.answer("change", new_world.dave, 2)
     with pytest.raises(PermissionDenied):
-        guarded.answer("change", own.mallory)
-    for person in (own.dave, own.bob):
+        guarded.answer("change", new_world.mallory)
+    for person in (new_world.dave, new_world.bob):
         guarded.answer("change", person)
     assert guarded.queued() == {}
     for _ in range(2):
-        reply = guarded.answer("change", own.carol)
+        reply = guarded.answer("change", new_world.carol)
         assert (len(reply.signed), reply.needed, reply.missing) == (4, 4, [])
     assert ([*guarded.queued()], outcomes(guarded)) == ([3], ["ok", "replaced", "starting"])
 
@@ -134,9 +139,9 @@ def test_a_revision_without_a_change_takes_back_the_one_that_waits(guarded):
     assert (outcomes(guarded), guarded.status().tasks) == (["ok", "replaced", "ok"], [])
 
 
-def test_only_a_running_reservation_changes(own, guarded):
+def test_only_a_running_reservation_changes(new_world, guarded):
     guarded.change(guarded.edited(4, flist=NEW))
-    own.sign(guarded.reservation, "delete", own.dave)
+    new_world.sign(guarded.reservation, "delete", new_world.dave)
     assert (outcomes(guarded), guarded.refused(guarded.draft()).kind) == (["ended", "withdrawn"], Conflict.kind)
 
 
@@ -181,22 +186,22 @@ def test_the_peers_of_a_network_can_change(app):
     assert ([each.text for each in app.change(draft).plan], [*app.queued()]) == (["change network app: peers"], [1])
 
 
-def test_a_removed_container_is_deleted_and_forgotten_and_its_id_is_never_used_again(own, app):
+def test_a_removed_container_is_deleted_and_forgotten_and_its_id_is_never_used_again(new_world, app):
     app.change(app.without(4))
     assert [(number, each.to_delete) for number, each in app.queued().items()] == [(4, True)]
-    assert [*own.call("workload_get", gwid=f"{app.id}-3").content["hosts"].values()] == [["db"]]
+    assert [*new_world.call("workload_get", gwid=f"{app.id}-3").content["hosts"].values()] == [["db"]]
     app.work()
-    assert (app.status().summary, len(own.get(app.reservation).reservation.results)) == ("3 of 3 ok", 3)
+    assert (app.status().summary, len(new_world.get(app.reservation).reservation.results)) == ("3 of 3 ok", 3)
     again = app.draft()
-    again["containers"].append(container(own, 4))
+    again["containers"].append(container(new_world, 4))
     assert paths(app.refused(again)) == ["containers[1].workload_id"]
-    again["containers"][1] = container(own, 5)
+    again["containers"][1] = container(new_world, 5)
     assert (app.change(again).plan[0].action, [*app.queued()]) == ("add", [5])
 
 
-def test_a_new_container_is_on_a_node_of_the_reservation(own, app):
+def test_a_new_container_is_on_a_node_of_the_reservation(new_world, app):
     draft = app.draft()
-    draft["containers"].append(container(own, 5, machine=own.south))
+    draft["containers"].append(container(new_world, 5, machine=new_world.south))
     assert "containers[2].node_id" in paths(app.refused(draft))
 
 
@@ -206,8 +211,8 @@ def test_a_volume_goes_only_if_the_revision_names_it(app):
     assert [(number, each.to_delete) for number, each in app.queued().items()] == [(3, True), (2, True)]
 
 
-def test_a_container_with_data_in_its_root_goes_only_if_the_revision_names_it(own, app):
-    own.report(f"{app.id}-4", own.north, data_json=json.dumps({"image_volumes": ["/uploads"]}))
+def test_a_container_with_data_in_its_root_goes_only_if_the_revision_names_it(new_world, app):
+    new_world.report(f"{app.id}-4", new_world.north, data_json=json.dumps({"image_volumes": ["/uploads"]}))
     assert paths(app.refused(app.without(4))) == ["json.delete_data"]
     assert app.change(app.without(4, delete_data=[4])).number == 2
 
@@ -225,32 +230,32 @@ def test_a_volume_stays_while_a_version_that_mounts_it_may_run(app):
     assert app.change(app.without(2, delete_data=[2])).number == 4
 
 
-def test_a_volume_stays_while_another_order_mounts_it_also_one_that_came_while_the_revision_waited(own, guarded):
+def test_a_volume_stays_while_another_order_mounts_it_also_one_that_came_while_the_revision_waited(new_world, guarded):
     guarded.change(guarded.without(2, 3, delete_data=[2]))
     mount = {"volume_id": f"{guarded.id}-2", "mountpoint": "/data"}
-    own.register(own.order(volumes=[], containers=[container(own, 1, volumes=[mount])]))
-    guarded.answer("change", own.bob)
-    guarded.answer("change", own.carol)
+    new_world.register(new_world.order(volumes=[], containers=[container(new_world, 1, volumes=[mount])]))
+    guarded.answer("change", new_world.bob)
+    guarded.answer("change", new_world.carol)
     with pytest.raises(Conflict, match="reservation 2 mounts it"):
-        guarded.answer("change", own.dave)
+        guarded.answer("change", new_world.dave)
     assert paths(guarded.refused(guarded.without(2, 3, delete_data=[2]))) == ["json.delete_data"]
 
 
-def test_a_node_that_cannot_change_anything_is_refused_before_anybody_signs(own, app):
-    offer_change(own, own.north, ["options"])
+def test_a_node_that_cannot_change_anything_is_refused_before_anybody_signs(new_world, app):
+    offer_change(new_world, new_world.north, ["options"])
     assert "its farmer has to upgrade it" in str(app.refused(app.edited(4, flist=NEW)))
 
 
-def test_what_is_lost_or_tried_again_does_not_change(own, app):
-    own.report(f"{app.id}-4", own.north, "error")
-    own.call("workload_retry", gwid=f"{app.id}-4")
+def test_what_is_lost_or_tried_again_does_not_change(new_world, app):
+    new_world.report(f"{app.id}-4", new_world.north, "error")
+    new_world.call("workload_retry", gwid=f"{app.id}-4")
     assert app.refused(app.edited(4, flist=NEW)).kind == Conflict.kind
-    own.call("nodes_remove", node_id=own.north.node_id, lost=True)
+    new_world.call("nodes_remove", node_id=new_world.north.node_id, lost=True)
     assert app.refused(app.edited(3, flist=NEW)).kind == Conflict.kind
 
 
-def test_a_failed_container_can_get_another_image(own, app):
-    own.report(f"{app.id}-4", own.north, "error", message="there is no such image")
+def test_a_failed_container_can_get_another_image(new_world, app):
+    new_world.report(f"{app.id}-4", new_world.north, "error", message="there is no such image")
     app.change(app.edited(4, flist=NEW))
     assert [each.does for each in app.status().tasks] == ["set_workload_result"]
     app.work()
@@ -258,18 +263,18 @@ def test_a_failed_container_can_get_another_image(own, app):
 
 
 @pytest.mark.parametrize("state", ["ok", "error", "deleted"])
-def test_a_late_result_of_an_earlier_version_does_not_count(own, app, state):
+def test_a_late_result_of_an_earlier_version_does_not_count(new_world, app, state):
     first = app.change(app.edited(4, flist=NEW))
     second = app.change(app.edited(4, environment={}))
     assert second.since > first.since
     for data in ("{}", json.dumps({"since": first.since})):
         with pytest.raises(Conflict):
-            own.report(f"{app.id}-4", own.north, state, data_json=data)
+            new_world.report(f"{app.id}-4", new_world.north, state, data_json=data)
     assert ([*app.queued()], outcomes(app)) == ([4], ["ok", "unfinished", "starting"])
 
 
-def test_a_version_that_went_back_is_ok_and_its_customer_reads_why(own, app):
-    own.report(f"{app.id}-4", own.north, data_json=json.dumps({"image_digest": DIGEST}))
+def test_a_version_that_went_back_is_ok_and_its_customer_reads_why(new_world, app):
+    new_world.report(f"{app.id}-4", new_world.north, data_json=json.dumps({"image_digest": DIGEST}))
     app.change(app.edited(4, flist=NEW))
     app.work(message="it ended: password is wrong", reverted=True, image_digest=DIGEST)
     status = app.status()
@@ -278,15 +283,15 @@ def test_a_version_that_went_back_is_ok_and_its_customer_reads_why(own, app):
         ("ok", [f"4={DIGEST}"]),
         ("reverted", []),
     ]
-    assert own.refused("workload_retry", gwid=f"{app.id}-4").kind == Conflict.kind
-    seen = own.call("reservation_get", caller=user(own.mallory), reservation_id=app.id, status=True)
+    assert new_world.refused("workload_retry", gwid=f"{app.id}-4").kind == Conflict.kind
+    seen = new_world.call("reservation_get", caller=user(new_world.mallory), reservation_id=app.id, status=True)
     assert "password" in status.workloads[1].message
     assert "password" not in repr(seen)
 
 
-def test_a_volume_can_stay_as_it_was_too(own, app):
+def test_a_volume_can_stay_as_it_was_too(new_world, app):
     app.change(app.edited(2, size=11))
-    app.answer("change-paid", own.frank)
+    app.answer("change-paid", new_world.frank)
     app.work(message="it does not verify", reverted=True)
     assert outcomes(app) == ["ok", "reverted"]
 
@@ -298,13 +303,13 @@ def test_a_higher_attempt_starts_a_container_again_and_digests_of_secrets_do_not
     assert [each.text for each in app.change(draft).plan] == ["change container web: a new attempt"]
 
 
-def test_a_node_reads_only_the_text_that_counts_and_other_users_none(own, app):
+def test_a_node_reads_only_the_text_that_counts_and_other_users_none(new_world, app):
     app.change(app.edited(4, flist=NEW))
-    assert NEW in app.history(caller=node(own.north), current=True).revisions[0].json
+    assert NEW in app.history(caller=node(new_world.north), current=True).revisions[0].json
     for caller, wanted in (
-        (node(own.north), {"number": 1}),
-        (node(own.south), {"current": True}),
-        (user(own.mallory), {}),
+        (node(new_world.north), {"number": 1}),
+        (node(new_world.south), {"current": True}),
+        (user(new_world.mallory), {}),
     ):
         with pytest.raises(PermissionDenied):
             app.history(caller=caller, **wanted)
@@ -318,25 +323,29 @@ def test_the_first_revision_and_the_last_hundred_are_kept(app):
         app.history(number=4)
 
 
-def test_a_customer_has_a_name_once_until_that_reservation_ends(own, app):
-    refusal = own.refused(
-        "reservation_register", reservation={"customer_tid": own.alice.tid, "data_reservation": own.order(name="app")}
+def test_a_customer_has_a_name_once_until_that_reservation_ends(new_world, app):
+    refusal = new_world.refused(
+        "reservation_register",
+        reservation={"customer_tid": new_world.alice.tid, "data_reservation": new_world.order(name="app")},
     )
     assert paths(refusal) == ["name"]
-    assert own.register_signed(own.order(name="app"), own.bob).id
-    own.sign(app.reservation, "delete", own.alice)
-    again = own.register(own.order(name="app"))
-    assert (json.loads(again.json)["name"], own.status(again).name) == ("app", "app")
+    assert new_world.register_signed(new_world.order(name="app"), new_world.bob).id
+    new_world.sign(app.reservation, "delete", new_world.alice)
+    again = new_world.register(new_world.order(name="app"))
+    assert (json.loads(again.json)["name"], new_world.status(again).name) == ("app", "app")
 
 
-def test_a_name_that_a_client_signs_for_itself_is_left_alone(own):
-    assert [own.status(own.register_signed(own.order(name="My Shop"))).name for _ in range(2)] == ["", ""]
+def test_a_name_that_a_client_signs_for_itself_is_left_alone(new_world):
+    assert [new_world.status(new_world.register_signed(new_world.order(name="My Shop"))).name for _ in range(2)] == [
+        "",
+        "",
+    ]
     with pytest.raises(InputError, match="small letters"):
-        own.register(own.order(name="My Shop"))
+        new_world.register(new_world.order(name="My Shop"))
 
 
-def test_nobody_has_to_look_at_a_reverted_container_whose_node_is_lost(own, app):
+def test_nobody_has_to_look_at_a_reverted_container_whose_node_is_lost(new_world, app):
     app.change(app.edited(4, flist=NEW))
     app.work(reverted=True)
-    own.call("nodes_remove", node_id=own.north.node_id, lost=True)
+    new_world.call("nodes_remove", node_id=new_world.north.node_id, lost=True)
     assert "look" not in [each.does for each in app.status().tasks]

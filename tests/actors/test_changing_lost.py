@@ -1,7 +1,7 @@
 """A revision that waits while a node is given up."""
 
 from support.revisions import App
-from world import World
+from support.world import World
 
 
 def test_giving_up_a_node_withdraws_the_waiting_revision_that_touches_it():

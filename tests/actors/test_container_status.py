@@ -4,8 +4,8 @@ import json
 
 import msgspec
 import pytest
-from option_orders import APP, DB, VOLUME, offer, order
-from world import World, node, user
+from support.option_orders import APP, DB, VOLUME, offer, order
+from support.world import World, node, user
 
 from workloadmanager import rules
 from workloadmanager.errors import Conflict

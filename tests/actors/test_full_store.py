@@ -1,7 +1,7 @@
 """A store that refuses changes, as it is full, still answers every call that only reads."""
 
 import pytest
-from world import World
+from support.world import World
 
 from workloadmanager.errors import Unavailable
 

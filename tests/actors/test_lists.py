@@ -1,7 +1,7 @@
 """What lists, polls and gets return, and in what order."""
 
 import pytest
-from world import World
+from support.world import World
 
 from workloadmanager.actors import Request
 from workloadmanager.errors import InputError
@@ -45,18 +45,18 @@ def test_each_filter_keeps_what_fits(alone, life):
     assert create < deleted
 
 
-def test_a_farm_has_the_reservations_of_all_its_nodes(own):
-    farm = own.manager.directory.get_node(own.north.node_id).farm_id
-    own.call("nodes_edit", node_id=own.named.node_id, farm_id=farm)
-    for machines in ((own.named,), (own.south,), (own.north, own.named), (own.north,)):
+def test_a_farm_has_the_reservations_of_all_its_nodes(new_world):
+    farm = new_world.manager.directory.get_node(new_world.north.node_id).farm_id
+    new_world.call("nodes_edit", node_id=new_world.named.node_id, farm_id=farm)
+    for machines in ((new_world.named,), (new_world.south,), (new_world.north, new_world.named), (new_world.north,)):
         places = [
             {"workload_id": number, "node_id": each.node_id, "size": 1} for number, each in enumerate(machines, 1)
         ]
-        own.register(own.order(volumes=places))
-    assert ids(own, farm_id=farm) == [1, 3, 4]
-    assert ids(own, farm_id=farm, order="newest", limit=2) == [4, 3]
-    assert ids(own, farm_id=farm, node_id=own.named.node_id) == [1, 3]
-    assert ids(own, farm_id=farm, node_id=own.south.node_id) == ids(own, farm_id=99) == []
+        new_world.register(new_world.order(volumes=places))
+    assert ids(new_world, farm_id=farm) == [1, 3, 4]
+    assert ids(new_world, farm_id=farm, order="newest", limit=2) == [4, 3]
+    assert ids(new_world, farm_id=farm, node_id=new_world.named.node_id) == [1, 3]
+    assert ids(new_world, farm_id=farm, node_id=new_world.south.node_id) == ids(new_world, farm_id=99) == []
 
 
 @pytest.mark.parametrize("form", [str, str.upper, lambda state: STATES.index(state), lambda state: [state]])
@@ -148,14 +148,14 @@ def test_workloads_are_deleted_in_the_reverse_order(world):
         assert [each.type for each in world.polled(machine, one)] == kinds
 
 
-def test_only_the_manager_ends_a_workload(own):
+def test_only_the_manager_ends_a_workload(new_world):
     """Some nodes delete by themselves after the first duration that they got, so polls do not tell the real one."""
-    one = own.bring("deploy")
-    assert own.polled(own.north, one)[0].duration == TEN_YEARS
-    assert {each.duration for each in own.call("workloads_list").workloads} == {3600}, "people see when it ends"
-    assert own.call("workload_get", gwid=f"{one.id}-1").duration == 3600
-    own.clock.now += 3600
-    assert own.polled(own.north, one)[0].duration == 1
+    one = new_world.bring("deploy")
+    assert new_world.polled(new_world.north, one)[0].duration == TEN_YEARS
+    assert {each.duration for each in new_world.call("workloads_list").workloads} == {3600}, "people see when it ends"
+    assert new_world.call("workload_get", gwid=f"{one.id}-1").duration == 3600
+    new_world.clock.now += 3600
+    assert new_world.polled(new_world.north, one)[0].duration == 1
 
 
 def test_one_workload_is_returned_in_every_state(alone, life):

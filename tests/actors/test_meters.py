@@ -1,10 +1,10 @@
 """What the calls come to as they are made: counts, seconds, refusals and polls."""
 
 import pytest
-from world import HOST, OPERATOR, user
+from support.world import HOST, OPERATOR, user
 
 from workloadmanager.actors import CALLS, RateLimit, Request
-from workloadmanager.actors._meters import Polls
+from workloadmanager.actors._metrics import Polls
 from workloadmanager.errors import NotFound
 
 

@@ -6,8 +6,8 @@ import json
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from option_orders import APP, DB, VOLUME, offer, order
-from world import World, key_of
+from support.option_orders import APP, DB, VOLUME, offer, order
+from support.world import World, key_of
 
 from workloadmanager import rules
 from workloadmanager.errors import InputError

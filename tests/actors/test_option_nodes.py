@@ -1,13 +1,13 @@
 """What nodes offer to containers, what they refuse before anybody pays, and the room that containers take."""
 
 import pytest
-from option_orders import APP, DB, VOLUME, offer, order
-from world import NOW
+from support.option_orders import APP, DB, VOLUME, offer, order
+from support.world import NOW
 
 from workloadmanager import rules
 from workloadmanager.errors import InputError
 
-REFUSING = pytest.mark.parametrize("own", [{"overbooking": "refuse"}], indirect=True)
+REFUSING = pytest.mark.parametrize("new_world", [{"overbooking": "refuse"}], indirect=True)
 FIRST = "data_reservation.containers[0]"
 
 
@@ -38,74 +38,79 @@ def disk(world, size):
     return world.order(volumes=[{"workload_id": 1, "node_id": world.north.node_id, "size": size}])
 
 
-def test_a_node_is_found_with_its_offer_until_it_makes_another(own):
+def test_a_node_is_found_with_its_offer_until_it_makes_another(new_world):
     more = {"features": ["options", "later"], "root_size": 2, "architecture": "arm64", "registries": ["10.0.0.5:5000"]}
-    offer(own, own.north, **more)
-    assert {name: getattr(found(own), name) for name in more} == more
-    own.call("nodes_offer", node_id=own.north.node_id, kinds=["volume"])
-    assert not any(getattr(found(own), name) for name in more)
+    offer(new_world, new_world.north, **more)
+    assert {name: getattr(found(new_world), name) for name in more} == more
+    new_world.call("nodes_offer", node_id=new_world.north.node_id, kinds=["volume"])
+    assert not any(getattr(found(new_world), name) for name in more)
 
 
-def test_the_mistakes_of_an_offer_come_at_once(own):
+def test_the_mistakes_of_an_offer_come_at_once(new_world):
     wrong = {"root_size": -1, "registries": ["a.example", "https://a.example", "a:70000"], "features": ["x" * 5000]}
-    refusal = own.refused("nodes_offer", node_id=own.north.node_id, kinds=["volume"], **wrong)
+    refusal = new_world.refused("nodes_offer", node_id=new_world.north.node_id, kinds=["volume"], **wrong)
     assert {each.path for each in refusal.problems} == {"features[0]", "root_size", "registries[1]", "registries[2]"}
 
 
 @pytest.mark.parametrize("has_offered", [False, True])
-def test_a_node_that_does_not_announce_options_gets_none(own, has_offered):
+def test_a_node_that_does_not_announce_options_gets_none(new_world, has_offered):
     if has_offered:
-        offer(own, own.north, features=[])
+        offer(new_world, new_world.north, features=[])
     options = [{"workload_id": DB, "init": True}, {"workload_id": VOLUME, "name": "data"}]
-    assert mistakes(own, order(own, options)).keys() == {f"{FIRST}.node_id", "data_reservation.volumes[0].node_id"}
-    own.register(order(own))
+    assert mistakes(new_world, order(new_world, options)).keys() == {
+        f"{FIRST}.node_id",
+        "data_reservation.volumes[0].node_id",
+    }
+    new_world.register(order(new_world))
 
 
-def test_a_container_beside_named_ones_needs_a_node_that_knows_names(own):
-    offer(own, own.north)
-    data = order(own, [{"workload_id": DB, "name": "db"}])
-    data["containers"][1]["node_id"] = own.south.node_id
+def test_a_container_beside_named_ones_needs_a_node_that_knows_names(new_world):
+    offer(new_world, new_world.north)
+    data = order(new_world, [{"workload_id": DB, "name": "db"}])
+    data["containers"][1]["node_id"] = new_world.south.node_id
     data["containers"][1]["network_connection"][0]["ipaddress"] = "10.1.2.3"
-    assert list(mistakes(own, data)) == ["data_reservation.containers[1].node_id"]
-    own.register(data | {"options": [{"workload_id": DB, "init": True}]})
+    assert list(mistakes(new_world, data)) == ["data_reservation.containers[1].node_id"]
+    new_world.register(data | {"options": [{"workload_id": DB, "init": True}]})
 
 
-def test_several_networks_need_a_node_that_joins_them_or_made_no_offer(own):
+def test_several_networks_need_a_node_that_joins_them_or_made_no_offer(new_world):
     def in_two():
-        data, other = order(own), order(own)["networks"][0] | {"workload_id": 5}
+        data, other = order(new_world), order(new_world)["networks"][0] | {"workload_id": 5}
         data["networks"].append(other)
         data["containers"][0]["network_connection"].append({"network_id": other["name"], "ipaddress": "10.1.1.9"})
         return data
 
-    own.register(in_two())
-    offer(own, own.north, features=["options"])
-    assert list(mistakes(own, in_two())) == [f"{FIRST}.network_connection[1]"]
-    offer(own, own.north)
-    own.register(in_two())
+    new_world.register(in_two())
+    offer(new_world, new_world.north, features=["options"])
+    assert list(mistakes(new_world, in_two())) == [f"{FIRST}.network_connection[1]"]
+    offer(new_world, new_world.north)
+    new_world.register(in_two())
 
 
-def test_a_node_that_made_an_offer_keeps_its_system_ports(own):
-    data = order(own)
+def test_a_node_that_made_an_offer_keeps_its_system_ports(new_world):
+    data = order(new_world)
     for resource in data["networks"][0]["network_resources"]:
         resource["wireguard_listen_port"] = 1023
-    offer(own, own.north, features=[])
-    assert list(mistakes(own, data)) == ["data_reservation.networks[0].network_resources[0].wireguard_listen_port"]
+    offer(new_world, new_world.north, features=[])
+    assert list(mistakes(new_world, data)) == [
+        "data_reservation.networks[0].network_resources[0].wireguard_listen_port"
+    ]
     data["networks"][0]["network_resources"][0]["wireguard_listen_port"] = 1024
-    own.register(data)
+    new_world.register(data)
 
 
-def test_a_private_registry_needs_the_consent_of_the_farmer(own):
+def test_a_private_registry_needs_the_consent_of_the_farmer(new_world):
     image = "docker://10.0.0.5:5000/app:1"
-    offer(own, own.north, features=[])
-    own.register(order(own, flist=image))
-    offer(own, own.north)
+    offer(new_world, new_world.north, features=[])
+    new_world.register(order(new_world, flist=image))
+    offer(new_world, new_world.north)
     assert (
         "10.0.0.5:5000, which is a private address; ask its farmer"
-        in mistakes(own, order(own, flist=image))[f"{FIRST}.flist"]
+        in mistakes(new_world, order(new_world, flist=image))[f"{FIRST}.flist"]
     )
-    own.register(order(own, flist="docker://localhost/app:1"))
-    offer(own, own.north, registries=["10.0.0.5"])
-    own.register(order(own, flist=image))
+    new_world.register(order(new_world, flist="docker://localhost/app:1"))
+    offer(new_world, new_world.north, registries=["10.0.0.5"])
+    new_world.register(order(new_world, flist=image))
 
 
 @pytest.mark.parametrize(
@@ -132,44 +137,50 @@ def test_a_registry_that_is_allowed_with_a_port_is_allowed_only_there():
     assert answers == [True, False, False, True, False]
 
 
-def test_a_mountpoint_has_no_colon_at_a_node_with_options(own):
-    offer(own, own.north)
-    data = order(own, volumes=[{"volume_id": f"-{VOLUME}", "mountpoint": "/data:ro"}])
-    assert list(mistakes(own, data)) == [f"{FIRST}.volumes[0].mountpoint"]
+def test_a_mountpoint_has_no_colon_at_a_node_with_options(new_world):
+    offer(new_world, new_world.north)
+    data = order(new_world, volumes=[{"volume_id": f"-{VOLUME}", "mountpoint": "/data:ro"}])
+    assert list(mistakes(new_world, data)) == [f"{FIRST}.volumes[0].mountpoint"]
 
 
 @REFUSING
 @pytest.mark.parametrize(("millicores", "orders"), [(250, 4), (100, 10)])
-def test_fractions_fill_the_cores_exactly(own, millicores, orders):
-    equip(own)
+def test_fractions_fill_the_cores_exactly(new_world, millicores, orders):
+    equip(new_world)
     for _ in range(orders - 1):
-        own.register(fractions(own, millicores))
-    assert (bool(found(own, millicores=2 * millicores)), found(own, millicores=2 * millicores + 1)) == (True, None)
-    node = found(own)
+        new_world.register(fractions(new_world, millicores))
+    assert (bool(found(new_world, millicores=2 * millicores)), found(new_world, millicores=2 * millicores + 1)) == (
+        True,
+        None,
+    )
+    node = found(new_world)
     assert (node.reserved.cpu, node.free.cpu, node.free.millicores) == (2, 0, 2 * millicores)
-    last = own.register(fractions(own, millicores))
-    message = mistakes(own, fractions(own, millicores))[f"{FIRST}.capacity.cpu"]
+    last = new_world.register(fractions(new_world, millicores))
+    message = mistakes(new_world, fractions(new_world, millicores))[f"{FIRST}.capacity.cpu"]
     assert message.startswith(f"needs {millicores / 1000} cores, but its node has 0 cores free")
-    own.sign(last, "delete", own.bob, own.carol)
-    assert found(own).free.millicores == 2 * millicores
+    new_world.sign(last, "delete", new_world.bob, new_world.carol)
+    assert found(new_world).free.millicores == 2 * millicores
 
 
-def test_a_quarter_of_a_core_costs_a_quarter_and_roots_cost_nothing(own):
-    equip(own, root_size=2)
-    own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 8, "hru": 1}])
+def test_a_quarter_of_a_core_costs_a_quarter_and_roots_cost_nothing(new_world):
+    equip(new_world, root_size=2)
+    new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 8, "hru": 1}])
     month = {"expiration_reservation": NOW + 30 * 86400}
-    prices = [own.status(own.register(data | month)).prices[0].amount for data in (order(own), fractions(own, 250))]
+    prices = [
+        new_world.status(new_world.register(data | month)).prices[0].amount
+        for data in (order(new_world), fractions(new_world, 250))
+    ]
     assert prices == ["26.00", "14.00"]
 
 
-def test_roots_have_to_fit_beside_the_volumes_of_an_order(own):
-    equip(own, root_size=2, hru=13)
+def test_roots_have_to_fit_beside_the_volumes_of_an_order(new_world):
+    equip(new_world, root_size=2, hru=13)
     words = (
         "needs 14 GiB of hard disk with the workloads before it and the roots of its containers, but its node has 13"
     )
-    assert mistakes(own, order(own))["data_reservation.volumes[0].size"].startswith(words)
-    equip(own, root_size=2, hru=10, sru=3)
-    assert mistakes(own, order(own)) == {
+    assert mistakes(new_world, order(new_world))["data_reservation.volumes[0].size"].startswith(words)
+    equip(new_world, root_size=2, hru=10, sru=3)
+    assert mistakes(new_world, order(new_world)) == {
         "data_reservation.containers[1].node_id": (
             "needs 4 GiB of solid-state disk for its root with the workloads before it, "
             "but its node has 3 GiB of solid-state disk"
@@ -177,23 +188,27 @@ def test_roots_have_to_fit_beside_the_volumes_of_an_order(own):
     }
 
 
-def test_a_node_with_roots_never_has_its_disk_overbooked_but_its_cores(own):
-    equip(own, root_size=2)
-    own.register(order(own))
-    own.register(order(own))
-    assert "72 GiB of hard disk free" in mistakes(own, disk(own, 73))["data_reservation.volumes[0].size"]
-    dry = {"customer_tid": own.alice.tid, "data_reservation": disk(own, 73)}
+def test_a_node_with_roots_never_has_its_disk_overbooked_but_its_cores(new_world):
+    equip(new_world, root_size=2)
+    new_world.register(order(new_world))
+    new_world.register(order(new_world))
+    assert "72 GiB of hard disk free" in mistakes(new_world, disk(new_world, 73))["data_reservation.volumes[0].size"]
+    dry = {"customer_tid": new_world.alice.tid, "data_reservation": disk(new_world, 73)}
     with pytest.raises(InputError):
-        own.call("reservation_register", reservation=dry, dry_run=True)
-    own.register(disk(own, 72))
+        new_world.call("reservation_register", reservation=dry, dry_run=True)
+    new_world.register(disk(new_world, 72))
 
 
-def test_the_roots_of_earlier_containers_count_from_the_offer_until_their_deletion(own):
-    equip(own)
-    earlier = own.bring("deploy", order(own))
-    assert found(own).free.hdd == 90
-    equip(own, root_size=3)
-    assert (found(own).free.hdd, found(own, containers=29), bool(found(own, containers=28))) == (84, None, True)
-    own.sign(earlier, "delete", own.bob, own.carol)
-    own.gone(f"{earlier.id}-{APP}", own.north)
-    assert found(own).free.hdd == 87
+def test_the_roots_of_earlier_containers_count_from_the_offer_until_their_deletion(new_world):
+    equip(new_world)
+    earlier = new_world.bring("deploy", order(new_world))
+    assert found(new_world).free.hdd == 90
+    equip(new_world, root_size=3)
+    assert (found(new_world).free.hdd, found(new_world, containers=29), bool(found(new_world, containers=28))) == (
+        84,
+        None,
+        True,
+    )
+    new_world.sign(earlier, "delete", new_world.bob, new_world.carol)
+    new_world.gone(f"{earlier.id}-{APP}", new_world.north)
+    assert found(new_world).free.hdd == 87

@@ -11,22 +11,22 @@ PRICES = {"currency": "EUR", "cru": 3, "mru": 2, "hru": 0.05, "sru": 0.1}
 
 
 @pytest.fixture
-def priced(own):
+def priced(new_world):
     """A world in which a farm of each farmer has prices, and the second farm of the first one has none."""
     for farm_id, currency in ((1, "EUR"), (2, "USD")):  # the farms of north and south
-        own.call(
+        new_world.call(
             "farms_edit",
             farm_id=farm_id,
             resource_prices=[{**PRICES, "currency": currency}, {"currency": "TFT", "cru": 1}],
             wallet_addresses=[f"IBAN of {currency}", "cash"],
         )
-    return own
+    return new_world
 
 
-def order(own, *machines, days=30, **changes):
+def order(new_world, *machines, days=30, **changes):
     """An order of a disk of 10 GiB at each machine."""
     disks = [{"workload_id": number, "node_id": each.node_id, "size": 10} for number, each in enumerate(machines, 1)]
-    return own.order(**{"volumes": disks, "expiration_reservation": own.clock.now + days * DAY, **changes})
+    return new_world.order(**{"volumes": disks, "expiration_reservation": new_world.clock.now + days * DAY, **changes})
 
 
 def amounts(prices):

@@ -1,7 +1,7 @@
 """What a node does for a workload that it has not reported on yet."""
 
 import pytest
-from world import GUEST, World, node, user
+from support.world import GUEST, World, node, user
 
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied
 

@@ -12,11 +12,11 @@ from workloadmanager.rules import sites_of
 
 
 @pytest.fixture
-def world(own):
+def world(new_world):
     """A world for one test, in which south is a gateway."""
-    offer_change(own, own.north)
-    offer_gateway(own, own.south)
-    return own
+    offer_change(new_world, new_world.north)
+    offer_gateway(new_world, new_world.south)
+    return new_world
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from support.money import DAY
-from world import NOW, Clock, key_of
+from support.world import NOW, Clock, key_of
 
 import workloadmanager
 

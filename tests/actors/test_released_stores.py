@@ -11,7 +11,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from world import Clock, Person, key_of
+from support.world import Clock, Person, key_of
 
 import workloadmanager
 from workloadmanager.bcdb import upgrade_store

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgpack
 import pytest
-from world import OPERATOR, World
+from support.world import OPERATOR, World
 
 from workloadmanager.errors import InputError
 
@@ -112,12 +112,12 @@ def test_a_workload_that_failed_keeps_its_room_as_it_can_be_tried_again(world: W
     refused(world, disks(world, 1))
 
 
-def test_an_archive_has_no_outdated_sums_for_earlier_versions_to_read(own: World) -> None:
+def test_an_archive_has_no_outdated_sums_for_earlier_versions_to_read(new_world: World) -> None:
     """They keep theirs in another collection, and make them again if it is empty."""
-    one = own.bring("deploy", disks(own, 60))
-    own.manager.store.write(lambda store: store.put_document("reserved_room", 0, msgpack.packb((one.id, 0, 2))))
-    own.call("nodes_find")
-    with own.manager.store.read() as reader:
+    one = new_world.bring("deploy", disks(new_world, 60))
+    new_world.manager.store.write(lambda store: store.put_document("reserved_room", 0, msgpack.packb((one.id, 0, 2))))
+    new_world.call("nodes_find")
+    with new_world.manager.store.read() as reader:
         assert not list(reader.documents("reserved_room"))
 
 

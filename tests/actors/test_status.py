@@ -1,7 +1,7 @@
 """How reservations are doing, as people ask for it."""
 
 import pytest
-from world import NOW
+from support.world import NOW
 
 from workloadmanager.schema import to_dict
 
@@ -41,35 +41,37 @@ def test_a_reservation_that_waits_says_for_whom_and_how_long(world, state, words
     assert doing(world, world.bring(state))[0] == words
 
 
-def test_a_status_says_who_has_to_do_what_until_when_and_how_many_have(own):
-    two = [{"workload_id": number, "node_id": own.north.node_id, "size": 1} for number in (1, 2)]
-    one = own.bring("sign", own.order(volumes=two))
-    due, north = one.data_reservation.expiration_provisioning, own.north.node_id
-    bob, carol, dave, alice, frank = (str(each.tid) for each in (own.bob, own.carol, own.dave, own.alice, own.frank))
+def test_a_status_says_who_has_to_do_what_until_when_and_how_many_have(new_world):
+    two = [{"workload_id": number, "node_id": new_world.north.node_id, "size": 1} for number in (1, 2)]
+    one = new_world.bring("sign", new_world.order(volumes=two))
+    due, north = one.data_reservation.expiration_provisioning, new_world.north.node_id
+    bob, carol, dave, alice, frank = (
+        str(each.tid) for each in (new_world.bob, new_world.carol, new_world.dave, new_world.alice, new_world.frank)
+    )
 
     def tasks():
-        told = own.call("reservation_get", reservation_id=one.id, status=True).status.tasks
+        told = new_world.call("reservation_get", reservation_id=one.id, status=True).status.tasks
         return [(each.who, each.does, each.until, each.done, each.needed) for each in told]
 
     assert tasks() == [(tid, "sign_provision", due, 0, 2) for tid in (bob, carol, dave)]
-    own.sign(one, "provision", own.carol)
+    new_world.sign(one, "provision", new_world.carol)
     assert tasks() == [(tid, "sign_provision", due, 1, 2) for tid in (bob, dave)]
-    own.sign(one, "provision", own.bob)
+    new_world.sign(one, "provision", new_world.bob)
     assert tasks() == [(frank, "sign_farmer", due, 0, 1)]
-    own.sign(one, "farmer", own.frank)
-    own.report(f"{one.id}-1", own.north, "error")
+    new_world.sign(one, "farmer", new_world.frank)
+    new_world.report(f"{one.id}-1", new_world.north, "error")
     assert tasks() == [(north, "set_workload_result", 0, 1, 2), (alice, "look", 0, 0, 0)]
-    own.sign(one, "delete", own.bob, own.carol)
+    new_world.sign(one, "delete", new_world.bob, new_world.carol)
     assert tasks() == [(north, "workload_deleted", 0, 0, 2)]
 
 
-def test_the_time_that_is_left_is_told_in_the_largest_fitting_unit(own):
+def test_the_time_that_is_left_is_told_in_the_largest_fitting_unit(new_world):
     days, hours, minutes = 2 * 86400, 2 * 3600, 120
-    one = own.register(own.order(expiration_provisioning=NOW + days, expiration_reservation=NOW + days))
+    one = new_world.register(new_world.order(expiration_provisioning=NOW + days, expiration_reservation=NOW + days))
     left = {days: "2 days", days - 1: "47 hours", hours: "2 hours", hours - 1: "119 minutes"}
     for seconds, words in (left | {minutes: "2 minutes", minutes - 1: "119 seconds"}).items():
-        own.clock.now = NOW + days - seconds
-        assert doing(own, one)[0] == f"waits for alice.3bot to sign, {words} left"
+        new_world.clock.now = NOW + days - seconds
+        assert doing(new_world, one)[0] == f"waits for alice.3bot to sign, {words} left"
 
 
 def test_a_list_tells_the_status_of_each(world):
@@ -83,19 +85,19 @@ def test_a_list_tells_the_status_of_each(world):
     assert (told.history[0].call, told.status.workloads[0].status) == ("reservation_register", "waiting")
 
 
-def test_a_status_has_the_address_of_a_workload(own):
+def test_a_status_has_the_address_of_a_workload(new_world):
     """As ordered, until the node reports a better one: a public address, or where a zdb listens."""
-    own.call("nodes_offer", node_id=own.south.node_id, kinds=["zdb", "kubernetes", "network"])
-    order = own.every_kind()
-    reservation = own.bring("deploy", order)
+    new_world.call("nodes_offer", node_id=new_world.south.node_id, kinds=["zdb", "kubernetes", "network"])
+    order = new_world.every_kind()
+    reservation = new_world.bring("deploy", order)
 
     def addresses():
-        told = own.call("reservation_get", reservation_id=reservation.id, status=True).status.workloads
+        told = new_world.call("reservation_get", reservation_id=reservation.id, status=True).status.workloads
         return {each.workload_id.partition("-")[2]: each.address for each in told}
 
     ordered = {"1": "", "2": "10.1.1.10", "3": "", "4": "", "5": "10.1.2.10"}
     assert addresses() == ordered
-    own.report(f"{reservation.id}-2", own.north, data_json='{"public_ip6": "2001:db8::7"}')
+    new_world.report(f"{reservation.id}-2", new_world.north, data_json='{"public_ip6": "2001:db8::7"}')
     for reported, address in (
         ('{"Namespace": "4", "IP": "10.1.2.2", "Port": 9900}', "10.1.2.2:9900"),
         ('{"IP": "fd00::2", "Port": 9900}', "[fd00::2]:9900"),
@@ -103,7 +105,7 @@ def test_a_status_has_the_address_of_a_workload(own):
         ('{"IP": "10.1.2.2", "Port": "9900"}', ""),
         ("[]", ""),
     ):
-        own.report(f"{reservation.id}-4", own.south, data_json=reported)
+        new_world.report(f"{reservation.id}-4", new_world.south, data_json=reported)
         assert addresses() == {**ordered, "2": "2001:db8::7", "4": address}
 
 

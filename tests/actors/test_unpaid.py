@@ -4,7 +4,7 @@ from contextlib import suppress
 
 import pytest
 from support.money import DAY, disks, owed, set_prices
-from world import GUEST, HOST, OPERATOR, World, user
+from support.world import GUEST, HOST, OPERATOR, World, user
 
 from workloadmanager.actors import Request
 from workloadmanager.errors import Conflict, InputError
@@ -12,11 +12,11 @@ from workloadmanager.errors import Conflict, InputError
 YEARS = 3000
 
 
-def free_disk(own):
-    return next(each.free.hdd for each in own.call("nodes_find").nodes if each.node_id == own.north.node_id)
+def free_disk(new_world):
+    return next(each.free.hdd for each in new_world.call("nodes_find").nodes if each.node_id == new_world.north.node_id)
 
 
-def network(own, *ports):
+def network(new_world, *ports):
     """The data of an order with a network for each port, which can wait for years."""
     networks = [
         {
@@ -24,12 +24,12 @@ def network(own, *ports):
             "name": f"net{port}",
             "iprange": "10.1.0.0/16",
             "network_resources": [
-                {"node_id": own.north.node_id, "iprange": "10.1.1.0/24", "wireguard_listen_port": port}
+                {"node_id": new_world.north.node_id, "iprange": "10.1.1.0/24", "wireguard_listen_port": port}
             ],
         }
         for number, port in enumerate(ports, 1)
     ]
-    return disks(own, {}, days=YEARS, wait=YEARS, networks=networks, signing_request_provision={})
+    return disks(new_world, {}, days=YEARS, wait=YEARS, networks=networks, signing_request_provision={})
 
 
 @pytest.fixture(params=["memory", pytest.param("postgres", marks=pytest.mark.slow)])
@@ -72,27 +72,27 @@ def test_money_for_an_order_whose_room_is_taken_goes_back(strict):
     assert (owed(strict, late), free_disk(strict)) == (["50.00 EUR"], 499)
 
 
-def test_its_port_is_free_after_seven_days_and_it_can_be_signed_only_while_that_is_so(own):
-    first = own.register_signed(network(own, 6001))
+def test_its_port_is_free_after_seven_days_and_it_can_be_signed_only_while_that_is_so(new_world):
+    first = new_world.register_signed(network(new_world, 6001))
     with pytest.raises(InputError):
-        own.register_signed(network(own, 6001), own.bob)
-    own.clock.now += 7 * DAY
-    second = own.register_signed(network(own, 6001), own.bob)
+        new_world.register_signed(network(new_world, 6001), new_world.bob)
+    new_world.clock.now += 7 * DAY
+    second = new_world.register_signed(network(new_world, 6001), new_world.bob)
     with pytest.raises(Conflict, match="port 6001"):
-        own.sign(first, "farmer", own.frank)
-    own.call("farms_accept", farm_id=1, add=[own.alice.tid])
-    assert own.state(first) == "pay"
-    own.sign(second, "delete", own.bob, own.carol)
-    assert own.sign(first, "farmer", own.frank).next_action == "deploy"
+        new_world.sign(first, "farmer", new_world.frank)
+    new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
+    assert new_world.state(first) == "pay"
+    new_world.sign(second, "delete", new_world.bob, new_world.carol)
+    assert new_world.sign(first, "farmer", new_world.frank).next_action == "deploy"
     with pytest.raises(InputError):
-        own.register_signed(network(own, 6001), own.bob)
+        new_world.register_signed(network(new_world, 6001), new_world.bob)
 
 
-def test_an_order_whose_port_is_taken_can_still_be_deleted(own):
-    first = own.register_signed(network(own, 6001))
-    own.clock.now += 7 * DAY
-    own.register_signed(network(own, 6001), own.bob)
-    assert own.sign(first, "delete", own.bob, own.carol).next_action == "deleted"
+def test_an_order_whose_port_is_taken_can_still_be_deleted(new_world):
+    first = new_world.register_signed(network(new_world, 6001))
+    new_world.clock.now += 7 * DAY
+    new_world.register_signed(network(new_world, 6001), new_world.bob)
+    assert new_world.sign(first, "delete", new_world.bob, new_world.carol).next_action == "deleted"
 
 
 def test_a_running_order_keeps_its_room(strict):
@@ -107,9 +107,9 @@ def limited():
         yield own
 
 
-def register(own, caller, data=None, customer=None, **more):
-    reservation = {"customer_tid": (customer or own.alice).tid, "data_reservation": data or own.order()}
-    return own.call("reservation_register", caller=caller, reservation=reservation, **more)
+def register(new_world, caller, data=None, customer=None, **more):
+    reservation = {"customer_tid": (customer or new_world.alice).tid, "data_reservation": data or new_world.order()}
+    return new_world.call("reservation_register", caller=caller, reservation=reservation, **more)
 
 
 def test_a_customer_has_only_so_many_unpaid_orders(limited):

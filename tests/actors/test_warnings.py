@@ -6,61 +6,63 @@ from workloadmanager.rules import format_gwid
 
 
 @pytest.fixture
-def lender(own):
+def lender(new_world):
     """An order with a disk and a network on the first node, which runs for an hour. Nothing writes to the disk."""
-    data = own.every_kind()
+    data = new_world.every_kind()
     data["containers"][0]["volumes"] = []
-    return own.bring("deploy", data)
+    return new_world.bring("deploy", data)
 
 
-def using(own, lender, seconds=3600, **changes):
+def using(new_world, lender, seconds=3600, **changes):
     """An order of a container that uses another order's disk and network."""
     container = {
         "workload_id": 1,
-        "node_id": own.north.node_id,
+        "node_id": new_world.north.node_id,
         "flist": "https://hub.grid.tf/example/web.flist",
         "volumes": [{"volume_id": format_gwid(lender.id, 3), "mountpoint": "/data"}],
         "network_connection": [{"network_id": network_of(lender), "ipaddress": "10.1.1.11"}],
         **changes,
     }
-    return own.register(own.order(volumes=[], containers=[container], expiration_reservation=own.clock.now + seconds))
+    return new_world.register(
+        new_world.order(volumes=[], containers=[container], expiration_reservation=new_world.clock.now + seconds)
+    )
 
 
 def network_of(lender):
     return lender.data_reservation.networks[0].name
 
 
-def test_who_deletes_an_order_is_told_who_uses_it(own, lender):
-    assert own.status(lender).warnings == []
-    one = using(own, lender)
-    machine = {"workload_id": 1, "node_id": own.south.node_id, "size": 1, "network_id": network_of(lender)}
-    other = own.register(own.order(volumes=[], kubernetes=[{**machine, "ipaddress": "10.1.2.11"}]))
-    assert own.status(lender).warnings == [
+def test_who_deletes_an_order_is_told_who_uses_it(new_world, lender):
+    assert new_world.status(lender).warnings == []
+    one = using(new_world, lender)
+    machine = {"workload_id": 1, "node_id": new_world.south.node_id, "size": 1, "network_id": network_of(lender)}
+    other = new_world.register(new_world.order(volumes=[], kubernetes=[{**machine, "ipaddress": "10.1.2.11"}]))
+    assert new_world.status(lender).warnings == [
         f"container {one.id}-1 uses its disk {lender.id}-3",
         f"container {one.id}-1 uses its network {network_of(lender)}",
         f"machine {other.id}-1 uses its network {network_of(lender)}",
     ]
-    own.sign(one, "delete", own.bob, own.carol)
-    own.sign(other, "delete", own.bob, own.carol)
-    assert own.status(lender).warnings == []
+    new_world.sign(one, "delete", new_world.bob, new_world.carol)
+    new_world.sign(other, "delete", new_world.bob, new_world.carol)
+    assert new_world.status(lender).warnings == []
 
 
-def test_an_order_says_what_ends_before_it(own, lender):
-    lasting = using(own, lender, 7200)
+def test_an_order_says_what_ends_before_it(new_world, lender):
+    lasting = using(new_world, lender, 7200)
     end = "2027-01-15 09:00:00 UTC"
-    assert own.status(lasting).warnings == [
+    assert new_world.status(lasting).warnings == [
         f"container {lasting.id}-1 uses disk {lender.id}-3, which ends before it, at {end}",
         f"container {lasting.id}-1 uses network {network_of(lender)}, which ends before it, at {end}",
     ]
-    own.extend(lender, own.clock.now + 7200, own.frank)
-    assert own.status(lasting).warnings == []
-    own.sign(lender, "delete", own.bob, own.carol)
-    assert own.status(lasting).warnings == [
+    new_world.extend(lender, new_world.clock.now + 7200, new_world.frank)
+    assert new_world.status(lasting).warnings == []
+    new_world.sign(lender, "delete", new_world.bob, new_world.carol)
+    assert new_world.status(lasting).warnings == [
         f"container {lasting.id}-1 uses disk {lender.id}-3, which is deleted",
         f"container {lasting.id}-1 uses network {network_of(lender)}, which is deleted",
     ]
 
 
-def test_lists_have_no_warnings(own, lender):
-    using(own, lender)
-    assert [each.warnings for each in own.call("reservation_list", status=True).statuses] == [[], []]
+def test_lists_have_no_warnings(new_world, lender):
+    using(new_world, lender)
+    assert [each.warnings for each in new_world.call("reservation_list", status=True).statuses] == [[], []]

@@ -25,7 +25,7 @@ DEEP = 100_000
 WIDE = 100_000
 SECONDS = 20.0
 """What nothing here may take, on however busy a machine; what has no bound takes hours."""
-MOST_BYTES = 256 * 1024**2
+MAX_BYTES = 256 * 1024**2
 
 
 @contextmanager
@@ -33,7 +33,7 @@ def bounded():
     """See that a block takes a bounded time of the processor; it gets no more than a bounded amount of memory."""
     used = int(Path("/proc/self/statm").read_text(encoding="ascii").split()[0]) * resource.getpagesize()
     limits, begun = resource.getrlimit(resource.RLIMIT_AS), time.process_time()
-    resource.setrlimit(resource.RLIMIT_AS, (used + MOST_BYTES, limits[1]))
+    resource.setrlimit(resource.RLIMIT_AS, (used + MAX_BYTES, limits[1]))
     try:
         yield
     finally:

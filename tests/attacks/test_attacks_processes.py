@@ -5,7 +5,7 @@ import sys
 import time
 
 import pytest
-from world import Clock, World
+from support.world import Clock, World
 
 from workloadmanager.errors import Conflict
 

@@ -4,7 +4,7 @@ import io
 import json
 
 import pytest
-from world import STRANGER
+from support.world import STRANGER
 
 import workloadmanager
 from workloadmanager.errors import Conflict, PermissionDenied

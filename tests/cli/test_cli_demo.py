@@ -10,11 +10,11 @@ from tempfile import TemporaryDirectory
 
 import httpx
 import pytest
-from node_grids import grid as real_grid
-from node_grids import podman
 from support.images import busybox
+from support.node_grids import grid as real_grid
+from support.node_grids import podman
 
-from workloadmanager.cli._demo_web import Grid
+from workloadmanager.cli._demo_web import DemoGrid
 from workloadmanager.signing import Key, sign
 
 from .test_cli_without_extras import PROGRAM
@@ -78,7 +78,7 @@ class Hours:
 @pytest.fixture(scope="module")
 def grid():
     """The grid of ``demo --web``."""
-    made = Grid("127.0.0.1:0")
+    made = DemoGrid("127.0.0.1:0")
     with made.manager:
         yield made
 

@@ -31,7 +31,7 @@ def database(new_database):
 
 
 @pytest.fixture
-def look(cli, database):
+def run_doctor(cli, database):
     """Let the doctor look, and return what it found by what it is about."""
 
     def run(*arguments, address=database):
@@ -51,8 +51,8 @@ def register(transaction, *, deadline=0):
     return number
 
 
-def test_a_sound_store_is_said_to_be(look):
-    found = look()
+def test_a_sound_store_is_said_to_be(run_doctor):
+    found = run_doctor()
     assert found["opening"][0][0] == "ok"
     assert f"the store has layout {LAYOUT}" in found["opening"][0][1]
     assert found["agreement"] == [("ok", "the store is consistent, 2 documents", "")]
@@ -61,11 +61,11 @@ def test_a_sound_store_is_said_to_be(look):
     assert {found[about][0][0] for about in ("clock", "deadlines", "nodes")} == {"ok"}
 
 
-def test_what_does_not_agree_is_found(look, database):
+def test_what_does_not_agree_is_found(run_doctor, database):
     with psycopg.connect(database) as connection:
         connection.execute("DELETE FROM node_reservation WHERE reservation_id = 1")
         connection.execute("UPDATE reservation SET record = 'garbage' WHERE id = 2")
-    found = look("--full")["agreement"]
+    found = run_doctor("--full")["agreement"]
     assert (
         "wrong",
         "reservation 1 is not listed under each of its nodes",
@@ -74,45 +74,45 @@ def test_what_does_not_agree_is_found(look, database):
     assert any("reservation 2 cannot be read" in sentence and "PostgreSQL" in then for _, sentence, then in found)
 
 
-def test_of_a_large_store_a_part_is_looked_at(look, database, monkeypatch):
+def test_of_a_large_store_a_part_is_looked_at(run_doctor, database, monkeypatch):
     """Which says how much that was, and finds what is wrong with it."""
     monkeypatch.setattr(_examine, "_SMALL", 1)
     monkeypatch.setattr(_examine, "_SAMPLE", 1)
-    ((severity, sentence, following),) = look()["agreement"]
+    ((severity, sentence, following),) = run_doctor()["agreement"]
     assert (severity, following) == ("ok", "--full checks all of them")
     assert sentence == "1 of 2 documents checked, without a problem"
     with psycopg.connect(database) as connection:
         connection.execute("UPDATE reservation SET state = 5")
-    assert "has other values in its columns" in look()["agreement"][0][1]
+    assert "has other values in its columns" in run_doctor()["agreement"][0][1]
 
 
-def test_a_deadline_that_no_server_applies_is_found(look, database):
+def test_a_deadline_that_no_server_applies_is_found(run_doctor, database):
     """Where one has the store open; else it is applied at the next start."""
     with open_store(database) as store:
         store.write(lambda transaction: register(transaction, deadline=int(time.time()) - DAY))
-        ((severity, sentence, _),) = look()["deadlines"]
+        ((severity, sentence, _),) = run_doctor()["deadlines"]
         assert severity == "wrong"
         assert sentence.startswith("deadlines are not applied: 1 passed")
-        assert "connections" in look()["servers"][0][1]
-    assert look()["deadlines"][0][1] == "1 deadline passed, to be applied at the next start"
+        assert "connections" in run_doctor()["servers"][0][1]
+    assert run_doctor()["deadlines"][0][1] == "1 deadline passed, to be applied at the next start"
 
 
-def test_a_database_that_does_not_answer_is_said_to_be_away(look, nobody):
-    ((severity, sentence, following),) = look(address=f"postgresql://ann:secret@{nobody}/grid")["opening"]
+def test_a_database_that_does_not_answer_is_said_to_be_away(run_doctor, nobody):
+    ((severity, sentence, following),) = run_doctor(address=f"postgresql://ann:secret@{nobody}/grid")["opening"]
     assert severity == "wrong"
     assert "does not answer" in sentence
     assert "secret" not in sentence + following
 
 
-def test_a_database_without_a_store_is_upgraded_to_one(cli, look, new_database):
+def test_a_database_without_a_store_is_upgraded_to_one(cli, run_doctor, new_database):
     address = new_database()
     for _ in range(2):
-        assert look(address=address)["layout"][0][1] == "the database answers, but there is no store in it"
+        assert run_doctor(address=address)["layout"][0][1] == "the database answers, but there is no store in it"
     assert cli("bcdb", "upgrade", "--store", address).out == f"Created a store with layout {LAYOUT}.\n"
-    assert look(address=address)["opening"][0][0] == "ok"
+    assert run_doctor(address=address)["opening"][0][0] == "ok"
 
 
-def test_a_store_of_a_newer_layout_is_for_a_newer_version(look, database):
+def test_a_store_of_a_newer_layout_is_for_a_newer_version(run_doctor, database):
     with psycopg.connect(database) as connection:
         connection.execute("UPDATE layout SET version = 99")
-    assert look()["layout"][0][2] == "install the version of this package that made it"
+    assert run_doctor()["layout"][0][2] == "install the version of this package that made it"

@@ -7,7 +7,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from real_node import configure_podman, missing
+from support.real_node import configure_podman, missing
 
 from workloadmanager.node import check_containers_once, examine, problems
 

@@ -3,9 +3,9 @@
 import sys
 
 import pytest
-from node_grids import grid as real_grid
-from node_grids import podman
-from world import World
+from support.node_grids import grid as real_grid
+from support.node_grids import podman
+from support.world import World
 
 from workloadmanager.server import Gedis
 

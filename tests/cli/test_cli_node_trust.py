@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 from support.revisions import App
-from world import key_of
+from support.world import key_of
 
 from workloadmanager.cli import main
 from workloadmanager.errors import PermissionDenied
@@ -16,13 +16,13 @@ OLD, NEW = key_of("alice").public_key, key_of("after the loss")
 
 
 @pytest.fixture
-def is_refused(own, folder):
+def is_refused(new_world, folder):
     """A node that runs, and refuses the revision that alice signed with a key from the operator."""
-    app = App(own)
-    with closing(Trust(own.manager, own.north.node_id, folder)) as trust:
-        trust.verify(own.polled(own.north, app.reservation, cursor=0)[0])
-        own.call("users_edit", tid=own.alice.tid, json=json.dumps({"pubkey": NEW.public_key}))
-        own.alice = type(own.alice)(own.alice.tid, NEW)
+    app = App(new_world)
+    with closing(Trust(new_world.manager, new_world.north.node_id, folder)) as trust:
+        trust.verify(new_world.polled(new_world.north, app.reservation, cursor=0)[0])
+        new_world.call("users_edit", tid=new_world.alice.tid, json=json.dumps({"pubkey": NEW.public_key}))
+        new_world.alice = type(new_world.alice)(new_world.alice.tid, NEW)
         app.change(app.edited(4, environment={}))
 
         def check():

@@ -1,7 +1,7 @@
 """Notifications from the command line: a trial of each service, and what a user wants to be told."""
 
 import pytest
-from receivers import serving_hooks, serving_mail
+from support.receivers import serving_hooks, serving_mail
 
 import workloadmanager
 

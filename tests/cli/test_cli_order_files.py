@@ -9,7 +9,7 @@ import pytest
 import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from world import World
+from support.world import World
 
 import workloadmanager
 from workloadmanager.amounts import size_in

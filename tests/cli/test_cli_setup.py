@@ -11,7 +11,7 @@ from pathlib import Path
 
 import httpx
 import pytest
-from receivers import serving_mail
+from support.receivers import serving_mail
 
 CERTIFICATES = Path(__file__).resolve().parents[1] / "server" / "certificates"
 PASSWORD = 'p@ss w/o%41&"#?+'  # noqa: S105 - of a mail server of the test

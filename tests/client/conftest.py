@@ -7,7 +7,7 @@ import socketserver
 import threading
 
 import pytest
-from world import World
+from support.world import World
 
 from workloadmanager.client import connect
 from workloadmanager.signing import sign

@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from world import NOW
+from support.world import NOW
 
 from workloadmanager import signing
 from workloadmanager.client import InProgress, NodeAgent

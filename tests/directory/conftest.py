@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from world import HOST, World
+from support.world import HOST, World
 
 from workloadmanager.actors import Request
 

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from world import HOST, OPERATOR, STRANGER, key_of
+from support.world import HOST, OPERATOR, STRANGER, key_of
 
 from workloadmanager.actors import Caller, Role
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied

@@ -2,21 +2,21 @@
 
 import msgspec
 import pytest
-from world import NOW, OPERATOR
+from support.world import NOW, OPERATOR
 
 from workloadmanager.bcdb import copy_store, open_store
 from workloadmanager.errors import InputError
-from workloadmanager.rules import container_room
+from workloadmanager.rules import container_resources
 
 AMOUNT = {"cru": 4, "mru": 8, "hru": 1000, "sru": 100}
 
 
 @pytest.fixture
-def world(own):
+def world(new_world):
     """A grid of two nodes of which the room is known, ``north`` the larger one, and ``named`` that never told."""
-    for machine, amount in ((own.north, AMOUNT), (own.south, {**AMOUNT, "sru": 50})):
-        own.call("nodes_update_total_capacity", node_id=machine.node_id, resource=amount)
-    return own
+    for machine, amount in ((new_world.north, AMOUNT), (new_world.south, {**AMOUNT, "sru": 50})):
+        new_world.call("nodes_update_total_capacity", node_id=machine.node_id, resource=amount)
+    return new_world
 
 
 def found(world, **wanted):
@@ -91,7 +91,7 @@ def test_a_container_without_capacity_gets_one_core_and_one_gibibyte(world, capa
     one = world.register(container(world, capacity))
     assert reserved(world)[world.north.node_id][:2] == room
     asked = one.data_reservation.containers[0].capacity
-    assert tuple(container_room({"cpu": asked.cpu, "memory": asked.memory}))[:2] == room
+    assert tuple(container_resources({"cpu": asked.cpu, "memory": asked.memory}))[:2] == room
 
 
 def test_sums_that_an_earlier_version_made_by_other_rules_are_made_again(world):

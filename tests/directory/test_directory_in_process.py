@@ -1,7 +1,7 @@
 """The phonebook and the directory of a handle: who is added is found, also after the next start."""
 
 import pytest
-from world import key_of
+from support.world import key_of
 
 from workloadmanager.errors import Conflict, InputError, NotFound
 

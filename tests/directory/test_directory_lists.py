@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from world import GUEST, World, key_of
+from support.world import GUEST, World, key_of
 
 KEY = key_of("everybody").public_key
 CAIRO = {"city": "Cairo", "country": "EG"}
@@ -95,14 +95,14 @@ def test_a_page_ends_with_the_entry_with_which_it_is_full(ask, world):
     assert [listed(ask, "farms", {}, page_bytes=size) for size in (first, first + 1)] == [[1], [1, 2]]
 
 
-def test_a_page_has_at_most_a_thousand_users(own):
+def test_a_page_has_at_most_a_thousand_users(new_world):
     """Whatever limit is asked for."""
-    schema = own.manager.registry.get("tfgrid.phonebook.user.1")
+    schema = new_world.manager.registry.get("tfgrid.phonebook.user.1")
     stored = schema.encode(schema.new(id=100, name="member", pubkey=KEY))
 
     def fill(store):
         for tid in range(100, 1100):
             store.put_document("user", tid, stored)
 
-    own.manager.store.write(fill)
-    assert len(own.call("users_list", caller=GUEST, limit=5000).users) == 1000
+    new_world.manager.store.write(fill)
+    assert len(new_world.call("users_list", caller=GUEST, limit=5000).users) == 1000

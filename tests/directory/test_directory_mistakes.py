@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from world import key_of
+from support.world import key_of
 
 from workloadmanager.errors import Conflict, InputError, NotFound
 from workloadmanager.schema import to_json

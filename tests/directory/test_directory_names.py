@@ -2,7 +2,7 @@
 
 import base58
 import pytest
-from world import GUEST, OPERATOR, key_of
+from support.world import GUEST, OPERATOR, key_of
 
 from workloadmanager.actors import Caller, Role
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied
@@ -41,12 +41,12 @@ def test_a_node_is_found_by_the_beginning_of_its_id(nodes, world):
         nodes.find_node("machine-")
 
 
-@pytest.mark.parametrize("own", [{"unknown_nodes": "declared"}], indirect=True, ids=["declared"])
-def test_where_any_text_may_be_an_id_a_beginning_means_nothing(own):
+@pytest.mark.parametrize("new_world", [{"unknown_nodes": "declared"}], indirect=True, ids=["declared"])
+def test_where_any_text_may_be_an_id_a_beginning_means_nothing(new_world):
     """An order for node-1 must not come to node-10."""
-    own.manager.directory.add_node(node_id="node-10", farm_id=1, name="ten")
+    new_world.manager.directory.add_node(node_id="node-10", farm_id=1, name="ten")
     for text, found in (("node-10", "node-10"), ("TEN", "node-10"), ("node-1", "node-1"), ("node-", "node-")):
-        assert own.manager.nodes_resolve(name=text).node_id == found
+        assert new_world.manager.nodes_resolve(name=text).node_id == found
 
 
 def test_adding_a_node_again_may_name_it_once(nodes, node_id):

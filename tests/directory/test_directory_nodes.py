@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import msgspec
 import pytest
-from world import GUEST, OPERATOR, Machine, key_of, node
+from support.world import GUEST, OPERATOR, Machine, key_of, node
 
 from workloadmanager.errors import Conflict
 

@@ -1,7 +1,7 @@
 """Which orders a node gets: those that fit its offer, once somebody has approved it."""
 
 import pytest
-from world import GUEST, HOST, OPERATOR, key_of, node, user
+from support.world import GUEST, HOST, OPERATOR, key_of, node, user
 
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied
 from workloadmanager.rules import Availability
@@ -11,9 +11,9 @@ REAL = {"kinds": ["container", "volume", "network", "zdb"], "images": ["docker"]
 
 
 @pytest.fixture
-def world(own):
+def world(new_world):
     """Each test changes the nodes."""
-    return own
+    return new_world
 
 
 def mistakes(world, data):

@@ -1,14 +1,14 @@
 """What is stored beside a farm: whose orders it accepts, a price in any currency, and which nodes have left it."""
 
 import pytest
-from world import GUEST, NOW, OPERATOR, World, node, user
+from support.world import GUEST, NOW, OPERATOR, World, node, user
 
 from workloadmanager.errors import NotFound
 from workloadmanager.rules import AcceptRule
 
 
 @pytest.fixture
-def own():
+def new_world():
     with World() as world:
         world.manager.directory.add_node(node_id="second", farm_id=1)
         yield world
@@ -23,38 +23,45 @@ def rules_of(world):
     return rules
 
 
-def test_a_farm_accepts_nobody_by_default(own):
-    terms = own.call("farms_terms", farm_id=1)
+def test_a_farm_accepts_nobody_by_default(new_world):
+    terms = new_world.call("farms_terms", farm_id=1)
     assert (terms.customers, terms.everybody, terms.millicores, terms.currency, terms.cru) == ([], False, 0, "", 0)
-    assert rules_of(own) == {}
+    assert rules_of(new_world) == {}
 
 
-def test_the_rule_of_a_farm_applies_to_each_of_its_nodes(own):
-    own.call("farms_accept", caller=user(own.frank), farm_id=1, add=[own.bob.tid, own.alice.tid, own.bob.tid])
-    rule = AcceptRule(customers=(own.alice.tid, own.bob.tid))
-    assert rules_of(own) == {own.north.node_id: rule, "second": rule}
+def test_the_rule_of_a_farm_applies_to_each_of_its_nodes(new_world):
+    new_world.call(
+        "farms_accept",
+        caller=user(new_world.frank),
+        farm_id=1,
+        add=[new_world.bob.tid, new_world.alice.tid, new_world.bob.tid],
+    )
+    rule = AcceptRule(customers=(new_world.alice.tid, new_world.bob.tid))
+    assert rules_of(new_world) == {new_world.north.node_id: rule, "second": rule}
 
 
-def test_what_a_change_of_the_rule_leaves_out_stays(own):
-    own.call("farms_accept", farm_id=1, add=[1, 2], everybody=True, millicores=500, memory=512, disk=5, seconds=60)
-    reply = own.call("farms_accept", farm_id=1, add=[3], remove=[1], disk=0)
+def test_what_a_change_of_the_rule_leaves_out_stays(new_world):
+    new_world.call(
+        "farms_accept", farm_id=1, add=[1, 2], everybody=True, millicores=500, memory=512, disk=5, seconds=60
+    )
+    reply = new_world.call("farms_accept", farm_id=1, add=[3], remove=[1], disk=0)
     assert (reply.customers, reply.everybody, reply.memory, reply.disk) == ([2, 3], True, 512, 0)
-    assert rules_of(own)["second"] == AcceptRule((2, 3), everybody=True, millicores=500, memory=512, seconds=60)
-    own.call("farms_accept", farm_id=1, remove=[2, 3, 99], everybody=False)
-    assert rules_of(own) == {}
+    assert rules_of(new_world)["second"] == AcceptRule((2, 3), everybody=True, millicores=500, memory=512, seconds=60)
+    new_world.call("farms_accept", farm_id=1, remove=[2, 3, 99], everybody=False)
+    assert rules_of(new_world) == {}
 
 
-def test_a_new_rule_starts_the_orders_that_wait_and_lists_them(own):
-    waiting = own.bring("pay")
-    assert own.call("farms_accept", farm_id=1, add=[own.bob.tid]).started == []
-    assert own.call("farms_accept", farm_id=1, add=[own.alice.tid]).started == [waiting.id]
-    assert own.state(waiting) == "deploy"
+def test_a_new_rule_starts_the_orders_that_wait_and_lists_them(new_world):
+    waiting = new_world.bring("pay")
+    assert new_world.call("farms_accept", farm_id=1, add=[new_world.bob.tid]).started == []
+    assert new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid]).started == [waiting.id]
+    assert new_world.state(waiting) == "deploy"
 
 
-def test_only_the_farmer_and_the_operator_set_the_rule(own):
-    for caller in (user(own.grace), user(own.alice), node(own.north), GUEST):
-        assert own.refused("farms_accept", caller=caller, farm_id=1, everybody=True).kind == "permission"
-    assert own.call("farms_accept", caller=OPERATOR, farm_id=1, everybody=True).everybody
+def test_only_the_farmer_and_the_operator_set_the_rule(new_world):
+    for caller in (user(new_world.grace), user(new_world.alice), node(new_world.north), GUEST):
+        assert new_world.refused("farms_accept", caller=caller, farm_id=1, everybody=True).kind == "permission"
+    assert new_world.call("farms_accept", caller=OPERATOR, farm_id=1, everybody=True).everybody
 
 
 @pytest.mark.parametrize(
@@ -72,93 +79,102 @@ def test_a_wrong_rule_is_refused(world, given, kind, path):
     assert (error.kind, error.path) == (kind, path)
 
 
-def test_others_see_of_the_trusted_customers_only_themselves(own):
-    own.call("farms_accept", farm_id=1, add=[own.alice.tid, own.bob.tid], everybody=True)
-    callers = (OPERATOR, user(own.frank), user(own.bob), user(own.grace), node(own.north), GUEST)
-    seen = [own.call("farms_terms", caller=caller, farm_id=1) for caller in callers]
+def test_others_see_of_the_trusted_customers_only_themselves(new_world):
+    new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid, new_world.bob.tid], everybody=True)
+    callers = (
+        OPERATOR,
+        user(new_world.frank),
+        user(new_world.bob),
+        user(new_world.grace),
+        node(new_world.north),
+        GUEST,
+    )
+    seen = [new_world.call("farms_terms", caller=caller, farm_id=1) for caller in callers]
     assert [each.customers for each in seen] == [[1, 2], [1, 2], [2], [], [], []]
     assert all(each.everybody for each in seen)
 
 
-def test_a_new_farmer_does_not_inherit_the_rule(own):
-    own.call("farms_accept", farm_id=1, add=[own.alice.tid], everybody=True)
-    own.call("farms_edit", farm_id=1, name="renamed", farmer_tid=own.frank.tid)
-    own.call("farms_register", farm={"name": "renamed", "threebot_id": own.frank.tid})
-    assert rules_of(own)
-    own.call("farms_edit", farm_id=1, farmer_tid=own.grace.tid)
-    assert rules_of(own) == {}
+def test_a_new_farmer_does_not_inherit_the_rule(new_world):
+    new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid], everybody=True)
+    new_world.call("farms_edit", farm_id=1, name="renamed", farmer_tid=new_world.frank.tid)
+    new_world.call("farms_register", farm={"name": "renamed", "threebot_id": new_world.frank.tid})
+    assert rules_of(new_world)
+    new_world.call("farms_edit", farm_id=1, farmer_tid=new_world.grace.tid)
+    assert rules_of(new_world) == {}
 
 
-def test_a_removed_farm_leaves_no_rule(own):
-    farm_id = own.manager.directory.add_farm(name="brief", farmer_tid=own.frank.tid).id
-    own.call("farms_accept", farm_id=farm_id, everybody=True)
-    own.call("farms_remove", farm_id=farm_id)
-    assert own.manager.store.get_documents({"farm_terms": [farm_id]}) == {"farm_terms": {}}
+def test_a_removed_farm_leaves_no_rule(new_world):
+    farm_id = new_world.manager.directory.add_farm(name="brief", farmer_tid=new_world.frank.tid).id
+    new_world.call("farms_accept", farm_id=farm_id, everybody=True)
+    new_world.call("farms_remove", farm_id=farm_id)
+    assert new_world.manager.store.get_documents({"farm_terms": [farm_id]}) == {"farm_terms": {}}
 
 
-def test_a_moved_node_has_the_rule_of_its_new_farm(own):
-    own.call("farms_accept", farm_id=1, everybody=True)
-    assert "second" in rules_of(own)
-    own.call("nodes_edit", node_id="second", farm_id=2)
-    assert "second" not in rules_of(own)
+def test_a_moved_node_has_the_rule_of_its_new_farm(new_world):
+    new_world.call("farms_accept", farm_id=1, everybody=True)
+    assert "second" in rules_of(new_world)
+    new_world.call("nodes_edit", node_id="second", farm_id=2)
+    assert "second" not in rules_of(new_world)
 
 
-def test_a_registration_reads_rules_and_free_nodes_in_its_one_query(own, monkeypatch):
-    own.call("farms_accept", farm_id=1, everybody=True)
-    own.call("nodes_set_free_to_use", node_id="second", free_to_use=True)
-    store, node_ids, queries = own.manager.store, ["second", own.south.node_id], []
-    own.manager.directory.known_entries(node_ids)
+def test_a_registration_reads_rules_and_free_nodes_in_its_one_query(new_world, monkeypatch):
+    new_world.call("farms_accept", farm_id=1, everybody=True)
+    new_world.call("nodes_set_free_to_use", node_id="second", free_to_use=True)
+    store, node_ids, queries = new_world.manager.store, ["second", new_world.south.node_id], []
+    new_world.manager.directory.known_entries(node_ids)
     query = store.get_documents
     monkeypatch.setattr(store, "get_documents", lambda wanted: queries.append(wanted) or query(wanted))
-    known, _ = own.manager.directory.known_entries(node_ids)
+    known, _ = new_world.manager.directory.known_entries(node_ids)
     assert (list(known.free_nodes), list(known.accept_rules), len(queries)) == (["second"], ["second"], 1)
 
 
-def test_a_farm_remembers_the_nodes_that_were_removed_lost_or_moved(own):
-    directory, longest = own.manager.directory, "n" * 255
+def test_a_farm_remembers_the_nodes_that_were_removed_lost_or_moved(new_world):
+    directory, longest = new_world.manager.directory, "n" * 255
     directory.add_node(node_id=longest, farm_id=1)
-    own.call("nodes_edit", node_id="second", name="stays")
+    new_world.call("nodes_edit", node_id="second", name="stays")
     assert directory.former_nodes(1) == []
-    own.call("nodes_remove", node_id=longest)
-    own.call("nodes_remove", node_id=own.north.node_id, lost=True)
-    own.call("nodes_edit", node_id="second", farm_id=2)
-    own.manager.store.write(lambda transaction: directory.note_former_node(transaction, 1, "second"))
-    assert directory.former_nodes(1) == sorted([longest, own.north.node_id, "second"])
+    new_world.call("nodes_remove", node_id=longest)
+    new_world.call("nodes_remove", node_id=new_world.north.node_id, lost=True)
+    new_world.call("nodes_edit", node_id="second", farm_id=2)
+    new_world.manager.store.write(lambda transaction: directory.note_former_node(transaction, 1, "second"))
+    assert directory.former_nodes(1) == sorted([longest, new_world.north.node_id, "second"])
     assert directory.former_nodes(2) == []
 
 
-def test_the_last_poll_is_known_only_of_nodes_that_polled(own):
-    directory, node_ids = own.manager.directory, [own.north.node_id, "second", "unknown"]
-    own.clock.now += 100
+def test_the_last_poll_is_known_only_of_nodes_that_polled(new_world):
+    directory, node_ids = new_world.manager.directory, [new_world.north.node_id, "second", "unknown"]
+    new_world.clock.now += 100
     directory.note_poll("second")
-    own.call("nodes_pause", node_id=own.north.node_id)  # which also waits until the poll is stored
+    new_world.call("nodes_pause", node_id=new_world.north.node_id)  # which also waits until the poll is stored
     assert directory.last_polls(node_ids) == {"second": NOW + 100}
-    own.clock.now += 100
-    own.call("nodes_uptime_update", node_id="second", uptime=200)
+    new_world.clock.now += 100
+    new_world.call("nodes_uptime_update", node_id="second", uptime=200)
     assert directory.last_polls(node_ids) == {"second": NOW + 200}
 
 
-def test_a_lost_node_that_came_back_can_be_marked_as_lost_again(own):
-    node_id, reservation = own.north.node_id, own.bring("deploy")
-    own.call("nodes_remove", node_id=node_id, lost=True)
-    own.call("workloads_list", caller=node(own.north), node_id=node_id)
+def test_a_lost_node_that_came_back_can_be_marked_as_lost_again(new_world):
+    node_id, reservation = new_world.north.node_id, new_world.bring("deploy")
+    new_world.call("nodes_remove", node_id=node_id, lost=True)
+    new_world.call("workloads_list", caller=node(new_world.north), node_id=node_id)
 
     def statuses():
-        status = own.call("reservation_get", reservation_id=reservation.id, status=True).status
+        status = new_world.call("reservation_get", reservation_id=reservation.id, status=True).status
         return {each.status for each in status.workloads}
 
     assert "lost" not in statuses()
-    assert own.manager.directory.find_node(node_id) == node_id
-    assert own.refused("nodes_remove", caller=user(own.grace), node_id=node_id, lost=True).kind == "permission"
-    assert own.call("nodes_remove", caller=user(own.frank), node_id=node_id, lost=True).farm_id == 1
+    assert new_world.manager.directory.find_node(node_id) == node_id
+    assert (
+        new_world.refused("nodes_remove", caller=user(new_world.grace), node_id=node_id, lost=True).kind == "permission"
+    )
+    assert new_world.call("nodes_remove", caller=user(new_world.frank), node_id=node_id, lost=True).farm_id == 1
     assert statuses() == {"lost"}
 
 
-def test_a_removed_node_without_reservations_is_unknown(own):
-    own.call("nodes_remove", node_id="second", lost=True)
-    assert own.refused("nodes_remove", node_id="second", lost=True).kind == "not_found"
+def test_a_removed_node_without_reservations_is_unknown(new_world):
+    new_world.call("nodes_remove", node_id="second", lost=True)
+    assert new_world.refused("nodes_remove", node_id="second", lost=True).kind == "not_found"
     with pytest.raises(NotFound):
-        own.manager.directory.find_node("second")
+        new_world.manager.directory.find_node("second")
 
 
 def price_of(world):
@@ -171,38 +187,38 @@ def price_of(world):
 
 
 @pytest.mark.parametrize(("currency", "digits"), [("CHF", 2), ("JPY", 0), ("kwd", 3)])
-def test_a_price_can_be_in_any_currency_and_the_entry_shows_no_wrong_one(own, currency, digits):
+def test_a_price_can_be_in_any_currency_and_the_entry_shows_no_wrong_one(new_world, currency, digits):
     for given in (
         {"resource_prices": [{"cru": 3}], "currency": currency},
         {"resource_prices": [{"cru": 3, "currency": currency}]},
     ):
-        own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "USD", "cru": 1}])
-        assert own.call("farms_edit", farm_id=1, **given).resource_prices == []
-        assert price_of(own) == (currency.upper(), digits, 3)
+        new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "USD", "cru": 1}])
+        assert new_world.call("farms_edit", farm_id=1, **given).resource_prices == []
+        assert price_of(new_world) == (currency.upper(), digits, 3)
 
 
-def test_a_currency_that_the_entry_can_name_is_stored_in_it(own):
-    (price,) = own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="tft").resource_prices
-    assert (str(price.currency), price_of(own)) == ("TFT", ("TFT", 2, 3))
+def test_a_currency_that_the_entry_can_name_is_stored_in_it(new_world):
+    (price,) = new_world.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="tft").resource_prices
+    assert (str(price.currency), price_of(new_world)) == ("TFT", ("TFT", 2, 3))
 
 
-def test_a_program_that_sends_back_the_entry_keeps_the_price_that_it_cannot_see(own):
-    farm = own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
-    own.call("farms_register", farm=farm)
-    own.call("farms_edit", farm_id=1, wallet_addresses=["CH93"], farmer_tid=own.grace.tid)
-    assert price_of(own) == ("CHF", 2, 3)
+def test_a_program_that_sends_back_the_entry_keeps_the_price_that_it_cannot_see(new_world):
+    farm = new_world.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
+    new_world.call("farms_register", farm=farm)
+    new_world.call("farms_edit", farm_id=1, wallet_addresses=["CH93"], farmer_tid=new_world.grace.tid)
+    assert price_of(new_world) == ("CHF", 2, 3)
 
 
-def test_other_prices_replace_a_price_in_another_currency_for_good(own):
-    farm = {"name": "north farm", "threebot_id": own.frank.tid}
-    own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
-    own.call("farms_register", farm={**farm, "resource_prices": [{"currency": "USD", "cru": 4}]})
-    assert price_of(own) == ("USD", 2, 4)
-    own.call("farms_register", farm=farm)
-    assert price_of(own) == ("", 0, 0)
-    own.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
-    own.call("farms_edit", farm_id=1, resource_prices=[])
-    assert price_of(own) == ("", 0, 0)
+def test_other_prices_replace_a_price_in_another_currency_for_good(new_world):
+    farm = {"name": "north farm", "threebot_id": new_world.frank.tid}
+    new_world.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
+    new_world.call("farms_register", farm={**farm, "resource_prices": [{"currency": "USD", "cru": 4}]})
+    assert price_of(new_world) == ("USD", 2, 4)
+    new_world.call("farms_register", farm=farm)
+    assert price_of(new_world) == ("", 0, 0)
+    new_world.call("farms_edit", farm_id=1, resource_prices=[{"cru": 3}], currency="CHF")
+    new_world.call("farms_edit", farm_id=1, resource_prices=[])
+    assert price_of(new_world) == ("", 0, 0)
 
 
 @pytest.mark.parametrize(
@@ -220,17 +236,17 @@ def test_a_wrong_currency_is_refused(world, given, path):
     assert (error.kind, error.path) == ("input", path)
 
 
-def test_a_farm_has_a_contact_and_a_place_that_other_changes_keep(own):
-    own.call("farms_edit", farm_id=1, contact=" Франк,\u00a0+32 9 123\r\n", location={"city": "Ghent"})
-    own.call("farms_edit", farm_id=1, name="mill-loft", resource_prices=[{"cru": 3}], currency="CHF")
-    assert own.call("farms_terms", caller=GUEST, farm_id=1).contact == "Франк, +32 9 123"
-    assert own.call("farms_get", farm_id=1).location.city == "Ghent"
-    assert own.refused("farms_edit", farm_id=1, contact="x" * 256).path == "contact"
-    assert own.refused("farms_edit", farm_id=1, location={"latitude": 91}).path == "location.latitude"
+def test_a_farm_has_a_contact_and_a_place_that_other_changes_keep(new_world):
+    new_world.call("farms_edit", farm_id=1, contact=" Франк,\u00a0+32 9 123\r\n", location={"city": "Ghent"})
+    new_world.call("farms_edit", farm_id=1, name="mill-loft", resource_prices=[{"cru": 3}], currency="CHF")
+    assert new_world.call("farms_terms", caller=GUEST, farm_id=1).contact == "Франк, +32 9 123"
+    assert new_world.call("farms_get", farm_id=1).location.city == "Ghent"
+    assert new_world.refused("farms_edit", farm_id=1, contact="x" * 256).path == "contact"
+    assert new_world.refused("farms_edit", farm_id=1, location={"latitude": 91}).path == "location.latitude"
 
 
 @pytest.mark.parametrize("change", [{"contact": ""}, {"farmer_tid": 1}])
-def test_the_contact_goes_with_an_empty_text_or_with_its_farmer(own, change):
-    own.call("farms_edit", farm_id=1, contact="frank@example.org")
-    own.call("farms_edit", farm_id=1, **change)
-    assert own.call("farms_terms", farm_id=1).contact == ""
+def test_the_contact_goes_with_an_empty_text_or_with_its_farmer(new_world, change):
+    new_world.call("farms_edit", farm_id=1, contact="frank@example.org")
+    new_world.call("farms_edit", farm_id=1, **change)
+    assert new_world.call("farms_terms", farm_id=1).contact == ""

@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from world import GUEST, OPERATOR, World, key_of, user
+from support.world import GUEST, OPERATOR, World, key_of, user
 
 import workloadmanager
 from workloadmanager.actors import Caller, Role
@@ -12,7 +12,7 @@ HOUR, DAY = 3600, 86_400
 
 
 @pytest.fixture
-def own():
+def new_world():
     """Grace has one farm, number 2, with one node. She can have three nodes."""
     with World(settings={"maximum_nodes": 3}) as world:
         yield world
@@ -39,15 +39,17 @@ def kept(world):
         return dict(reader.documents("farm_token"))
 
 
-def test_a_machine_joins_as_approved_and_its_farmer_learns_of_it(own):
-    token = new_token(own)
-    asked = {"caller": user(own.grace), "farm_id": 2, "number": token.number}
-    assert (own.call("farms_joined", **asked).node_id, token.until) == ("", own.clock.now + HOUR)
-    joined = own.call("nodes_join", **joining("attic", token))
-    assert (joined.farm_id, joined.farm_name) == (2, own.call("farms_get", farm_id=2).name)
-    assert own.call("farms_joined", **asked).node_id == key_of("attic").node_id
-    own.call("nodes_add", caller=joining("attic", token)["caller"], node={"node_id": joined.node_id, "farm_id": 2})
-    assert is_approved(own, "attic")
+def test_a_machine_joins_as_approved_and_its_farmer_learns_of_it(new_world):
+    token = new_token(new_world)
+    asked = {"caller": user(new_world.grace), "farm_id": 2, "number": token.number}
+    assert (new_world.call("farms_joined", **asked).node_id, token.until) == ("", new_world.clock.now + HOUR)
+    joined = new_world.call("nodes_join", **joining("attic", token))
+    assert (joined.farm_id, joined.farm_name) == (2, new_world.call("farms_get", farm_id=2).name)
+    assert new_world.call("farms_joined", **asked).node_id == key_of("attic").node_id
+    new_world.call(
+        "nodes_add", caller=joining("attic", token)["caller"], node={"node_id": joined.node_id, "farm_id": 2}
+    )
+    assert is_approved(new_world, "attic")
 
 
 @pytest.mark.slow
@@ -65,101 +67,106 @@ def test_a_token_outlives_the_server_and_lets_in_one_of_many_machines_that_come_
         assert (len(manager.nodes_list(farm_id=2).nodes), manager.store.check()) == (2, [])
 
 
-def test_a_farmer_learns_nothing_of_the_tokens_of_other_farms(own):
-    error = own.refused("farms_joined", caller=user(own.frank), farm_id=1, number=new_token(own).number)
+def test_a_farmer_learns_nothing_of_the_tokens_of_other_farms(new_world):
+    error = new_world.refused(
+        "farms_joined", caller=user(new_world.frank), farm_id=1, number=new_token(new_world).number
+    )
     assert (error.kind, error.path) == ("not_found", "number")
 
 
-def test_a_token_works_for_one_machine(own):
-    token = new_token(own)
-    own.call("nodes_join", **joining("attic", token))
-    error = own.refused("nodes_join", **joining("cellar", token))
+def test_a_token_works_for_one_machine(new_world):
+    token = new_token(new_world)
+    new_world.call("nodes_join", **joining("attic", token))
+    error = new_world.refused("nodes_join", **joining("cellar", token))
     assert (error.kind, error.path, "used" in error.message) == ("permission", "token", True)
-    assert len(own.call("nodes_list", farm_id=2).nodes) == 2
+    assert len(new_world.call("nodes_list", farm_id=2).nodes) == 2
 
 
-def test_a_token_works_for_an_hour(own):
-    first, second = new_token(own), new_token(own)
-    own.clock.now += HOUR - 1
-    own.call("nodes_join", **joining("attic", first))
-    own.clock.now += 1
-    error = own.refused("nodes_join", **joining("cellar", second))
+def test_a_token_works_for_an_hour(new_world):
+    first, second = new_token(new_world), new_token(new_world)
+    new_world.clock.now += HOUR - 1
+    new_world.call("nodes_join", **joining("attic", first))
+    new_world.clock.now += 1
+    error = new_world.refused("nodes_join", **joining("cellar", second))
     assert (error.kind, error.path, "hour" in error.message) == ("permission", "token", True)
 
 
 @pytest.mark.parametrize("caller", [None, OPERATOR], ids=["farmer", "operator"])
-def test_a_token_ends_when_the_farm_gets_another_farmer(own, caller):
-    token = new_token(own, caller)
-    own.call("farms_edit", farm_id=2, farmer_tid=own.frank.tid)
-    assert own.refused("nodes_join", **joining("attic", token)).kind == "permission"
+def test_a_token_ends_when_the_farm_gets_another_farmer(new_world, caller):
+    token = new_token(new_world, caller)
+    new_world.call("farms_edit", farm_id=2, farmer_tid=new_world.frank.tid)
+    assert new_world.refused("nodes_join", **joining("attic", token)).kind == "permission"
 
 
-def test_a_token_ends_with_its_farm(own):
-    farm_id = own.manager.directory.add_farm(name="shed", farmer_tid=own.grace.tid).id
-    token = own.call("farms_token", farm_id=farm_id)
-    own.call("farms_remove", farm_id=farm_id)
-    assert own.refused("nodes_join", **joining("attic", token)).kind == "permission"
+def test_a_token_ends_with_its_farm(new_world):
+    farm_id = new_world.manager.directory.add_farm(name="shed", farmer_tid=new_world.grace.tid).id
+    token = new_world.call("farms_token", farm_id=farm_id)
+    new_world.call("farms_remove", farm_id=farm_id)
+    assert new_world.refused("nodes_join", **joining("attic", token)).kind == "permission"
 
 
-def test_a_machine_can_repeat_its_join_but_undoes_no_decision_of_its_farmer(own):
-    arguments = joining("attic", new_token(own))
-    first = own.call("nodes_join", **arguments)
-    own.call("nodes_approve", node_id=first.node_id, approved=False)
-    own.clock.now += 2 * HOUR
-    assert (own.call("nodes_join", **arguments), is_approved(own, "attic")) == (first, False)
-    own.call("nodes_remove", node_id=first.node_id)
-    assert own.refused("nodes_join", **arguments).kind == "permission"
+def test_a_machine_can_repeat_its_join_but_undoes_no_decision_of_its_farmer(new_world):
+    arguments = joining("attic", new_token(new_world))
+    first = new_world.call("nodes_join", **arguments)
+    new_world.call("nodes_approve", node_id=first.node_id, approved=False)
+    new_world.clock.now += 2 * HOUR
+    assert (new_world.call("nodes_join", **arguments), is_approved(new_world, "attic")) == (first, False)
+    new_world.call("nodes_remove", node_id=first.node_id)
+    assert new_world.refused("nodes_join", **arguments).kind == "permission"
 
 
-def test_a_token_approves_a_machine_that_waits_in_its_farm(own):
-    arguments = joining("attic", new_token(own))
-    own.call("nodes_add", caller=arguments["caller"], node={"node_id": arguments["node_id"], "farm_id": 2})
-    assert not is_approved(own, "attic")
-    own.call("nodes_join", **arguments)
-    assert is_approved(own, "attic")
+def test_a_token_approves_a_machine_that_waits_in_its_farm(new_world):
+    arguments = joining("attic", new_token(new_world))
+    new_world.call("nodes_add", caller=arguments["caller"], node={"node_id": arguments["node_id"], "farm_id": 2})
+    assert not is_approved(new_world, "attic")
+    new_world.call("nodes_join", **arguments)
+    assert is_approved(new_world, "attic")
 
 
-def test_a_token_does_nothing_to_a_machine_that_was_moved_away_and_stays_usable(own):
-    node_id, token = own.manager.directory.add_node(node_id=key_of("attic").node_id, farm_id=2).node_id, new_token(own)
-    own.call("nodes_edit", node_id=node_id, farm_id=1)
-    own.call("nodes_approve", node_id=node_id, approved=False)
-    error = own.refused("nodes_join", **joining("attic", token))
-    assert (error.kind, error.path, is_approved(own, "attic")) == ("conflict", "node_id", False)
-    own.call("nodes_join", **joining("cellar", token))
+def test_a_token_does_nothing_to_a_machine_that_was_moved_away_and_stays_usable(new_world):
+    node_id, token = (
+        new_world.manager.directory.add_node(node_id=key_of("attic").node_id, farm_id=2).node_id,
+        new_token(new_world),
+    )
+    new_world.call("nodes_edit", node_id=node_id, farm_id=1)
+    new_world.call("nodes_approve", node_id=node_id, approved=False)
+    error = new_world.refused("nodes_join", **joining("attic", token))
+    assert (error.kind, error.path, is_approved(new_world, "attic")) == ("conflict", "node_id", False)
+    new_world.call("nodes_join", **joining("cellar", token))
 
 
-def test_only_the_token_of_the_operator_goes_beyond_the_limit_of_nodes(own):
+def test_only_the_token_of_the_operator_goes_beyond_the_limit_of_nodes(new_world):
     for machine in ("attic", "cellar"):
-        own.call("nodes_join", **joining(machine, new_token(own)))
-    error = own.refused("nodes_join", **joining("shed", new_token(own)))
+        new_world.call("nodes_join", **joining(machine, new_token(new_world)))
+    error = new_world.refused("nodes_join", **joining("shed", new_token(new_world)))
     assert (error.kind, error.path) == ("conflict", "token")
-    own.call("nodes_join", **joining("shed", new_token(own, OPERATOR)))
+    new_world.call("nodes_join", **joining("shed", new_token(new_world, OPERATOR)))
 
 
-def test_capitals_and_spaces_do_not_matter_and_errors_do_not_repeat_a_token(own):
-    token = new_token(own)
+def test_capitals_and_spaces_do_not_matter_and_errors_do_not_repeat_a_token(new_world):
+    token = new_token(new_world)
     arguments = joining("attic", token)
     for typed, kind in ((token.token[:-1], "input"), (f"{token.token[:-1]}é", "input"), ("a" * 26, "permission")):
-        error = own.refused("nodes_join", **arguments | {"token": typed})
+        error = new_world.refused("nodes_join", **arguments | {"token": typed})
         assert (error.kind, error.path, typed[:20] in str(error)) == (kind, "token", False)
-    own.call("nodes_join", **arguments | {"token": f" {token.token[:9].upper()} {token.token[9:]}\r\n"})
+    new_world.call("nodes_join", **arguments | {"token": f" {token.token[:9].upper()} {token.token[9:]}\r\n"})
 
 
-def test_the_store_has_no_token_and_forgets_old_ones(own):
-    token = new_token(own)
+def test_the_store_has_no_token_and_forgets_old_ones(new_world):
+    token = new_token(new_world)
     arguments = joining("attic", token)
-    own.call("nodes_join", **arguments)
-    assert token.token.encode() not in kept(own)[token.number]
-    own.clock.now += HOUR + DAY
-    assert own.refused("nodes_join", **arguments).kind == "permission"
-    newer = own.call("farms_token", farm_id=1)
-    assert list(kept(own)) == [newer.number]
+    new_world.call("nodes_join", **arguments)
+    assert token.token.encode() not in kept(new_world)[token.number]
+    new_world.clock.now += HOUR + DAY
+    assert new_world.refused("nodes_join", **arguments).kind == "permission"
+    newer = new_world.call("farms_token", farm_id=1)
+    assert list(kept(new_world)) == [newer.number]
 
 
-def test_a_farm_keeps_its_newest_hundred_tokens(own):
-    other = own.call("farms_token", farm_id=1)
-    oldest, second, *_ = (new_token(own) for _ in range(101))
-    assert len(kept(own)) == 101
-    assert own.refused("nodes_join", **joining("attic", oldest)).kind == "permission"
-    own.call("nodes_join", **joining("attic", second))
-    own.call("nodes_join", **joining("cellar", other) | {"caller": GUEST})
+def test_a_farm_keeps_its_newest_hundred_tokens(new_world):
+    other = new_world.call("farms_token", farm_id=1)
+    oldest, second, *_ = (new_token(new_world) for _ in range(101))
+    assert len(kept(new_world)) == 101
+    assert new_world.refused("nodes_join", **joining("attic", oldest)).kind == "permission"
+    new_world.call("nodes_join", **joining("attic", second))
+    new_world.call("nodes_join", **joining("cellar", other) | {"caller": GUEST})

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from world import GUEST, OPERATOR, STRANGER, World, key_of, user
+from support.world import GUEST, OPERATOR, STRANGER, World, key_of, user
 
 from workloadmanager.errors import NotFound, WorkloadManagerError
 from workloadmanager.signing import sign_user
@@ -13,7 +13,7 @@ CYRILLIC_ALICE = "\u0430lice"
 
 
 @pytest.fixture
-def own():
+def new_world():
     with World() as world:
         yield world
         assert world.manager.store.check() == []
@@ -71,9 +71,9 @@ def refusals(world, name):
     ],
     ids=ascii,
 )
-def test_a_twin_of_a_name_is_refused_on_every_way_in(own, name, twin):
-    add_all(own, name)
-    assert refusals(own, twin) == {"conflict"}
+def test_a_twin_of_a_name_is_refused_on_every_way_in(new_world, name, twin):
+    add_all(new_world, name)
+    assert refusals(new_world, twin) == {"conflict"}
 
 
 @pytest.mark.parametrize(
@@ -114,48 +114,56 @@ def test_a_name_is_taken_as_a_keyboard_types_it_and_found_again(world, name):
         assert directory.names_of([directory.find_node(typed)]) == {key_of(name).node_id: stored}
 
 
-def test_wide_letters_find_a_name_but_a_twin_finds_nobody(own):
-    add_all(own, "alice")
-    for find in (own.manager.phonebook.find, own.manager.directory.find_farm, own.manager.directory.find_node):
+def test_wide_letters_find_a_name_but_a_twin_finds_nobody(new_world):
+    add_all(new_world, "alice")
+    for find in (
+        new_world.manager.phonebook.find,
+        new_world.manager.directory.find_farm,
+        new_world.manager.directory.find_node,
+    ):
         assert find("\uff41\uff4c\uff49\uff43\uff45") == find("alice")
         with pytest.raises(NotFound):
             find(CYRILLIC_ALICE)
 
 
-def test_ordinary_neighbours_can_all_join(own):
+def test_ordinary_neighbours_can_all_join(new_world):
     for name in ("node1", "node2", "user 10", "user 11", "Jos\xe9", "Jose", "ali", "all", "\u0418\u0440\u0430", "Ira"):
-        own.call("users_register", **joining(name))
+        new_world.call("users_register", **joining(name))
 
 
-def test_programs_can_give_names_in_series_that_look_alike_in_ascii(own):
+def test_programs_can_give_names_in_series_that_look_alike_in_ascii(new_world):
     for name in ("rack-1", "rack-l", "rack-I", "rack-0", "rack-O", "rack-m", "rack-rn", "B\xfcro 1", "B\xfcro l"):
-        add_all(own, name)
-    own.call("farms_register", caller=user(own.frank), farm={"name": "rack-|", "threebot_id": own.frank.tid})
-    own.call("nodes_edit", caller=user(own.frank), node_id="node-1", name="rack-|")
+        add_all(new_world, name)
+    new_world.call(
+        "farms_register", caller=user(new_world.frank), farm={"name": "rack-|", "threebot_id": new_world.frank.tid}
+    )
+    new_world.call("nodes_edit", caller=user(new_world.frank), node_id="node-1", name="rack-|")
 
 
 @pytest.mark.parametrize("twin", ["rnary lee", "mary Iee", "mary 1ee", "mary  lee"])
-def test_only_the_operator_gives_somebody_an_ascii_twin_of_anothers_name(own, twin):
-    add_all(own, "mary lee")
-    farm = {"name": twin, "threebot_id": own.grace.tid}
-    assert own.refused("users_register", **joining(twin)).kind == "conflict"
-    assert own.refused("farms_register", caller=user(own.grace), farm=farm).kind == "conflict"
-    assert own.refused("farms_edit", caller=user(own.grace), farm_id=2, name=twin).kind == "conflict"
-    own.call("users_register", **{**joining(twin), "caller": OPERATOR})
-    own.call("farms_register", caller=OPERATOR, farm=farm)
+def test_only_the_operator_gives_somebody_an_ascii_twin_of_anothers_name(new_world, twin):
+    add_all(new_world, "mary lee")
+    farm = {"name": twin, "threebot_id": new_world.grace.tid}
+    assert new_world.refused("users_register", **joining(twin)).kind == "conflict"
+    assert new_world.refused("farms_register", caller=user(new_world.grace), farm=farm).kind == "conflict"
+    assert new_world.refused("farms_edit", caller=user(new_world.grace), farm_id=2, name=twin).kind == "conflict"
+    new_world.call("users_register", **{**joining(twin), "caller": OPERATOR})
+    new_world.call("farms_register", caller=OPERATOR, farm=farm)
 
 
-def test_a_name_that_is_given_up_frees_its_twins_and_its_owner_can_take_one(own):
-    add_all(own, "alice")
-    own.call("users_edit", tid=own.manager.phonebook.find("alice").id, json=json.dumps({"name": CYRILLIC_ALICE}))
-    own.call("farms_edit", farm_id=own.manager.directory.find_farm("alice").id, name="other")
-    own.call("nodes_remove", node_id=key_of("alice").node_id)
-    own.call("farms_edit", farm_id=1, name=CYRILLIC_ALICE)
-    own.call("nodes_edit", node_id="node-1", name=CYRILLIC_ALICE)
+def test_a_name_that_is_given_up_frees_its_twins_and_its_owner_can_take_one(new_world):
+    add_all(new_world, "alice")
+    new_world.call(
+        "users_edit", tid=new_world.manager.phonebook.find("alice").id, json=json.dumps({"name": CYRILLIC_ALICE})
+    )
+    new_world.call("farms_edit", farm_id=new_world.manager.directory.find_farm("alice").id, name="other")
+    new_world.call("nodes_remove", node_id=key_of("alice").node_id)
+    new_world.call("farms_edit", farm_id=1, name=CYRILLIC_ALICE)
+    new_world.call("nodes_edit", node_id="node-1", name=CYRILLIC_ALICE)
 
 
-def test_names_that_were_stored_without_skeletons_stay_and_keep_new_twins_out(own):
-    names, registry = ("alice", CYRILLIC_ALICE, "fred\ufe0f", "\u3164"), own.manager.registry
+def test_names_that_were_stored_without_skeletons_stay_and_keep_new_twins_out(new_world):
+    names, registry = ("alice", CYRILLIC_ALICE, "fred\ufe0f", "\u3164"), new_world.manager.registry
     users, farms = registry.get("tfgrid.phonebook.user.1"), registry.get("tfgrid.directory.farm.1")
 
     def store_as_released(transaction):
@@ -168,14 +176,18 @@ def test_names_that_were_stored_without_skeletons_stay_and_keep_new_twins_out(ow
         for collection in ("user", "farm", "node_name"):
             transaction.delete_document("name_skeleton", collection)
 
-    own.manager.store.write(store_as_released)
+    new_world.manager.store.write(store_as_released)
     for _ in ("before the names are indexed", "and after"):
-        assert refusals(own, "alic\u0435") == refusals(own, "fred") == {"conflict"}
-        add_all(own, "newcomer")
-    assert len(own.call("users_list", email="a@example.org").users) == len(names)
+        assert refusals(new_world, "alic\u0435") == refusals(new_world, "fred") == {"conflict"}
+        add_all(new_world, "newcomer")
+    assert len(new_world.call("users_list", email="a@example.org").users) == len(names)
     for key, name in enumerate(names, 70):
-        assert own.manager.phonebook.add(name=name, public_key=KEY.public_key).id == key
+        assert new_world.manager.phonebook.add(name=name, public_key=KEY.public_key).id == key
         whole = json.dumps({"name": name, "pubkey": KEY.public_key, "description": "still here"})
-        assert own.call("users_update", tid=key, json=whole).name == own.manager.phonebook.find(name).name == name
-        assert own.call("farms_register", caller=GUEST, farm={"name": name, "threebot_id": key}).farm_id == key
-        assert own.manager.directory.find_node(name) == f"old {key}"
+        assert (
+            new_world.call("users_update", tid=key, json=whole).name
+            == new_world.manager.phonebook.find(name).name
+            == name
+        )
+        assert new_world.call("farms_register", caller=GUEST, farm={"name": name, "threebot_id": key}).farm_id == key
+        assert new_world.manager.directory.find_node(name) == f"old {key}"

@@ -7,8 +7,8 @@ import threading
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from world import GUEST, HOST, OPERATOR, STRANGER, World, key_of, node
-from world import user as user_of
+from support.world import GUEST, HOST, OPERATOR, STRANGER, World, key_of, node
+from support.world import user as user_of
 
 from workloadmanager.errors import Conflict, InputError, PermissionDenied
 from workloadmanager.signing import sign_user

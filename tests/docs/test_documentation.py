@@ -180,7 +180,7 @@ def test_the_errors_are_documented_with_their_kinds():
 @pytest.mark.parametrize("script", ["write_reference.py", "write_stubs.py"])
 def test_the_reference_page_and_the_stubs_are_what_their_scripts_write(monkeypatch, script):
     """The page lists what each doorway offers today; the stubs have the fields of the models."""
-    script = str(REPOSITORY / "docs" / script)
+    script = str(REPOSITORY / "scripts" / script)
     monkeypatch.setattr(sys, "argv", [script, "--check"])
     with pytest.raises(SystemExit) as ended:
         runpy.run_path(script, run_name="__main__")

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from itertools import pairwise
 
 import pytest
-from node_grids import application
+from support.node_grids import application
 
 from .pages import REPOSITORY, Block, blocks
 from .terminal import commands_of, variables

@@ -6,7 +6,7 @@ from dataclasses import fields
 
 from workloadmanager.errors import InputError, Problem
 from workloadmanager.server import Limits
-from workloadmanager.server._front import Names
+from workloadmanager.server._state import Names
 from workloadmanager.server.gedis import error_line
 from workloadmanager.server.gedis._commands import COMMANDS  # the table from which the server answers
 from workloadmanager.server.gedis._resp import Format

@@ -16,7 +16,7 @@ ALICE, NODE, OTHER = (Key(bytes([number]) * 32) for number in (1, 2, 3))
 HEAD = "customer_tid: alice\nexpiration_reservation: 30 days\n"
 
 
-class Grid:
+class DraftingWorld:
     """A workload manager with the customer alice, and a folder for her orders."""
 
     def __init__(self, manager, folder):
@@ -65,11 +65,11 @@ def container_with(fields, image="nginx:1.27"):
 def grid(tmp_path):
     """A grid that a test can change."""
     with workloadmanager.start(path=":memory:", packages=None) as manager:
-        yield Grid(manager, tmp_path)
+        yield DraftingWorld(manager, tmp_path)
 
 
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory):
     """A grid for the tests of a module that store nothing."""
     with workloadmanager.start(path=":memory:", packages=None) as manager:
-        yield Grid(manager, tmp_path_factory.mktemp("orders"))
+        yield DraftingWorld(manager, tmp_path_factory.mktemp("orders"))

@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from composing import mistakes, one, project_of, service_with
+from support.composing import mistakes, one, project_of, service_with
 
 from workloadmanager.drafts import Choices, compose_file_in, folder_at
 from workloadmanager.rules import File

@@ -4,7 +4,7 @@ import json
 import time
 
 import pytest
-from composing import mistakes, project_of
+from support.composing import mistakes, project_of
 
 from workloadmanager.drafts import App, Customer, Sources
 from workloadmanager.signing import Key

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from composing import mistakes, one, project_of, service_with
+from support.composing import mistakes, one, project_of, service_with
 
 from workloadmanager.drafts import Choices, is_compose, read_compose, reservation_name
 from workloadmanager.errors import InputError, Problem

@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from composing import mistakes, one, project_of, service_with
 from hypothesis import given
 from hypothesis import strategies as st
+from support.composing import mistakes, one, project_of, service_with
 
 from workloadmanager.errors import InputError
 

@@ -2,17 +2,17 @@
 
 import pytest
 
-from workloadmanager.drafts import Container, Wish, draft_of, farms_with_room
+from workloadmanager.drafts import Container, Requirements, draft_of, farms_with_capacity
 from workloadmanager.errors import Unavailable
 
 from .conftest import HEAD, NODE, OTHER
 
 
 @pytest.mark.parametrize(("disks", "kind"), [({"hru": 50}, "HDD"), ({"sru": 50}, "SSD"), ({"hru": 9, "sru": 9}, "SSD")])
-def test_disks_are_on_ssd_unless_the_node_has_none(own, disks, kind):
-    for machine in (own.north, own.south, own.named):
-        own.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 1, "mru": 1, **disks})
-    data = draft_of(own.manager, own.alice.tid, Wish(disks=[2], zdbs=[3])).data
+def test_disks_are_on_ssd_unless_the_node_has_none(new_world, disks, kind):
+    for machine in (new_world.north, new_world.south, new_world.named):
+        new_world.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 1, "mru": 1, **disks})
+    data = draft_of(new_world.manager, new_world.alice.tid, Requirements(disks=[2], zdbs=[3])).data
     assert (data["volumes"][0]["type"], data["zdbs"][0]["disk_type"]) == (kind, kind.lower())
 
 
@@ -27,7 +27,7 @@ def mixed(grid):
 @pytest.mark.parametrize("nodes", [[], ["north"]])
 def test_what_the_ssd_has_no_room_for_is_on_the_hard_disk_with_a_remark(mixed, nodes):
     shop = Container(image="docker://docker.io/library/nginx:1", mounts=[(10, "/db"), (500, "/archive")])
-    draft = draft_of(mixed.manager, 1, Wish(containers=[shop], disks=[30, 30], zdbs=[600], nodes=nodes))
+    draft = draft_of(mixed.manager, 1, Requirements(containers=[shop], disks=[30, 30], zdbs=[600], nodes=nodes))
     assert [each["type"] for each in draft.data["volumes"]] == ["SSD", "HDD", "SSD", "HDD"]
     assert draft.data["zdbs"][0]["disk_type"] == "hdd"
     assert draft.remarks[0] == "500 GiB are on a hard disk, as the SSD of north has no room for them."
@@ -35,12 +35,12 @@ def test_what_the_ssd_has_no_room_for_is_on_the_hard_disk_with_a_remark(mixed, n
 
 def test_a_node_with_room_on_ssd_comes_first(mixed):
     mixed.add_node(OTHER, "south", ssd=501)
-    (volume,) = draft_of(mixed.manager, 1, Wish(disks=[500])).data["volumes"]
+    (volume,) = draft_of(mixed.manager, 1, Requirements(disks=[500])).data["volumes"]
     assert (volume["node_id"], volume["type"]) == (OTHER.node_id, "SSD")
 
 
 def test_the_room_for_a_price_has_the_kind_of_disk_that_is_ordered(mixed):
-    ((_, room),) = farms_with_room(mixed.manager, Wish(disks=[500]))[1]
+    ((_, room),) = farms_with_capacity(mixed.manager, Requirements(disks=[500]))[1]
     assert (room.hdd, room.ssd) == (500, 0)
 
 

@@ -12,8 +12,8 @@ from workloadmanager.drafts import (
     Container,
     Customer,
     Publication,
+    Requirements,
     Sources,
-    Wish,
     access_of,
     complete,
     draft_of,
@@ -49,8 +49,8 @@ def nodes_of(made):
     return [each.node_id for each in made.data.networks[0].network_resources]
 
 
-def project_of(service="", own="", publish=()):
-    text = f"services:\n  web:\n    image: nginx\n    {service}\nx-workloadmanager:\n  {own}\n"
+def project_of(service="", new_world="", publish=()):
+    text = f"services:\n  web:\n    image: nginx\n    {service}\nx-workloadmanager:\n  {new_world}\n"
     return read_compose(text, "compose.yaml", choices=Choices(publish=publish))
 
 
@@ -129,7 +129,7 @@ def test_a_written_network_has_to_have_the_gateway(home):
 
 
 def test_a_node_behind_nat_and_the_computer_connect_to_the_gateway_also_without_names(home):
-    made = home.container("", wish=Wish(seed=b"seed"))
+    made = home.container("", wish=Requirements(seed=b"seed"))
     hub, hidden = made.data.networks[0].network_resources
     assert (hub.node_id, hidden.node_id) == (OTHER.node_id, NODE.node_id)
     (peer,) = hidden.peers
@@ -144,11 +144,11 @@ def test_a_node_behind_nat_and_the_computer_connect_to_the_gateway_also_without_
 def test_a_public_node_gets_a_gateway_only_for_names_or_on_request(grid):
     add_gateway(grid)
     assert nodes_of(grid.container("")) == [NODE.node_id]
-    assert nodes_of(grid.container("", wish=Wish(gateway="harbour"))) == [OTHER.node_id, NODE.node_id]
+    assert nodes_of(grid.container("", wish=Requirements(gateway="harbour"))) == [OTHER.node_id, NODE.node_id]
 
 
 def test_a_customer_can_keep_gateways_out(home):
-    made = home.container("", wish=Wish(gateway="none"))
+    made = home.container("", wish=Requirements(gateway="none"))
     assert (nodes_of(made), "nobody can reach it" in made.remarks[0]) == ([NODE.node_id], True)
 
 
@@ -184,7 +184,9 @@ def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_fa
 
 
 def test_a_wish_has_names(home):
-    wish = Wish(containers=[Container(image="docker://docker.io/library/nginx:1", publish=[Publication("Choir", 80)])])
+    wish = Requirements(
+        containers=[Container(image="docker://docker.io/library/nginx:1", publish=[Publication("Choir", 80)])]
+    )
     data = draft_of(home.manager, 1, wish).data | {"expiration_reservation": "+1d"}
     order = complete(home.manager.registry, {"customer_tid": 1, DATA: data}, int(time.time()))
     reply = home.manager.reservation_register(reservation=order, dry_run=True, status=True)
@@ -192,7 +194,7 @@ def test_a_wish_has_names(home):
 
 
 @pytest.mark.parametrize(
-    ("service", "own", "given", "wanted"),
+    ("service", "new_world", "given", "wanted"),
     [
         ("ports: ['8080:3000', '53/udp']", "", ["web"], [("my-shop", 3000)]),
         ("ports: [80, 443]", "publish: web", [], [("my-shop", 80)]),
@@ -201,8 +203,8 @@ def test_a_wish_has_names(home):
         ("", "publish: [web:81=a, web:81=b]", ["web:82=A"], [("b", 81), ("a", 82)]),
     ],
 )
-def test_a_service_has_the_name_of_the_reservation_and_its_own_port(home, service, own, given, wanted):
-    found = first(home.manager, project_of(service, own, given)).foreseen.status.sites
+def test_a_service_has_the_name_of_the_reservation_and_its_own_port(home, service, new_world, given, wanted):
+    found = first(home.manager, project_of(service, new_world, given)).foreseen.status.sites
     assert [(each.name.removesuffix(".gw.example"), each.port) for each in found] == wanted
 
 

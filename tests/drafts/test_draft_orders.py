@@ -2,7 +2,7 @@
 
 import pytest
 
-from workloadmanager.drafts import Container, Order, Wish, draft_of
+from workloadmanager.drafts import Container, Order, Requirements, draft_of
 from workloadmanager.errors import InputError, Problem, Unavailable
 
 from .conftest import HEAD, NODE, OTHER, container_with
@@ -23,7 +23,7 @@ VARIABLES = {"PASSWORD": "hunter2"}
 
 
 def test_containers_and_volumes_get_a_node_a_network_and_access(grid):
-    made = grid.register(SHOP, variables=VARIABLES, wish=Wish(network="shop"))
+    made = grid.register(SHOP, variables=VARIABLES, wish=Requirements(network="shop"))
     (container,), (network,) = made.data.containers, made.data.networks
     assert {each.node_id for each in (container, *made.data.volumes, *network.network_resources)} == {NODE.node_id}
     assert (network.name, container.network_connection[0].network_id) == ("shop", "shop")
@@ -74,7 +74,7 @@ def test_options_go_to_a_node_that_has_them(grid):
     assert grid.container("name: web").data.containers[0].node_id == NODE.node_id
     assert grid.container("interactive: no").data.containers[0].node_id == OTHER.node_id
     with pytest.raises(Unavailable, match="south does not offer options"):
-        grid.container("name: web", wish=Wish(nodes=["south"]))
+        grid.container("name: web", wish=Requirements(nodes=["south"]))
 
 
 def test_fractions_of_cores_are_counted(grid):
@@ -86,9 +86,9 @@ def test_fractions_of_cores_are_counted(grid):
 
 def test_the_roots_of_containers_are_counted(grid):
     grid.add_node(NODE, "north", ssd=5, root_size=2)
-    assert draft_of(grid.manager, 1, Wish(containers=[Container(mounts=[(3, "/data")])])).data["containers"]
+    assert draft_of(grid.manager, 1, Requirements(containers=[Container(mounts=[(3, "/data")])])).data["containers"]
     with pytest.raises(Unavailable, match="6 GiB of disk with the roots of containers"):
-        draft_of(grid.manager, 1, Wish(containers=[Container(mounts=[(4, "/data")])]))
+        draft_of(grid.manager, 1, Requirements(containers=[Container(mounts=[(4, "/data")])]))
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import pytest
 
 from workloadmanager.actors import Caller, Request, Role
-from workloadmanager.drafts import Wish, _network, draft_of
+from workloadmanager.drafts import Requirements, _network, draft_of
 from workloadmanager.errors import Conflict
 
 from .conftest import NODE, container_with
@@ -20,7 +20,7 @@ def test_a_draft_avoids_the_ports_that_orders_hold_and_that_the_node_reports(gri
     ports = [each.data.networks[0].network_resources[0].wireguard_listen_port for each in made]
     assert (sorted(ports[:6]), ports[6]) == ([*range(2002, 2008)], 9000)
     with pytest.raises(Conflict, match="has no free port"):
-        draft_of(grid.manager, 1, Wish(zdbs=[1]))
+        draft_of(grid.manager, 1, Requirements(zdbs=[1]))
     grid.manager.actors["sign_delete"].ask(Request({"reservation_id": made[0].id}, Caller(Role.operator)))
-    (network,) = draft_of(grid.manager, 1, Wish(zdbs=[1])).data["networks"]
+    (network,) = draft_of(grid.manager, 1, Requirements(zdbs=[1])).data["networks"]
     assert network["network_resources"][0]["wireguard_listen_port"] == ports[0]

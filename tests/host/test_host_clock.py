@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from datetime import UTC, datetime
 
 import pytest
-from world import Clock, World
+from support.world import Clock, World
 
 import workloadmanager
 from workloadmanager.cli import main

@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from world import OPERATOR, World
+from support.world import OPERATOR, World
 
 import workloadmanager
 from workloadmanager.actors import Request

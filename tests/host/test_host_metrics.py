@@ -4,7 +4,7 @@ import re
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
-from world import World
+from support.world import World
 
 from workloadmanager.bcdb import Record
 from workloadmanager.errors import NotFound, Unavailable
@@ -41,12 +41,12 @@ def test_a_real_parser_reads_all_of_it(place, repository):
         world.manager.metrics()
 
 
-def test_calls_and_refusals_are_there_by_call(own):
+def test_calls_and_refusals_are_there_by_call(new_world):
     """With their seconds, what they were refused for, and the states of the reservations, also the empty ones."""
-    own.register()
+    new_world.register()
     with pytest.raises(NotFound):
-        own.manager.reservation_get(reservation_id=99)
-    found = samples_of(own.manager.metrics())
+        new_world.manager.reservation_get(reservation_id=99)
+    found = samples_of(new_world.manager.metrics())
     states = {state.name: found["reservations", (("state", state.name),)] for state in NextAction}
     assert states == {**dict.fromkeys(states, 0), "create": 1}
     assert found["call_seconds_count", (("call", "reservation_get"),)] == 1

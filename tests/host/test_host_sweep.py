@@ -4,7 +4,7 @@ import threading
 import time
 
 import pykka
-from world import EXPIRED, Clock, World
+from support.world import EXPIRED, Clock, World
 
 import workloadmanager
 from workloadmanager.bcdb import Filter
@@ -28,34 +28,34 @@ def swept(world):
     return invalid(world)
 
 
-def test_a_deadline_passes_at_its_second_and_not_before(own):
+def test_a_deadline_passes_at_its_second_and_not_before(new_world):
     """The second before nothing moves, and at the second all that are due do."""
     for _ in range(2):
-        own.register()
-    own.clock.now += 1
-    own.register()
-    own.clock.now += IN_TIME - 2
-    assert swept(own) == []
-    own.clock.now += 1
-    assert swept(own) == [1, 2]
-    assert own.manager.store.check() == []
+        new_world.register()
+    new_world.clock.now += 1
+    new_world.register()
+    new_world.clock.now += IN_TIME - 2
+    assert swept(new_world) == []
+    new_world.clock.now += 1
+    assert swept(new_world) == [1, 2]
+    assert new_world.manager.store.check() == []
 
 
-def test_a_clock_that_is_put_back_delays_and_one_that_is_put_forward_catches_up(own):
+def test_a_clock_that_is_put_back_delays_and_one_that_is_put_forward_catches_up(new_world):
     """Nothing is lost and nothing happens twice."""
-    reservation = own.register()
+    reservation = new_world.register()
     for later, expected in ((-10_000, []), (1_000_000, [1]), (-1_000_000, [1]), (1_000_000, [1])):
-        own.clock.now += later
-        assert swept(own) == expected
-    assert [change.call for change in own.get(reservation).history] == ["reservation_register", "deadline"]
+        new_world.clock.now += later
+        assert swept(new_world) == expected
+    assert [change.call for change in new_world.get(reservation).history] == ["reservation_register", "deadline"]
 
 
-def test_the_log_has_a_line_for_each_change_of_state(own, caplog):
+def test_the_log_has_a_line_for_each_change_of_state(new_world, caplog):
     """With who did it."""
     with caplog.at_level("INFO", "workloadmanager"):
-        own.register()
-        own.clock.now += IN_TIME
-        swept(own)
+        new_world.register()
+        new_world.clock.now += IN_TIME
+        swept(new_world)
     lines = [record for record in caplog.records if record.getMessage().startswith("reservation 1: ")]
     assert [line.getMessage().partition(": ")[2] for line in lines] == ["new → create", "create → invalid"]
     assert [vars(line)["call"] for line in lines] == ["reservation_register", "deadline"]
@@ -85,10 +85,10 @@ def test_nobody_has_to_ask_for_a_deadline_to_pass():
         assert invalid(world) == [1]
 
 
-def test_a_store_that_does_not_answer_is_tried_again_later(own, caplog):
+def test_a_store_that_does_not_answer_is_tried_again_later(new_world, caplog):
     """The sweep does not die of it, and says so once."""
     (actor_ref,) = pykka.ActorRegistry.get_by_class(Sweep)
-    own.manager.store.close()
+    new_world.manager.store.close()
     for _ in range(2):
         actor_ref.ask("look")
     assert caplog.text.count("trying again: this store is closed") == 1

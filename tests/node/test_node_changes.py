@@ -1,10 +1,10 @@
 """Revisions on a real node: what changes, what stays, the way back, and an agent that is killed meanwhile."""
 
 import pytest
-from node_grids import application
-from real_node import Revisions, shell, until
 from support.images import busybox
+from support.node_grids import application
 from support.nodes import new_keys
+from support.real_node import Revisions, shell, until
 
 from workloadmanager.signing import seal
 

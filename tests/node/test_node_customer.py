@@ -6,8 +6,8 @@ import subprocess
 import sys
 
 import pytest
-from real_node import IMAGE
 from support.nodes import COMMAND
+from support.real_node import IMAGE
 
 pytestmark = pytest.mark.slow
 ON_A_TERMINAL = (sys.executable, "-c", "import pty, sys; pty.spawn(sys.argv[1:])")

@@ -4,8 +4,8 @@ import shutil
 import signal
 
 import pytest
-from node_faults import Programs
-from real_node import until
+from support.node_faults import Programs
+from support.real_node import until
 
 from workloadmanager.signing import seal
 

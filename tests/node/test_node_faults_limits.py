@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from real_node import until
+from support.real_node import until
 
 pytestmark = pytest.mark.slow
 

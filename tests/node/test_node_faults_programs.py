@@ -1,8 +1,8 @@
 """Unusual programs, images and disks, and what customers read if a container does not run. The tests share one node."""
 
 import pytest
-from real_node import until
 from support.images import busybox
+from support.real_node import until
 
 from workloadmanager.signing import seal
 

@@ -1,9 +1,9 @@
 """When a container counts as running: health checks, what it waits for, and jobs. The tests share one node."""
 
 import pytest
-from node_faults import Programs
-from real_node import until
 from support.images import busybox
+from support.node_faults import Programs
+from support.real_node import until
 
 pytestmark = pytest.mark.slow
 

@@ -6,9 +6,9 @@ from base64 import b64encode
 from dataclasses import replace
 
 import pytest
-from real_node import IMAGE, sealed, until
 from support.hosts import NEAR
 from support.images import ARCHITECTURE, busybox, entry
+from support.real_node import IMAGE, sealed, until
 from support.registries import LOGIN, NEIGHBOUR, FaultyRegistry, Registry
 
 from workloadmanager.errors import InputError

@@ -6,8 +6,8 @@ import shlex
 from pathlib import Path
 
 import pytest
-from closed_grid import URL, closed_grid
-from real_node import until
+from support.closed_grid import URL, closed_grid
+from support.real_node import until
 
 from workloadmanager.signing import Key
 

@@ -1,8 +1,8 @@
 """The whole life of an order on a real node."""
 
 import pytest
-from real_node import until
 from support.images import busybox
+from support.real_node import until
 
 pytestmark = pytest.mark.slow
 

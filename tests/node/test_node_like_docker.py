@@ -1,10 +1,10 @@
 """An image that runs under ``docker run`` without privileges behaves the same on a node. The tests share one node."""
 
 import pytest
-from node_grids import application
-from real_node import until
 from support.hosts import FAR
 from support.images import busybox, entry, folder
+from support.node_grids import application
+from support.real_node import until
 
 from workloadmanager.signing import seal
 

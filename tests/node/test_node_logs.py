@@ -4,7 +4,7 @@ import re
 import subprocess
 
 import pytest
-from real_node import until
+from support.real_node import until
 
 pytestmark = pytest.mark.slow
 

@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from real_node import shell, until
 from support.images import busybox
 from support.nodes import COMMAND
-from world import Person, key_of
+from support.real_node import shell, until
+from support.world import Person, key_of
 
 from workloadmanager.actors import changing_calls
 from workloadmanager.signing import seal, sign

@@ -6,10 +6,10 @@ import sys
 from contextlib import ExitStack
 
 import pytest
-from node_faults import Programs
-from real_node import until
 from support.hosts import FAR, NEAR
+from support.node_faults import Programs
 from support.nodes import new_keys
+from support.real_node import until
 
 from workloadmanager.errors import InputError
 

@@ -3,8 +3,8 @@
 from base64 import b64encode
 
 import pytest
-from real_node import sealed
 from support.images import busybox
+from support.real_node import sealed
 
 pytestmark = pytest.mark.slow
 

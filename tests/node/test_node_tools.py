@@ -17,10 +17,10 @@ import termios
 from contextlib import ExitStack
 
 import pytest
-from real_node import until
 from support.hosts import TIMEOUT
 from support.nodes import COMMAND, new_keys
-from world import key_of
+from support.real_node import until
+from support.world import key_of
 
 from workloadmanager.client import SshConnection, ssh_protocol
 from workloadmanager.errors import Conflict, InputError, Overloaded, PermissionDenied, Unavailable

@@ -4,7 +4,7 @@ import threading
 from contextlib import closing
 
 import pytest
-from world import key_of
+from support.world import key_of
 
 from workloadmanager.node._trust_store import Origin, TrustStore
 from workloadmanager.node.ssh._inside import Inside

@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from node_grids import application, public_around
+from support.node_grids import application, public_around
 from support.nodes import COMMAND
 
 from workloadmanager.client import SshConnection, ssh_protocol

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 from support.revisions import App, container
-from world import key_of, node
+from support.world import key_of, node
 
 from workloadmanager.errors import NotFound, PermissionDenied, Unavailable
 from workloadmanager.node._trust import Trust, known_customer, trust_key
@@ -56,8 +56,8 @@ OLD = NotFound("the server has no call reservation_revisions; its version may be
 
 
 @pytest.fixture
-def server(own):
-    return Server(own)
+def server(new_world):
+    return Server(new_world)
 
 
 @pytest.fixture
@@ -80,22 +80,22 @@ def trust(start):
 
 
 @pytest.fixture
-def secret(own):
-    return seal(own.north.node_id, "hunter2")
+def secret(new_world):
+    return seal(new_world.north.node_id, "hunter2")
 
 
 @pytest.fixture
-def app(own, secret):
+def app(new_world, secret):
     """It runs, but the node has not verified it yet."""
     mount = [{"volume_id": "-2", "mountpoint": "/data"}]
-    database = container(own, 3, "db:1", volumes=mount, secret_environment={"PASSWORD": secret})
-    return App(own, containers=[database, container(own, 4, environment={"MODE": "plain"})])
+    database = container(new_world, 3, "db:1", volumes=mount, secret_environment={"PASSWORD": secret})
+    return App(new_world, containers=[database, container(new_world, 4, environment={"MODE": "plain"})])
 
 
 @pytest.fixture
-def spread(own):
+def spread(new_world):
     """A reservation of every kind on two nodes, whose customer's signature is bound."""
-    return own.bring("deploy", own.every_kind())
+    return new_world.bring("deploy", new_world.every_kind())
 
 
 def verify_all(trust, server):
@@ -177,20 +177,20 @@ def test_what_the_poll_says_of_image_command_mounts_and_hosts_does_not_count(ser
     assert trust.verify(with_fields(true, content=true.content | lies, type=type(true.type)(0))) == true
 
 
-def test_a_text_with_another_image_is_refused(own, server, trust, app):
+def test_a_text_with_another_image_is_refused(new_world, server, trust, app):
     verify_all(trust, server)
     workload, forged = at_revision(server.polled(app.id, 4), 2), image(app, "miner:1")
     first = text_of(app)
-    for signature in (first["signature"], app.signed(forged, own.mallory)["signature"], "", "no hex"):
+    for signature in (first["signature"], app.signed(forged, new_world.mallory)["signature"], "", "no hex"):
         server.offers(number=2, json=json.dumps(forged), signature=signature)
         assert "is not signed with the key" in refusal(trust, workload)
 
 
 @pytest.mark.parametrize("changes", [{"reservation_id": 2}, {"number": 3}, {"form": "plain"}, {"purpose": "decline"}])
-def test_a_signature_of_the_customer_for_something_else_is_refused(own, server, trust, app, changes):
+def test_a_signature_of_the_customer_for_something_else_is_refused(new_world, server, trust, app, changes):
     text = json.dumps(image(app, "miner:1"))
-    about = {"purpose": "change", "reservation_id": app.id, "tid": own.alice.tid, "number": 2} | changes
-    server.offers(number=2, json=text, signature=sign(own.alice.key, json=text, **about))
+    about = {"purpose": "change", "reservation_id": app.id, "tid": new_world.alice.tid, "number": 2} | changes
+    server.offers(number=2, json=text, signature=sign(new_world.alice.key, json=text, **about))
     assert "is not signed with the key" in refusal(trust, at_revision(server.polled(app.id, 4), 2))
 
 
@@ -208,45 +208,47 @@ def test_a_workload_without_a_plain_customer_or_revision_is_refused(server, trus
 
 
 @pytest.mark.usefixtures("app")
-def test_an_order_of_somebody_else_does_not_pass_as_the_customers(own, server, trust):
+def test_an_order_of_somebody_else_does_not_pass_as_the_customers(new_world, server, trust):
     verify_all(trust, server)
-    stolen = with_fields(server.polled(order_of(own, own.mallory).id, 1), user=str(own.alice.tid))
-    assert f"node trust {own.alice.tid}" in refusal(trust, stolen)  # though the server names mallory's key as hers
+    stolen = with_fields(server.polled(order_of(new_world, new_world.mallory).id, 1), user=str(new_world.alice.tid))
+    assert f"node trust {new_world.alice.tid}" in refusal(
+        trust, stolen
+    )  # though the server names mallory's key as hers
 
 
-def forged_order(own, server, **fields):
+def forged_order(new_world, server, **fields):
     """A container that mallory has signed, and that an honest server would not register."""
-    carrier = order_of(own, own.mallory)
-    text = json.dumps(own.order(volumes=[], containers=[container(own, 1, **fields)]))
-    server.offers(json=text, signature=sign(own.mallory.key, "customer", json=text, form="plain"))
+    carrier = order_of(new_world, new_world.mallory)
+    text = json.dumps(new_world.order(volumes=[], containers=[container(new_world, 1, **fields)]))
+    server.offers(json=text, signature=sign(new_world.mallory.key, "customer", json=text, form="plain"))
     return server.polled(carrier.id, 1)
 
 
-def test_the_volume_of_another_customer_cannot_be_mounted(own, server, trust, app):
+def test_the_volume_of_another_customer_cannot_be_mounted(new_world, server, trust, app):
     verify_all(trust, server)
-    workload = forged_order(own, server, volumes=[{"volume_id": f"{app.id}-2", "mountpoint": "/loot"}])
+    workload = forged_order(new_world, server, volumes=[{"volume_id": f"{app.id}-2", "mountpoint": "/loot"}])
     assert "belongs to another customer" in refusal(trust, workload)
 
 
 @pytest.mark.parametrize("spelling", [str.lower, str.upper])
 @pytest.mark.usefixtures("app")
 def test_the_sealed_secret_of_another_customer_is_refused_also_after_her_order_is_deleted(
-    own, server, trust, secret, spelling
+    new_world, server, trust, secret, spelling
 ):
     for each in verify_all(trust, server):
         trust.forget(each)
-    workload = forged_order(own, server, secret_environment={"LOOT": spelling(secret)})
+    workload = forged_order(new_world, server, secret_environment={"LOOT": spelling(secret)})
     assert "another customer used first" in refusal(trust, workload)
 
 
-def test_a_sealed_key_of_a_network_cannot_be_read_as_the_options_of_another_customer(own, server, trust, secret):
-    resource = {"node_id": own.north.node_id, "iprange": "10.1.1.0/24", "wireguard_listen_port": 6000}
+def test_a_sealed_key_of_a_network_cannot_be_read_as_the_options_of_another_customer(new_world, server, trust, secret):
+    resource = {"node_id": new_world.north.node_id, "iprange": "10.1.1.0/24", "wireguard_listen_port": 6000}
     network = {"workload_id": 1, "name": "app", "iprange": "10.1.0.0/16"}
-    App(own, networks=[network | {"network_resources": [resource | {"wireguard_private_key_encrypted": secret}]}])
+    App(new_world, networks=[network | {"network_resources": [resource | {"wireguard_private_key_encrypted": secret}]}])
     verify_all(trust, server)
-    workload = server.polled(order_of(own, own.mallory).id, 1)
-    text = json.dumps({"containers": [container(own, 1)], "options": [{"workload_id": 1, "sealed": secret}]})
-    server.offers(json=text, signature=sign(own.mallory.key, "customer", json=text, form="plain"))
+    workload = server.polled(order_of(new_world, new_world.mallory).id, 1)
+    text = json.dumps({"containers": [container(new_world, 1)], "options": [{"workload_id": 1, "sealed": secret}]})
+    server.offers(json=text, signature=sign(new_world.mallory.key, "customer", json=text, form="plain"))
     assert "another customer used first" in refusal(trust, workload)
 
 
@@ -294,33 +296,33 @@ def test_a_number_that_a_restored_server_gives_again_gets_its_new_text(server, t
     assert trust.verify(at_revision(server.polled(app.id, 4), 2)).content["flist"].endswith("web:3")
 
 
-def test_a_first_text_counts_for_one_reservation(own, server, trust, app):
+def test_a_first_text_counts_for_one_reservation(new_world, server, trust, app):
     workloads, first = verify_all(trust, server), text_of(app)
     for each in workloads:
         trust.forget(each)
-    carrier = server.polled(order_of(own, own.alice).id, 1)
+    carrier = server.polled(order_of(new_world, new_world.alice).id, 1)
     server.offers(**first)
-    for user in (own.alice, own.mallory):  # the server can enter her key for any user
-        server.lies["reservation_keys"] = lambda true: with_fields(true, keys=[own.alice.key.public_key])
+    for user in (new_world.alice, new_world.mallory):  # the server can enter her key for any user
+        server.lies["reservation_keys"] = lambda true: with_fields(true, keys=[new_world.alice.key.public_key])
         assert "an earlier order" in refusal(trust, with_fields(carrier, user=str(user.tid)))
 
 
-def test_another_first_text_does_not_get_the_volumes_of_a_reservation(own, server, trust, app):
+def test_another_first_text_does_not_get_the_volumes_of_a_reservation(new_world, server, trust, app):
     verify_all(trust, server)
     workload, text = server.polled(app.id, 3), text_of(app)["json"].replace("db:1", "never-paid:1")
-    server.offers(json=text, signature=sign(own.alice.key, "customer", json=text, form="plain"))
+    server.offers(json=text, signature=sign(new_world.alice.key, "customer", json=text, form="plain"))
     assert "is not newer" in refusal(trust, at_revision(workload, 1))
     assert "an earlier order" in refusal(trust, with_fields(workload, created=workload.created + 1))
     for number in (2, 3):  # after a restore, the id is that of a new order, which brings its own volume
         assert trust.verify(with_fields(server.polled(app.id, number), created=workload.created + 1))
 
 
-def test_a_key_that_the_old_one_signed_replaces_it(own, server, trust, app, tmp_path):
+def test_a_key_that_the_old_one_signed_replaces_it(new_world, server, trust, app, tmp_path):
     verify_all(trust, server)
-    oldest = own.alice
-    new_key(own, "second", signed_by=own.alice.key)
-    order_of(own, own.alice)
-    new_key(own, "third", signed_by=own.alice.key)
+    oldest = new_world.alice
+    new_key(new_world, "second", signed_by=new_world.alice.key)
+    order_of(new_world, new_world.alice)
+    new_key(new_world, "third", signed_by=new_world.alice.key)
     verify_all(trust, server)  # the order was signed in between
     app.change(image(app, "web:2"))
     verify_all(trust, server)
@@ -330,15 +332,15 @@ def test_a_key_that_the_old_one_signed_replaces_it(own, server, trust, app, tmp_
     assert "is not signed with the key" in refusal(trust, at_revision(server.polled(app.id, 4), 3))
 
 
-def test_a_change_of_the_key_cannot_be_forged_or_sent_again(own, server, trust, app):
+def test_a_change_of_the_key_cannot_be_forged_or_sent_again(new_world, server, trust, app):
     verify_all(trust, server)
-    new_key(own, "stolen", signed_by=own.alice.key)
-    thief = own.alice
-    new_key(own, "alice", signed_by=thief.key)
-    new_key(own, "third", signed_by=own.alice.key)
-    new_key(own, "alice", signed_by=own.alice.key)
+    new_key(new_world, "stolen", signed_by=new_world.alice.key)
+    thief = new_world.alice
+    new_key(new_world, "alice", signed_by=thief.key)
+    new_key(new_world, "third", signed_by=new_world.alice.key)
+    new_key(new_world, "alice", signed_by=new_world.alice.key)
     server.lies["reservation_keys"] = lambda true: with_fields(true, changes=true.changes[:3])
-    own.alice = type(thief)(thief.tid, key_of("third"))
+    new_world.alice = type(thief)(thief.tid, key_of("third"))
     third = app.signed(image(app, "web:2"))
     server.offers(number=2, json=third["json"], signature=third["signature"])
     workload = server.polled(app.id, 4)
@@ -355,39 +357,39 @@ def test_a_change_of_the_key_cannot_be_forged_or_sent_again(own, server, trust, 
         assert "is not signed with the key" in refusal(trust, at_revision(workload, 3))
 
 
-def test_a_key_that_the_operator_set_counts_once_the_farmer_trusts_it(own, server, trust, app, tmp_path):
+def test_a_key_that_the_operator_set_counts_once_the_farmer_trusts_it(new_world, server, trust, app, tmp_path):
     before = verify_all(trust, server)
-    new_key(own, "after the loss")
+    new_key(new_world, "after the loss")
     assert list(map(trust.verify, before)) == before
     app.change(image(app, "web:2"))
-    assert f"workloadmanager node trust {own.alice.tid}" in refusal(trust, server.polled(app.id, 4))
-    known = known_customer(tmp_path, str(own.alice.tid))
-    assert (known.key, known.offered) == (key_of("alice").public_key, own.alice.key.public_key)
+    assert f"workloadmanager node trust {new_world.alice.tid}" in refusal(trust, server.polled(app.id, 4))
+    known = known_customer(tmp_path, str(new_world.alice.tid))
+    assert (known.key, known.offered) == (key_of("alice").public_key, new_world.alice.key.public_key)
     trust_key(tmp_path, known.tid, known.offered)
     verify_all(trust, server)
 
 
 @pytest.mark.usefixtures("app")
-def test_the_key_that_signed_the_first_workload_is_pinned_and_not_the_phonebooks(own, server, trust, tmp_path):
-    new_key(own, "of the operator")
+def test_the_key_that_signed_the_first_workload_is_pinned_and_not_the_phonebooks(new_world, server, trust, tmp_path):
+    new_key(new_world, "of the operator")
     verify_all(trust, server)
     assert known_customer(tmp_path, "ALICE.3bot").key == key_of("alice").public_key
 
 
 @pytest.mark.parametrize("before", ["upgrade", "older server"])
-def test_what_ran_unverified_pins_its_own_key_before_a_new_order_can(own, server, trust, app, secret, before):
+def test_what_ran_unverified_pins_its_own_key_before_a_new_order_can(new_world, server, trust, app, secret, before):
     running = server.workloads_list().workloads
     if before == "upgrade":
         trust.adopt(map(to_dict, running))
     else:
         server.fails(OLD)
         assert list(map(trust.verify, running)) == running
-    workload = forged_order(own, server, secret_environment={"LOOT": secret})
+    workload = forged_order(new_world, server, secret_environment={"LOOT": secret})
     assert "another customer used first" in refusal(trust, workload)
     server.lies.clear()
     app.change(image(app, "web:2"))  # so the first text is no longer the one that counts
-    new_key(own, "of the operator")
-    intruder = server.polled(order_of(own, own.alice).id, 1)
+    new_key(new_world, "of the operator")
+    intruder = server.polled(order_of(new_world, new_world.alice).id, 1)
     server.lies["reservation_keys"] = lambda true: with_fields(true, keys=true.keys[-1:])
     assert "node trust" in refusal(trust, intruder)
     server.lies.clear()
@@ -403,9 +405,9 @@ def test_what_ran_before_the_upgrade_verifies_unchanged(server, trust, tmp_path)
 
 
 @pytest.mark.usefixtures("app")
-def test_a_server_cannot_pretend_to_be_old_once_the_node_has_verified_something(own, server, start):
+def test_a_server_cannot_pretend_to_be_old_once_the_node_has_verified_something(new_world, server, start):
     verify_all(start(), server)
-    workload = server.polled(order_of(own, own.mallory).id, 1)
+    workload = server.polled(order_of(new_world, new_world.mallory).id, 1)
     server.fails(OLD)
     assert "no longer hands out signed texts" in refusal(start(), workload)
 

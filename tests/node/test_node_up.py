@@ -5,8 +5,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from node_grids import application
-from real_node import until
+from support.node_grids import application
+from support.real_node import until
 
 pytestmark = pytest.mark.slow
 

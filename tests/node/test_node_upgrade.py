@@ -4,10 +4,10 @@ import subprocess
 import sys
 
 import pytest
-from node_grids import application
-from real_node import Revisions, sealed, until
 from support.images import busybox
+from support.node_grids import application
 from support.nodes import COMMAND
+from support.real_node import Revisions, sealed, until
 
 from workloadmanager.errors import InputError
 from workloadmanager.signing import seal

@@ -9,10 +9,10 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from node_grids import application, lacks, public_around
 from playwright.sync_api import expect
-from real_node import until
 from support.images import busybox
+from support.node_grids import application, lacks, public_around
+from support.real_node import until
 
 pytestmark = pytest.mark.slow
 

@@ -4,8 +4,8 @@ import shutil
 from pathlib import Path
 
 import pytest
-from real_node import until
 from support.images import Image, entry, layer
+from support.real_node import until
 
 from workloadmanager.signing import seal
 

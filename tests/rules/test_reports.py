@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from world import GUEST, HOST, STRANGER, node, user
+from support.world import GUEST, HOST, STRANGER, node, user
 
 from workloadmanager.errors import InputError, NotFound, PermissionDenied
 from workloadmanager.rules import signature_bytes, verify_result
@@ -157,39 +157,43 @@ def test_a_workload_is_named_by_its_gwid_or_by_two_numbers(world, arguments, err
         assert world.call("workload_deleted", **filled).next_action == "deleted"
 
 
-@pytest.mark.parametrize("own", [{"unsigned_results": True}, {}], indirect=True, ids=["allowed", "refused"])
-def test_a_node_without_a_known_key_may_report_if_the_operator_allows_it(own):
-    one = own.bring("deploy", own.order(volumes=[{"workload_id": 1, "node_id": own.named.node_id, "size": 1}]))
-    if not own.settings:
+@pytest.mark.parametrize("new_world", [{"unsigned_results": True}, {}], indirect=True, ids=["allowed", "refused"])
+def test_a_node_without_a_known_key_may_report_if_the_operator_allows_it(new_world):
+    one = new_world.bring(
+        "deploy", new_world.order(volumes=[{"workload_id": 1, "node_id": new_world.named.node_id, "size": 1}])
+    )
+    if not new_world.settings:
         with pytest.raises(PermissionDenied, match="the operator may set unsigned_results"):
-            own.report(f"{one.id}-1", own.named)
+            new_world.report(f"{one.id}-1", new_world.named)
         return
-    for caller in (user(own.alice), STRANGER):
+    for caller in (user(new_world.alice), STRANGER):
         with pytest.raises(PermissionDenied, match="is not known"):
-            send(own, f"{one.id}-1", {"state": "ok"}, caller=caller)
-    for number, caller in enumerate((HOST, GUEST, node(own.named))):
-        assert send(own, f"{one.id}-1", {"state": "ok", "epoch": number}, caller=caller).next_action == "deploy"
+            send(new_world, f"{one.id}-1", {"state": "ok"}, caller=caller)
+    for number, caller in enumerate((HOST, GUEST, node(new_world.named))):
+        assert send(new_world, f"{one.id}-1", {"state": "ok", "epoch": number}, caller=caller).next_action == "deploy"
     with pytest.raises(PermissionDenied, match="has no signature"):
-        send(own, f"{own.bring('deploy').id}-1", {"state": "ok"})
+        send(new_world, f"{new_world.bring('deploy').id}-1", {"state": "ok"})
 
 
 LOW = {"maximum_document_bytes": 2000, "maximum_results_bytes": 3000}
 
 
-@pytest.mark.parametrize("own", [LOW], indirect=True, ids=["low limits"])
-def test_one_result_and_all_of_a_reservation_together_have_a_size(own):
-    volumes = [{"workload_id": number, "node_id": own.north.node_id, "size": 1} for number in (1, 2, 3)]
-    one = own.bring("deploy", own.order(volumes=volumes))
+@pytest.mark.parametrize("new_world", [LOW], indirect=True, ids=["low limits"])
+def test_one_result_and_all_of_a_reservation_together_have_a_size(new_world):
+    volumes = [{"workload_id": number, "node_id": new_world.north.node_id, "size": 1} for number in (1, 2, 3)]
+    one = new_world.bring("deploy", new_world.order(volumes=volumes))
     with pytest.raises(InputError, match="the result has 2001 bytes; the most is 2000") as refused:
-        own.report(f"{one.id}-1", own.north, message="é" * 500, data_json="x" * 1001)
+        new_world.report(f"{one.id}-1", new_world.north, message="é" * 500, data_json="x" * 1001)
     assert refused.value.path == "result"
-    own.report(f"{one.id}-1", own.north, message="é" * 500, data_json="x" * 1000)
-    own.report(f"{one.id}-2", own.north, data_json="x" * 1000)
+    new_world.report(f"{one.id}-1", new_world.north, message="é" * 500, data_json="x" * 1000)
+    new_world.report(f"{one.id}-2", new_world.north, data_json="x" * 1000)
     with pytest.raises(InputError, match="would have 3001 bytes together; the most is 3000") as refused:
-        own.report(f"{one.id}-3", own.north, data_json="x")
+        new_world.report(f"{one.id}-3", new_world.north, data_json="x")
     assert refused.value.path == "result"
-    own.report(f"{one.id}-2", own.north, data_json="x" * 999)  # in place of the earlier one
-    own.report(f"{one.id}-3", own.north, data_json="x")
-    own.sign(one, "delete", own.bob, own.carol)
-    own.report(f"{one.id}-3", own.north, "deleted", message="gone")  # a deletion counts, without what does not fit
-    assert own.get(one).reservation.results[2].message == ""
+    new_world.report(f"{one.id}-2", new_world.north, data_json="x" * 999)  # in place of the earlier one
+    new_world.report(f"{one.id}-3", new_world.north, data_json="x")
+    new_world.sign(one, "delete", new_world.bob, new_world.carol)
+    new_world.report(
+        f"{one.id}-3", new_world.north, "deleted", message="gone"
+    )  # a deletion counts, without what does not fit
+    assert new_world.get(one).reservation.results[2].message == ""

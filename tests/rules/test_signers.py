@@ -105,15 +105,17 @@ def test_a_counted_signature_is_kept_as_it_came(world):
 
 
 @pytest.mark.parametrize("form", ["plain", "id-bound"])
-@pytest.mark.parametrize("own", [{"unbound_signatures": each} for each in ("refuse", "accept")], indirect=True, ids=str)
-def test_the_operator_decides_about_signatures_that_do_not_say_what_they_are_for(own, form):
-    data = own.order()
-    one, same = own.register(data), own.register(data)
-    if own.settings["unbound_signatures"] == "refuse":
+@pytest.mark.parametrize(
+    "new_world", [{"unbound_signatures": each} for each in ("refuse", "accept")], indirect=True, ids=str
+)
+def test_the_operator_decides_about_signatures_that_do_not_say_what_they_are_for(new_world, form):
+    data = new_world.order()
+    one, same = new_world.register(data), new_world.register(data)
+    if new_world.settings["unbound_signatures"] == "refuse":
         with pytest.raises(PermissionDenied, match="does not verify"):
-            own.sign(one, "provision", own.bob, form=form)
+            new_world.sign(one, "provision", new_world.bob, form=form)
         return
     for purpose in ("provision", "delete", "provision"):
-        assert own.sign(one, purpose, own.bob, form=form).signed == [own.bob.tid]
+        assert new_world.sign(one, purpose, new_world.bob, form=form).signed == [new_world.bob.tid]
     with pytest.raises(PermissionDenied if form == "id-bound" else Conflict):
-        sent(own, same, "provision", own.bob.sign(one, "provision", form))
+        sent(new_world, same, "provision", new_world.bob.sign(one, "provision", form))

@@ -4,7 +4,7 @@ import runpy
 from pathlib import Path
 
 import pytest
-from world import OPERATOR
+from support.world import OPERATOR
 
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied
 from workloadmanager.rules import (
@@ -162,15 +162,15 @@ def test_every_farmer_signs_once(world):
     assert world.sign(one, "farmer", world.frank).next_action == "deploy"
 
 
-def test_a_farmer_is_whose_farm_it_was_at_registration(own):
+def test_a_farmer_is_whose_farm_it_was_at_registration(new_world):
     """Neither who the reservation declares, nor who got the farm since."""
-    volume = {"workload_id": 1, "node_id": own.north.node_id, "size": 1, "farmer_tid": own.mallory.tid}
-    one = own.bring("pay", own.order(volumes=[volume]))
-    own.call("farms_edit", farm_id=1, farmer_tid=own.grace.tid)
-    for other in (own.mallory, own.grace):
-        with pytest.raises(PermissionDenied, match=f"those who may: {own.frank.tid}$"):
-            own.sign(one, "farmer", other)
-    assert own.sign(one, "farmer", own.frank).next_action == "deploy"
+    volume = {"workload_id": 1, "node_id": new_world.north.node_id, "size": 1, "farmer_tid": new_world.mallory.tid}
+    one = new_world.bring("pay", new_world.order(volumes=[volume]))
+    new_world.call("farms_edit", farm_id=1, farmer_tid=new_world.grace.tid)
+    for other in (new_world.mallory, new_world.grace):
+        with pytest.raises(PermissionDenied, match=f"those who may: {new_world.frank.tid}$"):
+            new_world.sign(one, "farmer", other)
+    assert new_world.sign(one, "farmer", new_world.frank).next_action == "deploy"
 
 
 def test_a_network_is_deleted_when_each_of_its_nodes_has_said_so(world):
@@ -227,6 +227,6 @@ def test_many_deadlines_pass_at_once(world):
 
 
 def test_the_page_about_states_shows_the_table():
-    """Run ``python docs/draw_states.py`` where this fails."""
-    script = Path(__file__).parents[2] / "docs" / "draw_states.py"
+    """Run ``python scripts/draw_states.py`` where this fails."""
+    script = Path(__file__).parents[2] / "scripts" / "draw_states.py"
     assert runpy.run_path(str(script))["main"](["--check"]) == 0

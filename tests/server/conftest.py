@@ -4,13 +4,13 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 
 import pytest
-from wire import make_front
-from world import Clock
+from support.wire import make_front
+from support.world import Clock
 
 import workloadmanager
 from workloadmanager.server import Gedis
-from workloadmanager.server._front import Names  # what is behind the doorway, with clocks of the tests' own
 from workloadmanager.server._server import Server
+from workloadmanager.server._state import Names  # what is behind the doorway, with clocks of the tests' own
 
 from .hosting import NAMES, TCP, Client, Gate, logged, write_gates
 

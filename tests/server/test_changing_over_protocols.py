@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import httpx
 import pytest
 from support.revisions import App
-from world import World, key_of
+from support.world import World, key_of
 
 from workloadmanager.client import connect
 from workloadmanager.server import Gedis

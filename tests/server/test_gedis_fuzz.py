@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from wire import Wire, make_front
-from world import World
+from support.wire import Wire, make_front
+from support.world import World
 
 import workloadmanager
 from workloadmanager import signing
@@ -51,7 +51,7 @@ def fuzz(examples):
     return settings(max_examples=examples * MORE, derandomize=MORE == 1, database=None)
 
 
-class Grid(World):
+class SecretWorld(World):
     """A world whose reservations hold secrets, and connections to it without sockets."""
 
     def __post_init__(self):
@@ -74,7 +74,7 @@ class Grid(World):
 def grid(caplog):
     """At the end the store is whole, no actor was restarted, and nothing was logged as a fault of the package."""
     caplog.set_level(logging.WARNING, logger="workloadmanager")
-    grid = Grid({"gedis": TCP})
+    grid = SecretWorld({"gedis": TCP})
     try:
         yield grid
         assert grid.manager.store.check() == []

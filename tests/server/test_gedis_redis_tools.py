@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 import pytest
 import redis
 import redis.asyncio
-from world import Clock
+from support.world import Clock
 
-from .golden.grid import NOW, Grid
+from .golden.grid import NOW, GoldenFarm
 
 PREFIX = "tfgrid.workloads.workload_manager"
 GET, LIST, DELETE = (f"{PREFIX}.{name}" for name in ("reservation_get", "reservation_list", "sign_delete"))
@@ -22,7 +22,7 @@ FIRST, MISSING = '{"reservation_id":1}', '{"reservation_id":7777}'
 @pytest.fixture(scope="module")
 def grid():
     """A grid with one reservation in deploy, behind an open server."""
-    grid = Grid(Clock(NOW))
+    grid = GoldenFarm(Clock(NOW))
     try:
         grid.deployed({**grid.data(), "description": "première\n🙂"})
         yield grid

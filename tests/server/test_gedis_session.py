@@ -4,7 +4,7 @@ import json
 
 import msgspec
 import pytest
-from wire import Wire
+from support.wire import Wire
 
 import workloadmanager
 from workloadmanager import errors

@@ -6,9 +6,9 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from receivers import serving_hooks, serving_mail
-from support.notifying import GRID, Grid, look
-from world import GUEST, OPERATOR, STRANGER, node, user
+from support.notifying import GRID, NotifiedWorld, look
+from support.receivers import serving_hooks, serving_mail
+from support.world import GUEST, OPERATOR, STRANGER, node, user
 
 import workloadmanager
 from workloadmanager.directory import url_for
@@ -22,7 +22,10 @@ PAID, AGREE = "Confirm the payment of the customer", "Agree to the order of the 
 @pytest.mark.slow
 def test_servers_on_one_database_send_each_message_once(new_database, hooks):
     """Also if all look at the same time."""
-    with Grid(path=new_database()) as grid, workloadmanager.start(grid.path, clock=grid.clock, packages=None) as other:
+    with (
+        NotifiedWorld(path=new_database()) as grid,
+        workloadmanager.start(grid.path, clock=grid.clock, packages=None) as other,
+    ):
         first = grid.notifier(hook=hooks.url)
         context = other._runtime.context
         context.services = {"hook": hooks.url}
@@ -41,7 +44,7 @@ def test_servers_on_one_database_send_each_message_once(new_database, hooks):
 @pytest.fixture
 def grid():
     """A grid of this test alone."""
-    with Grid() as grid:
+    with NotifiedWorld() as grid:
         yield grid
 
 
@@ -272,7 +275,7 @@ NO_MAILS = (
 @pytest.fixture(scope="module")
 def shared(mail_server):
     """A grid with services whose URLs no address can change."""
-    with Grid() as grid:
+    with NotifiedWorld() as grid:
         grid.notifier(mail=mail_server.url, hook="json://127.0.0.1:1/{address}")
         yield grid
 

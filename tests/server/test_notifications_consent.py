@@ -5,9 +5,9 @@ import re
 
 import msgspec
 import pytest
-from receivers import serving_hooks, serving_mail
-from support.notifying import GRID, Grid, look
-from world import OPERATOR, STRANGER, user
+from support.notifying import GRID, NotifiedWorld, look
+from support.receivers import serving_hooks, serving_mail
+from support.world import OPERATOR, STRANGER, user
 
 from workloadmanager.signing import sign_user
 
@@ -18,7 +18,7 @@ CONFIRM, AGREE = "Confirm your address for North", "Agree to the order of the cu
 @pytest.fixture
 def grid():
     """A grid of this test alone."""
-    with Grid() as grid:
+    with NotifiedWorld() as grid:
         yield grid
 
 

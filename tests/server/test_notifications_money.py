@@ -1,10 +1,10 @@
 """Nobody hears of a deletion by surprise, and a message about money has what one needs at the bank."""
 
 import pytest
-from receivers import serving_mail
 from support.money import DAY, disks, set_prices
-from support.notifying import GRID, Grid, look
-from world import OPERATOR
+from support.notifying import GRID, NotifiedWorld, look
+from support.receivers import serving_mail
+from support.world import OPERATOR
 
 import workloadmanager
 from workloadmanager.actors import Request
@@ -13,7 +13,7 @@ from workloadmanager.actors import Request
 @pytest.fixture
 def grid():
     """A grid in which north has prices."""
-    with Grid() as grid:
+    with NotifiedWorld() as grid:
         set_prices(grid)
         yield grid
 
@@ -144,7 +144,7 @@ def test_what_she_deletes_herself_and_what_ends_as_planned_is_no_news(grid, told
 
 @pytest.mark.slow
 def test_a_deletion_by_another_server_is_told(new_database, mail):
-    with Grid(path=new_database()) as grid:
+    with NotifiedWorld(path=new_database()) as grid:
         notifier = grid.notifier(mail=mail.url)
         grid.wish(grid.alice, about=["ends"])
         order = grid.bring("deploy")

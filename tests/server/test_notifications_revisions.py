@@ -1,9 +1,9 @@
 """Those for whom a revision waits are told of it, and its customer of what became of it."""
 
 import pytest
-from receivers import serving_mail
 from support.money import DAY, set_prices
-from support.notifying import GRID, Grid, look
+from support.notifying import GRID, NotifiedWorld, look
+from support.receivers import serving_mail
 from support.revisions import App
 from support.sites import Website, offer_gateway, site
 
@@ -13,7 +13,7 @@ PAYMENT = "Amount: 2.00 EUR, to frank.3bot\nAccount: first bank\nReference: orde
 @pytest.fixture
 def grid():
     """A grid in which 10 GiB at north cost 1 EUR for 30 days."""
-    with Grid() as grid:
+    with NotifiedWorld() as grid:
         set_prices(grid)
         yield grid
 

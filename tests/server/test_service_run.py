@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg
 import pykka
 import pytest
-from world import World
+from support.world import World
 
 from workloadmanager.actors import Documents
 from workloadmanager.bcdb import open_store, without_password

@@ -13,7 +13,7 @@ from contextlib import closing, contextmanager
 
 import pytest
 from support.revisions import App
-from world import NOW, World, node
+from support.world import NOW, World, node
 
 from workloadmanager.actors import Request, WaitingRequest
 from workloadmanager.client import connect as connect_client
@@ -74,47 +74,49 @@ def served():
         yield world
 
 
-def test_a_poll_is_answered_by_the_last_signature_and_other_nodes_go_on_waiting(own):
-    reservation = own.bring("pay")
-    north, south = start_poll(own, own.north, ends=True), start_poll(own, own.south)
-    own.bring("sign")  # a change on its node that is no work
-    own.sign(reservation, "farmer", own.frank)
+def test_a_poll_is_answered_by_the_last_signature_and_other_nodes_go_on_waiting(new_world):
+    reservation = new_world.bring("pay")
+    north, south = start_poll(new_world, new_world.north, ends=True), start_poll(new_world, new_world.south)
+    new_world.bring("sign")  # a change on its node that is no work
+    new_world.sign(reservation, "farmer", new_world.frank)
     reply = north.get(timeout=SOON)
     assert [each.workload_id for each in reply.workloads] == [f"{reservation.id}-1"]
     assert reply.ends == [NOW + 3600]
-    assert waiting(own) == 1
-    own.manager.stop()
+    assert waiting(new_world) == 1
+    new_world.manager.stop()
     assert south.get(timeout=SOON).workloads == []
     assert "waiting polls" not in [each.name for each in threading.enumerate()]
 
 
-def test_a_revision_and_a_deletion_reach_a_node_that_waits_past_their_reservation(own):
-    app = App(own)
-    poll = start_poll(own, own.north, cursor=app.id + 1)
+def test_a_revision_and_a_deletion_reach_a_node_that_waits_past_their_reservation(new_world):
+    app = App(new_world)
+    poll = start_poll(new_world, new_world.north, cursor=app.id + 1)
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
     assert [each.workload_id for each in poll.get(timeout=SOON).workloads] == [f"{app.id}-4"]
     app.work()
-    poll = start_poll(own, own.north, cursor=app.id + 1)
-    own.clock.now += 31 * 86400
-    own.call("reservation_list")
+    poll = start_poll(new_world, new_world.north, cursor=app.id + 1)
+    new_world.clock.now += 31 * 86400
+    new_world.call("reservation_list")
     assert [each.to_delete for each in poll.get(timeout=SOON).workloads] == [True] * 4
 
 
-def test_a_node_that_has_work_does_not_wait(own):
-    own.bring("deploy")
-    assert len(start_poll(own, own.north).get(timeout=0).workloads) == 1
+def test_a_node_that_has_work_does_not_wait(new_world):
+    new_world.bring("deploy")
+    assert len(start_poll(new_world, new_world.north).get(timeout=0).workloads) == 1
 
 
-def test_no_work_is_missed_that_comes_while_a_poll_begins(own):
-    actor = own.manager.actors["workloads_list"]
-    start_poll(own, own.south)
+def test_no_work_is_missed_that_comes_while_a_poll_begins(new_world):
+    actor = new_world.manager.actors["workloads_list"]
+    start_poll(new_world, new_world.south)
     for _ in range(20):
-        reservation = own.bring("pay")
-        signature = own.frank.sign(reservation, "farmer")
-        signing = {"reservation_id": reservation.id, "tid": own.frank.tid, "signature": signature}
-        own.manager.actors["sign_farmer"].tell(signing)
-        assert actor.ask({"node_id": own.north.node_id, "cursor": reservation.id, "wait": 60}, timeout=SOON).workloads
-        own.report(f"{reservation.id}-1", own.north)
+        reservation = new_world.bring("pay")
+        signature = new_world.frank.sign(reservation, "farmer")
+        signing = {"reservation_id": reservation.id, "tid": new_world.frank.tid, "signature": signature}
+        new_world.manager.actors["sign_farmer"].tell(signing)
+        assert actor.ask(
+            {"node_id": new_world.north.node_id, "cursor": reservation.id, "wait": 60}, timeout=SOON
+        ).workloads
+        new_world.report(f"{reservation.id}-1", new_world.north)
 
 
 @pytest.mark.parametrize(
@@ -183,10 +185,10 @@ def test_a_poll_ends_with_its_connection(served, connect):
     until(lambda: not waiting(served))
 
 
-def test_a_poll_whose_client_has_gone_already_does_not_wait(own):
-    request = WaitingRequest({"wait": 60}, node(own.north))
+def test_a_poll_whose_client_has_gone_already_does_not_wait(new_world):
+    request = WaitingRequest({"wait": 60}, node(new_world.north))
     request.end()
-    assert own.manager.actors["workloads_list"].ask(request, timeout=SOON).workloads == []
+    assert new_world.manager.actors["workloads_list"].ask(request, timeout=SOON).workloads == []
 
 
 def test_a_server_that_stops_answers_the_polls_that_wait(served, connect, log):
@@ -221,25 +223,25 @@ def test_a_signature_in_another_process_answers_a_poll(kind, tmp_path, request):
         assert len(poll.get(timeout=SOON).workloads) == 1
 
 
-def test_a_change_costs_no_look_at_the_nodes_that_it_does_not_touch(own, monkeypatch):
-    reservation, actor = own.bring("pay"), own.manager.actors["workloads_list"]
+def test_a_change_costs_no_look_at_the_nodes_that_it_does_not_touch(new_world, monkeypatch):
+    reservation, actor = new_world.bring("pay"), new_world.manager.actors["workloads_list"]
     for number in range(200):
         actor.tell({"node_id": f"idle-{number}", "wait": 60})
     for _ in range(2):  # after the first answer, the thread has caught up with all before it
-        poll, asked = start_poll(own, own.north, cursor=reservation.id), []
-        has_work = type(own.manager.store).has_work
+        poll, asked = start_poll(new_world, new_world.north, cursor=reservation.id), []
+        has_work = type(new_world.manager.store).has_work
 
         def noted(store, node_id, *arguments, asked=asked, has_work=has_work, **named):
             asked.append(node_id)
             return has_work(store, node_id, *arguments, **named)
 
-        monkeypatch.setattr(type(own.manager.store), "has_work", noted)
-        own.sign(reservation, "farmer", own.frank)
+        monkeypatch.setattr(type(new_world.manager.store), "has_work", noted)
+        new_world.sign(reservation, "farmer", new_world.frank)
         assert poll.get(timeout=SOON).workloads
         seen = set(asked)
-        own.report(f"{reservation.id}-1", own.north)
-        reservation = own.bring("pay")
-    assert seen == {own.north.node_id}
+        new_world.report(f"{reservation.id}-1", new_world.north)
+        reservation = new_world.bring("pay")
+    assert seen == {new_world.north.node_id}
 
 
 def test_a_server_raises_the_limit_of_open_files_for_ten_thousand_nodes(connect):

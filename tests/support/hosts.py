@@ -250,7 +250,7 @@ class Host(Computer):
         self.run("busybox", "httpd", "-p", "80", "-h", pages)
         return self
 
-    def answer_names(self, address, own=""):
+    def answer_names(self, address, new_world=""):
         """Answer DNS queries for all names with one IPv4 address, at one or all of its own."""
-        assert self.start(sys.executable, "-c", _NAMES, address, own, stdout=subprocess.PIPE).stdout.readline()
+        assert self.start(sys.executable, "-c", _NAMES, address, new_world, stdout=subprocess.PIPE).stdout.readline()
         return self

@@ -2,7 +2,7 @@
 
 import threading
 
-from world import World
+from support.world import World
 
 from workloadmanager.server import Http
 from workloadmanager.server._notifier import Notifier  # what is behind the doorway, to look when the test wants it
@@ -10,7 +10,7 @@ from workloadmanager.server._notifier import Notifier  # what is behind the door
 GRID = "https://grid.example/north"
 
 
-class Grid(World):
+class NotifiedWorld(World):
     """A world whose people are notified."""
 
     def notifier(self, **services):

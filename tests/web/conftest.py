@@ -4,7 +4,7 @@ from contextlib import contextmanager
 from html.parser import HTMLParser
 
 import pytest
-from http_app import SECRET, Server
+from support.http_app import SECRET, Server
 
 from workloadmanager.signing import Key
 
@@ -37,7 +37,7 @@ class Page(HTMLParser):
 
 
 def looking(ask):
-    """Return what looks at a page: ``look("/reservations")``; by default as a guest of an open server."""
+    """Return what looks at a page: ``get_page("/reservations")``; by default as a guest of an open server."""
 
     def page(path, *, status=200, secret="", accept="text/html", **options):
         headers = {"accept": accept, **({"authorization": f"Bearer {secret}"} if secret else {})}
@@ -64,22 +64,22 @@ def ask(world):
 
 
 @pytest.fixture
-def look(ask):
+def get_page(ask):
     """Look at a page."""
     return looking(ask)
 
 
 @pytest.fixture
-def ask_alone(own):
+def new_server(new_world):
     """Send a request about the world of this test."""
-    with serving(own) as server:
+    with serving(new_world) as server:
         yield server
 
 
 @pytest.fixture
-def look_alone(ask_alone):
+def get_new_page(new_server):
     """Look at a page about it."""
-    return looking(ask_alone)
+    return looking(new_server)
 
 
 @pytest.fixture

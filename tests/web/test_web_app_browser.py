@@ -3,7 +3,7 @@
 import pytest
 from support.money import set_prices
 from support.revisions import App
-from world import World
+from support.world import World
 
 from .browsers import browser, expect, findings, open_page
 from .test_web_app import CRASH, add_device, with_ssh

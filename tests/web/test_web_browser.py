@@ -1,8 +1,8 @@
 """The dashboard in Chromium: what a reader sees, without a finding of axe, and what happens without a click."""
 
 import pytest
-from http_app import SECRET
-from world import NOW, World
+from support.http_app import SECRET
+from support.world import NOW, World
 
 from workloadmanager.server import Gedis
 

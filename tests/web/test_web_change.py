@@ -5,7 +5,7 @@ import json
 from urllib.parse import quote
 
 import pytest
-from http_app import Server
+from support.http_app import Server
 from support.money import set_prices
 from support.revisions import App, container
 
@@ -19,10 +19,10 @@ PHONE, LAPTOP = (base64.b64encode(bytes([number]) * 32).decode() for number in (
 
 
 @pytest.fixture
-def visit(own):
+def visit(new_world):
     """Open a page as alice, or send its form if there are fields: ``visit(path, image_4="…")``."""
     secrets = {name: f"{name}-0123456789-abcdef" for name in ("alice", "bob", "mallory")}
-    server = Server(own, secrets={f"user:{getattr(own, name).tid}": each for name, each in secrets.items()})
+    server = Server(new_world, secrets={f"user:{getattr(new_world, name).tid}": each for name, each in secrets.items()})
 
     def page(path, fields=None, *, who="alice", status=200, **more):
         data = {name.replace("_", "-"): text for name, text in more.items()} | (fields or {})
@@ -37,16 +37,16 @@ def visit(own):
 
 
 @pytest.fixture
-def choir(own):
+def choir(new_world):
     """An app that `up` ordered."""
-    return Choir(own)
+    return Choir(new_world)
 
 
 @pytest.fixture
-def app(own):
+def app(new_world):
     """An app that a program ordered."""
-    set_prices(own)
-    return App(own)
+    set_prices(new_world)
+    return App(new_world)
 
 
 def shown(page):
@@ -79,13 +79,13 @@ def path_of(key):
     return f"{DEVICE}?key={quote(key, safe='')}"
 
 
-def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(own, choir, visit):
+def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(new_world, choir, visit):
     web, disk = choir.number("web"), choir.number("uploads")
     form = inputs(visit(CHANGE))
     assert (form[f"image-{web}"], form[f"address-{web}-1"]) == ("registry.example/songbook:2.4", "choir.gw.example")
     typed = {f"image-{web}": " registry.example/songbook:2.5 ", f"size-{disk}": "10"}
     typed |= {f"memory-{web}": str(float(form[f"memory-{web}"]) + 1.5).replace(".", ",")}
-    before = own.content()
+    before = new_world.content()
     page = visit(CHANGE, form | typed | {f"secrets-{web}": "TOKEN=\r\nMODE\r\nMAIL=pass wörd\r\n"})
     for words in (
         "Change choir? From version 1 to version 2.",
@@ -97,12 +97,12 @@ def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(
         "You now frank.3bot when the payment arrives",
     ):
         assert words in shown(page)
-    assert ("postgres" in shown(page), "wörd" in page.response.text, own.content()) == (False, False, before)
+    assert ("postgres" in shown(page), "wörd" in page.response.text, new_world.content()) == (False, False, before)
     reply = sign_review(choir, page)
     assert sorted(touched(reply)) == ["flist", "memory", "secret_environment.MAIL", "size"]
-    choir.answer("change-paid", own.frank)
+    choir.answer("change-paid", new_world.frank)
     sealed = next(each for each in choir.text()["containers"] if each["workload_id"] == web)["secret_environment"]
-    assert unseal(own.north.key, sealed["MAIL"]) == "pass wörd"
+    assert unseal(new_world.north.key, sealed["MAIL"]) == "pass wörd"
 
 
 @pytest.mark.usefixtures("app")
@@ -147,7 +147,7 @@ def test_cores_and_commands_change_and_go_back_to_those_of_the_image(app, visit)
     assert app.draft()["options"][2] == {"workload_id": 4, "name": "web"}
 
 
-def test_a_later_up_changes_only_what_its_file_says_otherwise(own, choir, visit):
+def test_a_later_up_changes_only_what_its_file_says_otherwise(new_world, choir, visit):
     web, disk = choir.number("web"), choir.number("uploads")
     sign_review(choir, visit(CHANGE, {f"image-{web}": "registry.example/songbook:2.5", f"cpu-{web}": "0.25"}))
     add(choir, visit, "Phone", PHONE)
@@ -155,15 +155,15 @@ def test_a_later_up_changes_only_what_its_file_says_otherwise(own, choir, visit)
     assert (choir.up(), choir.up(newer)) == (["flist"], [])
     sign_review(choir, visit(CHANGE, {f"secrets-{web}": "TOKEN=second\nMODE=", f"size-{disk}": "5"}))
     assert (choir.up(newer, value=""), choir.up(newer)) == ([], ["secret_environment.TOKEN"])
-    choir.file(COMPOSE).revise(choir.customer, 1).sign(own.manager, choir.customer)
+    choir.file(COMPOSE).revise(choir.customer, 1).sign(new_world.manager, choir.customer)
     assert [each["name"] for each in choir.text()["devices"]] == ["Phone"]
 
 
-def test_a_new_password_survives_the_way_back_to_the_form_without_being_shown(own, app, visit):
+def test_a_new_password_survives_the_way_back_to_the_form_without_being_shown(new_world, app, visit):
     back = visit(CHANGE, inputs(visit(CHANGE, secrets_4="TOKEN=hunter2")) | {"do": "change"})
     assert ("Typed anew: TOKEN" in back, "hunter2" in back.response.text) == (True, False)
     sign_review(app, visit(CHANGE, inputs(back), secrets_4="TOKEN="))
-    assert unseal(own.north.key, app.draft()["containers"][1]["secret_environment"]["TOKEN"]) == "hunter2"
+    assert unseal(new_world.north.key, app.draft()["containers"][1]["secret_environment"]["TOKEN"]) == "hunter2"
     assert "Password TOKEN removed" in visit(CHANGE, secrets_4="")
 
 
@@ -184,7 +184,7 @@ def test_each_mistake_is_told_at_its_field(visit):
     assert sorted(wrong(visit(CHANGE, typed))) == sorted(typed.keys() - {"variables-3"})
 
 
-def test_web_addresses_are_added_moved_and_taken_away(own, choir, visit):
+def test_web_addresses_are_added_moved_and_taken_away(new_world, choir, visit):
     web, db = choir.number("web"), choir.number("db")
     assert wrong(visit(CHANGE, {f"address-{db}-1": "Choir", f"port-{db}-1": "80"})) == [f"address-{db}-1"]
     assert wrong(visit(CHANGE, {f"address-{db}-1": "a b", f"port-{db}-1": "99999"})) == [
@@ -194,7 +194,7 @@ def test_web_addresses_are_added_moved_and_taken_away(own, choir, visit):
     page = visit(CHANGE, {f"port-{web}-1": "8000", f"address-{web}-2": "https://Band/", f"port-{web}-2": "81"})
     assert "https://band.gw.example: port 81" in page
     sign_review(choir, page)
-    choir.answer("change-paid", own.frank)
+    choir.answer("change-paid", new_world.frank)
     sign_review(choir, visit(CHANGE, {f"address-{web}-2": ""}))
     assert [(each["name"], each["port"]) for each in choir.text()["publish"]] == [("choir.gw.example", 8000)]
 
@@ -214,20 +214,20 @@ def test_the_review_says_which_version_it_replaces(app, visit):
     assert app.status().waiting == 0
 
 
-def test_only_its_customer_changes_an_app_and_only_while_it_runs(own, app, visit):
+def test_only_its_customer_changes_an_app_and_only_while_it_runs(new_world, app, visit):
     for path in (CHANGE, ROLLBACK, DEVICE, path_of(PHONE)):
         assert "web:1" not in visit(path, who="mallory", status=403)
-    own.sign(app.reservation, "delete", own.alice)
+    new_world.sign(app.reservation, "delete", new_world.alice)
     assert "has ended" in visit(CHANGE, status=409)
 
 
-def test_rolling_back_offers_the_last_version_that_ran_and_keeps_disks(own, app, visit):
+def test_rolling_back_offers_the_last_version_that_ran_and_keeps_disks(new_world, app, visit):
     assert "no earlier version" in visit(ROLLBACK)
     for tag, state in (("2", "ok"), ("3", "error"), ("4", "ok")):
         app.change(app.edited(4, flist=f"docker://registry.example/web:{tag}"))
         app.work(state)
     app.change(app.edited(2, size=30))
-    app.answer("change-paid", own.frank)
+    app.answer("change-paid", new_world.frank)
     page = visit(f"{ROLLBACK}?to=2")
     assert [mark["value"] for _, mark in page.elements if "checked" in mark] == ["2"]
     assert ("Version 3 failed" in page, "Data does not go back" in page) == (True, True)
@@ -238,11 +238,11 @@ def test_rolling_back_offers_the_last_version_that_ran_and_keeps_disks(own, app,
     assert (app.draft()["containers"][1]["flist"][-5:], app.draft()["volumes"][0]["size"]) == ("web:2", 30)
 
 
-def test_rolling_back_deletes_no_data(own, app, visit):
+def test_rolling_back_deletes_no_data(new_world, app, visit):
     draft = app.draft()
-    draft["containers"].append(container(own, 5, "cache:1"))
+    draft["containers"].append(container(new_world, 5, "cache:1"))
     app.change(draft)
-    app.answer("change-paid", own.frank)
+    app.answer("change-paid", new_world.frank)
     app.work(image_volumes=["/var/cache"])
     assert "Going back would delete that data" in visit(ROLLBACK, to="1")
 
@@ -286,11 +286,13 @@ def test_the_page_says_if_no_device_can_reach_the_network(visit):
     assert ("No machine of its network has an address" in page, inputs(page)) == (True, {})
 
 
-def test_co_signers_sign_devices_and_no_later_version_loses_one(own, visit):
-    order = f"signing_request_provision: {{signers: [{own.alice.tid}, {own.bob.tid}], quorum_min: 0}}\n"
-    order += f"signing_request_delete: {{signers: [{own.bob.tid}]}}\ncontainers: [{{name: web, flist: 'nginx:1'}}]\n"
-    choir = Choir(own, order)
-    written = f"{order}networks: {json.dumps([choir.text()['networks'][0] | {'farmer_tid': own.frank.tid}])}"
+def test_co_signers_sign_devices_and_no_later_version_loses_one(new_world, visit):
+    order = f"signing_request_provision: {{signers: [{new_world.alice.tid}, {new_world.bob.tid}], quorum_min: 0}}\n"
+    order += (
+        f"signing_request_delete: {{signers: [{new_world.bob.tid}]}}\ncontainers: [{{name: web, flist: 'nginx:1'}}]\n"
+    )
+    choir = Choir(new_world, order)
+    written = f"{order}networks: {json.dumps([choir.text()['networks'][0] | {'farmer_tid': new_world.frank.tid}])}"
     assert "bob.3bot as co-signer" in visit(DEVICE, {"name": "Phone", "public_key": PHONE})
     add(choir, visit, "Phone", PHONE)
     assert "Its file works once everybody has signed version 2" in visit(path_of(PHONE))
@@ -298,10 +300,10 @@ def test_co_signers_sign_devices_and_no_later_version_loses_one(own, visit):
     add(choir, visit, "Laptop", LAPTOP)
     asked = shown(visit("/reservations/1/sign", who="bob"))
     assert ("Device Phone added" in asked, f"Device Laptop added Its key {LAPTOP}" in asked) == (True, True)
-    choir.answer("change", own.bob)
+    choir.answer("change", new_world.bob)
     assert (choir.up(order), choir.up(written)) == ([], [])
     sign_review(choir, visit(CHANGE, {f"image-{choir.number('web')}": "nginx:2"}))
-    choir.answer("change", own.bob)
+    choir.answer("change", new_world.bob)
     assert touched(sign_review(choir, visit(ROLLBACK, to="1"))) == ["flist"]
 
 

@@ -1,7 +1,7 @@
 """A newcomer offers a machine in Chromium, and looks after her farm."""
 
 import pytest
-from world import World, key_of
+from support.world import World, key_of
 
 from .browsers import browser, expect, findings, join, open_page
 

@@ -6,10 +6,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from node_grids import podman
-from real_node import Grid, until
-from receivers import serving_mail
 from support.images import busybox
+from support.node_grids import podman
+from support.real_node import RealGrid, until
+from support.receivers import serving_mail
 
 import workloadmanager
 from workloadmanager.server import Gedis, Http
@@ -23,7 +23,7 @@ CERTIFICATES = Path(__file__).parents[1] / "server/certificates"
 DEVICE = {**PHONE, "ignore_https_errors": True, "permissions": ["local-network-access"]}
 
 
-class NewGrid(Grid):
+class NewGrid(RealGrid):
     """A grid without people, farms or nodes. Its server has a public address with TLS, and a mail server."""
 
     def _start_manager(self):

@@ -10,9 +10,9 @@ from pathlib import Path
 from urllib.parse import quote
 
 import pytest
-from http_app import SECRET
 from nacl.public import PrivateKey
-from world import World
+from support.http_app import SECRET
+from support.world import World
 
 from workloadmanager.server import Gedis, Http
 from workloadmanager.signing import Key

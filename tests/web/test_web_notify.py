@@ -16,14 +16,14 @@ def _services(world):
     context.services = {}
 
 
-def test_a_user_chooses_what_to_be_told(ask, look):
+def test_a_user_chooses_what_to_be_told(ask, get_page):
     """The page of the account leads there; a mistake is said beside what was typed."""
-    assert "/notifications" in look("/account", secret=MALLORY).links
-    assert "You get none." in look("/notifications", secret=MALLORY)
+    assert "/notifications" in get_page("/account", secret=MALLORY).links
+    assert "You get none." in get_page("/notifications", secret=MALLORY)
     headers = {"authorization": f"Bearer {MALLORY}"}
     sent = {"service": "mail", "address": " m@example.org ", "waits": "on", "ends": "on"}
     assert ask("POST", "/notifications", headers=headers, data=sent).headers["location"] == "/notifications"
-    page = look("/notifications", secret=MALLORY)
+    page = get_page("/notifications", secret=MALLORY)
     assert "They wait until m@example.org is confirmed." in page
     checked = [element["name"] for _, element in page.elements if "checked" in element]
     assert checked == ["waits", "ends"]
@@ -31,25 +31,25 @@ def test_a_user_chooses_what_to_be_told(ask, look):
     assert "must be an address of this service" in refused.text
     assert 'value="&lt;m&gt;,n"' in refused.text
     ask("POST", "/notifications", headers=headers, data={"service": "mail", "address": "m@example.org"})
-    assert "You get none." in look("/notifications", secret=MALLORY)
+    assert "You get none." in get_page("/notifications", secret=MALLORY)
 
 
-def test_others_have_no_messages(look):
-    assert "/notifications" not in look("/account").links
-    look("/notifications", status=403)
+def test_others_have_no_messages(get_page):
+    assert "/notifications" not in get_page("/account").links
+    get_page("/notifications", status=403)
 
 
-def test_only_the_button_behind_the_link_confirms_an_address_and_it_needs_no_login(world, ask, look):
+def test_only_the_button_behind_the_link_confirms_an_address_and_it_needs_no_login(world, ask, get_page):
     """Mail scanners follow links."""
     headers, tid = {"authorization": f"Bearer {MALLORY}"}, world.mallory.tid
     ask("POST", "/notifications", headers=headers, data={"service": "mail", "address": "n@example.org", "ends": "on"})
     with world.manager.store.read() as reader:
         link = {"tid": str(tid), "token": WISHES.get(reader, tid).token}
     before, closed = world.content(), "https://10.0.0.1:8443"
-    page = look("/notifications/confirm", params=link, at=closed)
+    page = get_page("/notifications/confirm", params=link, at=closed)
     assert {mark["name"]: mark["value"] for tag, mark in page.elements if tag == "input"} == link
     for wrong in ({**link, "token": "wrong"}, {**link, "tid": "x"}, {}):
         assert ask("POST", "/notifications/confirm", data=wrong, at=closed).status_code == 400
     assert world.content() == before
     assert "Your address is confirmed" in ask("POST", "/notifications/confirm", data=link, at=closed).text
-    assert "You get them by mail, at n@example.org ." in look("/notifications", secret=MALLORY)
+    assert "You get them by mail, at n@example.org ." in get_page("/notifications", secret=MALLORY)

@@ -6,8 +6,8 @@ import time
 from html import unescape
 
 import pytest
-from http_app import SECRET
-from world import NOW, key_of
+from support.http_app import SECRET
+from support.world import NOW, key_of
 
 from workloadmanager.schema import to_dict
 from workloadmanager.signing import unseal
@@ -19,24 +19,24 @@ FORM = {"customer": "alice.3bot", "name": "", "time": "30", "farm": "", "country
 
 
 @pytest.fixture
-def priced(own):
+def priced(new_world):
     """A world in which the farm of north is cheaper than that of south, and both have room for an order or two."""
-    for farm_id, machine, core, city in ((1, own.north, 3, "Oslo"), (2, own.south, 5, "Rome")):
+    for farm_id, machine, core, city in ((1, new_world.north, 3, "Oslo"), (2, new_world.south, 5, "Rome")):
         location = {"city": city, "country": {"Oslo": "Norway", "Rome": "Italy"}[city]}
         total = {"cru": 16, "mru": 32, "sru": 500}
         node = {"node_id": machine.node_id, "farm_id": farm_id, "location": location, "total_resources": total}
-        own.call("nodes_add", node=node | {"address": f"{city.lower()}.example"})
-        own.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "cru": core, "sru": 0.1}])
-    own.call("nodes_add", node={"node_id": own.named.node_id, "farm_id": 3, "total_resources": {"cru": 1}})
-    return own
+        new_world.call("nodes_add", node=node | {"address": f"{city.lower()}.example"})
+        new_world.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "cru": core, "sru": 0.1}])
+    new_world.call("nodes_add", node={"node_id": new_world.named.node_id, "farm_id": 3, "total_resources": {"cru": 1}})
+    return new_world
 
 
 @pytest.fixture
-def send(ask_alone):
+def send(new_server):
     """Send the form, with some fields changed, and return the page as text without its marks."""
 
     def sent(does="review", *, status=200, **changes):
-        response = ask_alone("POST", "/order", data={**FORM, "do": does, **changes})
+        response = new_server("POST", "/order", data={**FORM, "do": does, **changes})
         assert response.status_code == status, response.text
         return response
 
@@ -58,33 +58,33 @@ def hidden(response):
     return fields
 
 
-def orders(own):
-    return own.call("reservation_list", customer_tid=own.alice.tid).reservations
+def orders(new_world):
+    return new_world.call("reservation_list", customer_tid=new_world.alice.tid).reservations
 
 
-def kept(own, send, ask, **changes):
+def kept(new_world, send, ask, **changes):
     """Review an order, keep it, and return it."""
-    before = len(orders(own))
+    before = len(orders(new_world))
     review = send(**changes)
     assert "Order this?" in review.text, words(review)
-    assert len(orders(own)) == before, "nothing is stored before the customer agrees"
+    assert len(orders(new_world)) == before, "nothing is stored before the customer agrees"
     answer = ask("POST", "/order", data={**hidden(review), "do": "keep"})
     assert answer.status_code == 303, words(answer)
     again = ask("POST", "/order", data={**hidden(review), "do": "keep"})
     assert again.headers["location"] == answer.headers["location"], "a double click orders once"
-    (made,) = orders(own)[before:]
-    assert answer.headers["location"] == f"/reservations/{made.id}/sign?purpose=customer&as={own.alice.tid}"
+    (made,) = orders(new_world)[before:]
+    assert answer.headers["location"] == f"/reservations/{made.id}/sign?purpose=customer&as={new_world.alice.tid}"
     return made
 
 
-def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, ask_alone, look_alone):
-    page = look_alone("/order")
+def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_server, get_new_page):
+    page = get_new_page("/order")
     assert "Oslo, Norway north farm · SSD 3.50 EUR Rome, Italy south farm · SSD 5.50 EUR" in page
     review = words(send())
     assert "Ordered by alice.3bot What service, 2 cores, 4 GiB disk, 10 GiB" in review
     assert "How long 30 days, until 2027-02-14 08:00 UTC or later Paid days begin when it starts." in review
     assert "Price 7.00 EUR to frank.3bot" in review
-    made = kept(priced, send, ask_alone)
+    made = kept(priced, send, new_server)
     (price,) = json.loads(made.json)["prices"]
     assert (price["farm"], price["amount"]) == (1, "7.00")
     priced.sign(made, "customer", priced.alice)
@@ -94,12 +94,12 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, ask_
     assert (container.capacity.cpu, container.capacity.memory, container.volumes[0].mountpoint) == (2, 4096, "/data")
 
 
-def test_an_order_has_several_containers_disks_databases_and_signers(priced, send, ask_alone):
+def test_an_order_has_several_containers_disks_databases_and_signers(priced, send, new_server):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "variables": ["A=1\nB=2", ""]}
     made = kept(
         priced,
         send,
-        ask_alone,
+        new_server,
         **{name: [value, value] for name, value in ONE.items()} | changes,
         size=["20", "30"],
         path=["/logs", ""],
@@ -125,8 +125,8 @@ def test_an_order_has_several_containers_disks_databases_and_signers(priced, sen
 
 
 @pytest.mark.parametrize("signs", [[], ["both"], ["delete"]])
-def test_a_customer_who_adds_a_co_signer_can_still_delete_her_order(priced, send, ask_alone, signs):
-    made = kept(priced, send, ask_alone, signer="bob.3bot", signs=signs)
+def test_a_customer_who_adds_a_co_signer_can_still_delete_her_order(priced, send, new_server, signs):
+    made = kept(priced, send, new_server, signer="bob.3bot", signs=signs)
     priced.sign(made, "delete", priced.alice)
     assert priced.state(made) == "deleted"
 
@@ -181,119 +181,119 @@ def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
         assert f'name="{field}"' in send("", add=kind).text
 
 
-def test_who_is_too_late_learns_what_is_left(priced, send, ask_alone):
+def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     """The chosen farm is full, or all are; or the price has risen since the review."""
     assert "There is no room for this where you chose." in words(send(farm="99"))
     full = words(send(cpu="17"))
     assert ("No machine has room for 17 cores" in full, "Try fewer cores." in full) == (True, True)
     review = hidden(send(name="Choir"))
     priced.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 30}])
-    refused = ask_alone("POST", "/order", data={**review, "do": "keep"})
+    refused = new_server("POST", "/order", data={**review, "do": "keep"})
     assert "Nothing was ordered. Farm 1 asks for 60.00 EUR now, and the order offers 7.00 EUR." in words(refused)
     assert 'value="Choir"' in refused.text
 
 
-def test_a_database_comes_with_a_network(priced, send, ask_alone):
+def test_a_database_comes_with_a_network(priced, send, new_server):
     """A node runs it only at an address there."""
     nothing = {name: [] for name in ONE}
-    data = kept(priced, send, ask_alone, **nothing, room="5").data_reservation
+    data = kept(priced, send, new_server, **nothing, room="5").data_reservation
     assert (data.containers, len(data.zdbs), len(data.networks)) == ([], 1, 1)
 
 
-def test_a_place_without_hard_disks_is_offered_though_they_are_overbooked(priced, look_alone):
+def test_a_place_without_hard_disks_is_offered_though_they_are_overbooked(priced, get_new_page):
     node = {"node_id": priced.north.node_id, "farm_id": 1}
     for hard_disk in (10, 0):
         priced.call("nodes_add", node={**node, "total_resources": {"cru": 16, "mru": 32, "sru": 500, "hru": hard_disk}})
         if hard_disk:
             priced.register()
-    assert "north farm" in look_alone("/order")
+    assert "north farm" in get_new_page("/order")
 
 
-def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, send, ask_alone):
+def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, send, new_server):
     """Real nodes have only one kind of disk, and many virtual machines report that theirs is a hard disk."""
     for farm_id, machine in enumerate((priced.north, priced.south), 1):
         priced.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 4, "mru": 8, "hru": 50})
         priced.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "hru": farm_id, "sru": 9}])
     assert "Oslo, Norway north farm · hard disk 15.00 EUR" in words(send("", room="5"))
     for named in ([], [priced.north.node_id]):
-        made = kept(priced, send, ask_alone, room="5", node=named)
+        made = kept(priced, send, new_server, room="5", node=named)
         assert [each["amount"] for each in json.loads(made.json)["prices"]] == ["15.00"]
     assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in words(send(disk="51"))
     assert "No machine" in words(send(machines="1", ssh_keys="ssh-ed25519 AAAA alice"))
 
 
-def test_nodes_can_be_chosen_also_of_several_farms(priced, send, ask_alone, look_alone):
+def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get_new_page):
     """They take turns, and each farmer is paid."""
     north, south = priced.north.node_id, priced.south.node_id
-    assert f"/order?node={south}" in look_alone(f"/nodes/{south}").links
-    page = look_alone(f"/order?node={south}")
+    assert f"/order?node={south}" in get_new_page(f"/nodes/{south}").links
+    page = get_new_page(f"/order?node={south}")
     assert ("5.50 EUR" in page, "3.50 EUR" in page) == (True, False)
     assert "7.00 EUR" in words(send("", node=south, drop="computer-1")), "without it, there are other places, too"
     assert "Choose another machine, or none." in words(send(node="nowhere"))
     two = {name: [value, value] for name, value in ONE.items()}
     assert "7.00 EUR to frank.3bot 11.00 EUR to grace.3bot" in words(send(**two, node=[north, south], farm="2"))
-    made = kept(priced, send, ask_alone, **two, node=[north, south])
+    made = kept(priced, send, new_server, **two, node=[north, south])
     assert [each.node_id for each in made.data_reservation.containers] == [north, south]
 
 
-def test_what_no_farm_can_run_alone_is_spread_over_several(priced, send, ask_alone):
+def test_what_no_farm_can_run_alone_is_spread_over_several(priced, send, new_server):
     two = {name: [value, value] for name, value in ONE.items()} | {"cpu": ["10", "10"]}
     assert "north farm and south farm SSD 82.00 EUR" in words(send("", **two))
-    containers = kept(priced, send, ask_alone, **two, farm="0").data_reservation.containers
+    containers = kept(priced, send, new_server, **two, farm="0").data_reservation.containers
     assert {each.node_id for each in containers} == {priced.north.node_id, priced.south.node_id}
 
 
-def test_an_order_can_be_as_short_and_as_small_as_on_the_command_line(priced, send, ask_alone, look_alone):
-    made = kept(priced, send, ask_alone, time="2", unit="hours", memory="0.293")
+def test_an_order_can_be_as_short_and_as_small_as_on_the_command_line(priced, send, new_server, get_new_page):
+    made = kept(priced, send, new_server, time="2", unit="hours", memory="0.293")
     data = made.data_reservation
     assert (data.expiration_reservation, data.containers[0].capacity.memory) == (NOW + 7200, 300)
-    again = sent_by(look_alone(f"/order?again={made.id}"))
+    again = sent_by(get_new_page(f"/order?again={made.id}"))
     assert (again["time"], again["unit"]) == (["2"], ["hours"])
 
 
-def test_users_order_for_themselves(priced, ask_alone, look_alone):
+def test_users_order_for_themselves(priced, new_server, get_new_page):
     secret = {"authorization": "Bearer mallory-0123456789-abcdef"}
-    assert 'name="customer"' not in look_alone("/order", secret=secret["authorization"][7:]).response.text
-    review = ask_alone("POST", "/order", headers=secret, data={**FORM, "do": "review"})
+    assert 'name="customer"' not in get_new_page("/order", secret=secret["authorization"][7:]).response.text
+    review = new_server("POST", "/order", headers=secret, data={**FORM, "do": "review"})
     assert "Ordered by mallory.3bot" in words(review)
-    ask_alone("POST", "/order", headers=secret, data={**hidden(review), "do": "keep", "tid": str(priced.alice.tid)})
+    new_server("POST", "/order", headers=secret, data={**hidden(review), "do": "keep", "tid": str(priced.alice.tid)})
     assert orders(priced) == []
     assert SECRET not in review.text
 
 
-def test_a_device_is_connected_by_a_file_that_only_the_customer_gets(priced, send, ask_alone):
+def test_a_device_is_connected_by_a_file_that_only_the_customer_gets(priced, send, new_server):
     public = {"master": "eth0", "ipv4": "192.0.2.1/24"}
     priced.call("nodes_set_public_iface", node_id=priced.north.node_id, public=public)
     review = send(connect="yes")
     assert "Endpoint%20%3D%20192.0.2.1" in review.text
-    made = kept(priced, send, ask_alone, connect="yes")
+    made = kept(priced, send, new_server, connect="yes")
     (network,) = made.data_reservation.networks
     assert len(network.network_resources[0].peers) == 1
     assert "PrivateKey" not in made.json
 
 
-def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, send, ask_alone):
+def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, send, new_server):
     key = "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0="
     public = {"master": "eth0", "ipv4": "192.0.2.1/24"}
     priced.call("nodes_set_public_iface", node_id=priced.north.node_id, public=public)
     assert "PrivateKey%20%3D%20%0AAddress" in send(connect=key).text
-    (network,) = kept(priced, send, ask_alone, connect=key).data_reservation.networks
+    (network,) = kept(priced, send, new_server, connect=key).data_reservation.networks
     assert [each.public_key for each in network.network_resources[0].peers] == [key]
 
 
-def test_an_earlier_order_fills_in_the_form_and_its_secrets_can_be_replaced(priced, send, ask_alone, look_alone):
+def test_an_earlier_order_fills_in_the_form_and_its_secrets_can_be_replaced(priced, send, new_server, get_new_page):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "memory": ["0.5", "1"]}
     more = {"size": ["20", "30"], "path": ["/logs", ""], "user": ["2", "0"], "room": "7", "farm": "2"}
     people = {"signer": ["bob.3bot", "carol.3bot"], "signs": ["both", "provision"]}
     cluster = {"machines": "2", "ssh_keys": "ssh-ed25519 AAAA alice"}
     typed = {name: [value, value] for name, value in ONE.items()} | changes | more | people | cluster
-    first = kept(priced, send, ask_alone, **typed)
-    assert f"/order?again={first.id}" in look_alone(f"/reservations/{first.id}").links
-    page = look_alone(f"/order?again={first.id}")
+    first = kept(priced, send, new_server, **typed)
+    assert f"/order?again={first.id}" in get_new_page(f"/reservations/{first.id}").links
+    page = get_new_page(f"/order?again={first.id}")
     assert "with empty disks" in page
     fields = sent_by(page)
     assert fields["secrets"] == ["", "ADMIN="]
-    second = kept(priced, send, ask_alone, **{**fields, "secrets": ["", "ADMIN=hunter3"]})
+    second = kept(priced, send, new_server, **{**fields, "secrets": ["", "ADMIN=hunter3"]})
     differing = ("networks", "zdbs", "kubernetes", "expiration_provisioning", "containers")  # as their keys differ
     before, after = (
         {name: value for name, value in to_dict(each.data_reservation).items() if name not in differing}
@@ -305,10 +305,10 @@ def test_an_earlier_order_fills_in_the_form_and_its_secrets_can_be_replaced(pric
     ]
 
 
-def test_what_ran_on_a_node_that_is_gone_is_ordered_again_elsewhere(priced, send, ask_alone, look_alone):
-    first = kept(priced, send, ask_alone)
+def test_what_ran_on_a_node_that_is_gone_is_ordered_again_elsewhere(priced, send, new_server, get_new_page):
+    first = kept(priced, send, new_server)
     priced.call("nodes_remove", node_id=priced.north.node_id, lost=True)
-    assert sent_by(look_alone(f"/order?again={first.id}"))["farm"] == ["2"]
+    assert sent_by(get_new_page(f"/order?again={first.id}"))["farm"] == ["2"]
 
 
 def sent_by(page):

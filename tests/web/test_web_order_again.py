@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from option_orders import APP, DB, VOLUME, offer, order
+from support.option_orders import APP, DB, VOLUME, offer, order
 
 from workloadmanager.actors import Caller, Role
 from workloadmanager.schema import to_dict
@@ -19,12 +19,14 @@ SEALED = {"sealed": "ab" * 48}
 
 
 @pytest.fixture
-def grid(own):
+def grid(new_world):
     """Two nodes that take options; north has the most room."""
-    for machine, cores in ((own.north, 16), (own.south, 8)):
-        offer(own, machine)
-        own.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": cores, "mru": 16, "hru": 99})
-    return own
+    for machine, cores in ((new_world.north, 16), (new_world.south, 8)):
+        offer(new_world, machine)
+        new_world.call(
+            "nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": cores, "mru": 16, "hru": 99}
+        )
+    return new_world
 
 
 def earlier(grid, more=(), **container):
@@ -34,24 +36,24 @@ def earlier(grid, more=(), **container):
 
 
 @pytest.fixture
-def review(ask_alone, look_alone):
+def review(new_server, get_new_page):
     """Send the form that an order has filled in, with some changes."""
 
     def sent(first, **changes):
-        fields = sent_by(look_alone(f"/order?again={first.id}"))
-        return ask_alone("POST", "/order", data={**fields, "do": "review", **changes})
+        fields = sent_by(get_new_page(f"/order?again={first.id}"))
+        return new_server("POST", "/order", data={**fields, "do": "review", **changes})
 
     return sent
 
 
 @pytest.fixture
-def again(grid, ask_alone, review):
+def again(grid, new_server, review):
     """Order something again, and return the data of the new order with its options by name."""
 
     def ordered(first, **changes):
         page = review(first, **changes)
         assert "Order this?" in page.text, Page(page)
-        path = ask_alone("POST", "/order", data={**hidden(page), "do": "keep"}).headers["location"]
+        path = new_server("POST", "/order", data={**hidden(page), "do": "keep"}).headers["location"]
         made = grid.call("reservation_get", reservation_id=int(path.split("/")[2]))
         options = json.loads(made.json).get("options", [])
         return made.data_reservation, {each["name"]: each for each in options}
@@ -59,9 +61,9 @@ def again(grid, ask_alone, review):
     return ordered
 
 
-def test_the_entrypoint_the_options_and_two_of_three_are_kept(grid, look_alone, again):
+def test_the_entrypoint_the_options_and_two_of_three_are_kept(grid, get_new_page, again):
     first = earlier(grid, entrypoint="/start.sh", environment={"A": "1", "TEXT": "two\nlines"})
-    page = look_alone(f"/order?again={first.id}")
+    page = get_new_page(f"/order?again={first.id}")
     assert ("entrypoint /start.sh command -c 'a b'" in page, "leaves out" in page) == (True, False)
     data, options = again(first)
     db, app = data.containers
@@ -97,21 +99,21 @@ def test_what_is_sealed_goes_to_no_other_node_or_customer(grid, review, again, c
     assert "sealed" not in again(first, **changes)[1]["db"]
 
 
-def test_the_form_names_only_what_it_cannot_copy(grid, look_alone):
+def test_the_form_names_only_what_it_cannot_copy(grid, get_new_page):
     lender = grid.bring("deploy", order(grid))
     first = earlier(grid, SEALED, volumes=[{"volume_id": f"{lender.id}-{VOLUME}", "mountpoint": "/data"}])
     grid.call("nodes_pause", node_id=grid.north.node_id)
     lacks = (
         f"service db: disk {lender.id}-{VOLUME} of another order, what is sealed for its machine, which takes no orders"
     )
-    assert f"It leaves out: {lacks} All else" in look_alone(f"/order?again={first.id}")
+    assert f"It leaves out: {lacks} All else" in get_new_page(f"/order?again={first.id}")
 
 
-def test_a_co_signer_who_was_removed_is_named_and_left_out(grid, look_alone, again):
+def test_a_co_signer_who_was_removed_is_named_and_left_out(grid, get_new_page, again):
     first = earlier(grid)
     grid.sign(first, "delete", grid.bob, grid.carol)
     grid.call("users_remove", caller=Caller(Role.operator), tid=grid.dave.tid)
-    assert f"co-signer {grid.dave.tid}, who is no longer in this grid" in look_alone(f"/order?again={first.id}")
+    assert f"co-signer {grid.dave.tid}, who is no longer in this grid" in get_new_page(f"/order?again={first.id}")
     request = again(first)[0].signing_request_provision
     assert (request.signers, request.quorum_min) == ([grid.bob.tid, grid.carol.tid], 2)
 
@@ -134,6 +136,6 @@ def test_a_disk_that_two_containers_share_is_shared_again(grid, again):
     assert mounts == [(f"-{volume.workload_id}", "/data"), (f"-{volume.workload_id}", "/shared")]
 
 
-def test_who_takes_no_part_gets_no_options(grid, look_alone):
-    page = look_alone(f"/order?again={earlier(grid).id}", secret=MALLORY)
+def test_who_takes_no_part_gets_no_options(grid, get_new_page):
+    page = get_new_page(f"/order?again={earlier(grid).id}", secret=MALLORY)
     assert ("only those who take part in it can read" in page, "motd" in page.response.text) == (True, False)

@@ -5,8 +5,8 @@ import logging
 from html import unescape
 
 import pytest
-from option_orders import offer
-from world import NOW
+from support.option_orders import offer
+from support.world import NOW
 
 from workloadmanager.drafts import App, Customer, Sources, read_compose
 from workloadmanager.rules import options_of
@@ -38,31 +38,31 @@ FILE = {"customer": "alice.3bot", "compose": "yes", "file": CHOIR, "variable.DB_
 FEATURES = ["options", "networks", "change"]
 
 
-def build(own):
+def build(new_world):
     """Give north an SSD, a public address and a domain; and south a hard disk behind NAT, and lower prices."""
-    sites = ((own.north, "Ghent", "mill.example", "sru", 3), (own.south, "Braga", "192.168.1.7", "hru", 2))
+    sites = ((new_world.north, "Ghent", "mill.example", "sru", 3), (new_world.south, "Braga", "192.168.1.7", "hru", 2))
     for farm_id, (machine, city, address, disk, core) in enumerate(sites, 1):
         node = {"node_id": machine.node_id, "farm_id": farm_id, "location": {"city": city}, "address": address}
-        own.call("nodes_add", node=node | {"total_resources": {"cru": 8, "mru": 16, disk: 200}})
-        own.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "cru": core}])
-    offer(own, own.north, features=FEATURES, gateway="mill.example", name_price="0.25")
-    offer(own, own.south, features=FEATURES)
-    own.call("nodes_pause", node_id=own.named.node_id)
-    return own
+        new_world.call("nodes_add", node=node | {"total_resources": {"cru": 8, "mru": 16, disk: 200}})
+        new_world.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "cru": core}])
+    offer(new_world, new_world.north, features=FEATURES, gateway="mill.example", name_price="0.25")
+    offer(new_world, new_world.south, features=FEATURES)
+    new_world.call("nodes_pause", node_id=new_world.named.node_id)
+    return new_world
 
 
 @pytest.fixture
-def grid(own):
+def grid(new_world):
     """A grid with two places, one of which gives web addresses."""
-    return build(own)
+    return build(new_world)
 
 
 @pytest.fixture
-def send(grid, ask_alone):  # noqa: ARG001 - the form is about it
+def send(grid, new_server):  # noqa: ARG001 - the form is about it
     """Send a form, and return the page."""
 
     def sent(fields, does="review", **changes):
-        response = ask_alone("POST", "/order", data={**fields, "do": does, **changes})
+        response = new_server("POST", "/order", data={**fields, "do": does, **changes})
         assert response.status_code == 200, response.text
         return Page(response)
 
@@ -70,13 +70,13 @@ def send(grid, ask_alone):  # noqa: ARG001 - the form is about it
 
 
 @pytest.fixture
-def order(grid, send, ask_alone):
+def order(grid, send, new_server):
     """Review an order, keep it, and return it with its signed text."""
 
     def ordered(fields, **changes):
         review = send(fields, **changes)
         assert "Order this?" in review, review
-        assert ask_alone("POST", "/order", data={**hidden(review.response), "do": "keep"}).status_code == 303
+        assert new_server("POST", "/order", data={**hidden(review.response), "do": "keep"}).status_code == 303
         made = orders(grid)[-1]
         return made, json.loads(made.json)
 
@@ -88,12 +88,12 @@ def wrong(page):
     return [mark["id"].removeprefix("wrong-") for _, mark in page.elements if mark.get("id", "").startswith("wrong-")]
 
 
-def test_places_kinds_of_disk_and_prices_show_at_once_and_while_an_image_is_half_typed(grid, send, look_alone):
+def test_places_kinds_of_disk_and_prices_show_at_once_and_while_an_image_is_half_typed(grid, send, get_new_page):
     both = "Braga south farm · hard disk reached through north farm 2.00 EUR Ghent north farm · SSD 3.00 EUR"
-    assert both in look_alone("/order")
-    assert "From 2.00 EUR for 30 days, at 2 places." in look_alone("/order")
+    assert both in get_new_page("/order")
+    assert "From 2.00 EUR for 30 days, at 2 places." in get_new_page("/order")
     assert both in send(IMAGE, "", image="ghcr.io/")
-    assert "0.50 EUR" in look_alone("/order?compose")
+    assert "0.50 EUR" in get_new_page("/order?compose")
     assert orders(grid) == []
 
 
@@ -142,10 +142,10 @@ def test_the_review_has_the_dns_record_of_an_own_domain(send):
     assert "www.choir.example CNAME " in send(PUBLIC, web="https://WWW.choir.example/")
 
 
-def test_what_nobody_could_reach_says_so_before_the_payment(grid, send, look_alone):
+def test_what_nobody_could_reach_says_so_before_the_payment(grid, send, get_new_page):
     assert "It has no web address: only the devices" in send(IMAGE)
     offer(grid, grid.north, features=FEATURES)
-    page = look_alone("/order")
+    page = get_new_page("/order")
     assert "This grid gives no web addresses yet" in page
     assert "3.00 EUR Braga south farm · hard disk Nobody can reach it from the internet. 2.00 EUR" in page
     assert "nobody can reach it from the internet" in send(IMAGE, farm="2")
@@ -172,15 +172,15 @@ def test_a_customer_reads_no_command_of_a_farmer_while_machines_wait_for_approva
     assert [("workloadmanager" in each, wrong(each)) for each in pages] == [(False, ["farm"])] * 2
 
 
-def test_an_ended_app_is_ordered_again_with_its_name_and_its_web_address(grid, order, look_alone):
+def test_an_ended_app_is_ordered_again_with_its_name_and_its_web_address(grid, order, get_new_page):
     first, _ = order(PUBLIC, cpu="0.5")
     path = f"/order?again={first.id}"
-    assert "the web address guests.mill.example, which the earlier app still has" in look_alone(path)
-    second, text = order(sent_by(look_alone(path)))
+    assert "the web address guests.mill.example, which the earlier app still has" in get_new_page(path)
+    second, text = order(sent_by(get_new_page(path)))
     assert (text["name"], "publish" in text) == ("guest-book-2", False)
     grid.sign(first, "delete", grid.alice)
-    assert "leaves out" not in look_alone(path)
-    third, text = order(sent_by(look_alone(path)))
+    assert "leaves out" not in get_new_page(path)
+    third, text = order(sent_by(get_new_page(path)))
     assert (text["name"], text["publish"]) == ("guest-book", json.loads(first.json)["publish"])
     assert options_of(first.json) == options_of(second.json) == options_of(third.json)
 
@@ -266,10 +266,10 @@ def test_a_password_is_on_no_page_and_outlasts_a_mistake_and_the_review(grid, se
     assert PASSWORD not in caplog.text
 
 
-def test_a_password_is_not_quoted_not_taken_from_an_address_and_of_no_use_to_others(send, ask_alone, look_alone):
+def test_a_password_is_not_quoted_not_taken_from_an_address_and_of_no_use_to_others(send, new_server, get_new_page):
     page = send(IMAGE, secrets=PASSWORD)
     assert (wrong(page), PASSWORD in page.response.text) == (["secrets-1"], False)
-    assert sent_by(look_alone("/order?image=nginx&secrets=A%3Db"))["secrets"] == [""]
+    assert sent_by(get_new_page("/order?image=nginx&secrets=A%3Db"))["secrets"] == [""]
     fields = sent_by(send(IMAGE, "", secrets=f"ADMIN={PASSWORD}"))
     headers = {"authorization": "Bearer mallory-0123456789-abcdef"}
-    assert "ADMIN has no value." in Page(ask_alone("POST", "/order", headers=headers, data={**fields, "do": "review"}))
+    assert "ADMIN has no value." in Page(new_server("POST", "/order", headers=headers, data={**fields, "do": "review"}))

@@ -1,7 +1,7 @@
 """The form for a Compose file follows what is typed, in a browser."""
 
 import pytest
-from world import World
+from support.world import World
 
 from workloadmanager.signing import unseal
 

@@ -1,34 +1,36 @@
 """The page of a person: what waits for them, their orders and their nodes."""
 
 import pytest
-from world import NOW
+from support.world import NOW
 
 DAYS = {"expiration_provisioning": NOW + 2 * 86400, "expiration_reservation": NOW + 30 * 86400}
 
 
 @pytest.fixture
-def priced(own):
+def priced(new_world):
     """A world where disks of frank and of grace have a price."""
-    for farm in own.call("farms_list").farms:
+    for farm in new_world.call("farms_list").farms:
         price = {"currency": "EUR", "hru": 1}
-        own.call("farms_edit", farm_id=farm.id, resource_prices=[price], wallet_addresses=["GABC"])
-    return own
+        new_world.call("farms_edit", farm_id=farm.id, resource_prices=[price], wallet_addresses=["GABC"])
+    return new_world
 
 
-def test_a_co_signer_for_whom_nothing_waits_sees_what_they_sign(own, look_alone):
-    made = own.register(own.order(signing_request_provision={"signers": [own.bob.tid], "quorum_min": 1}))
-    page = look_alone(f"/people/{own.bob.tid}")
+def test_a_co_signer_for_whom_nothing_waits_sees_what_they_sign(new_world, get_new_page):
+    made = new_world.register(
+        new_world.order(signing_request_provision={"signers": [new_world.bob.tid], "quorum_min": 1})
+    )
+    page = get_new_page(f"/people/{new_world.bob.tid}")
     assert "Orders that bob.3bot signs" in page
     assert f"/reservations/{made.id}" in page.links
 
 
-def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(priced, look_alone):
+def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(priced, get_new_page):
     request = {"signers": [priced.bob.tid], "quorum_min": 1}
     made = priced.register(priced.order(description="Photo archive", signing_request_provision=request, **DAYS))
     sign = f"/reservations/{made.id}/sign?purpose="
 
     def todo(person):
-        page = look_alone(f"/people/{person.tid}")
+        page = get_new_page(f"/people/{person.tid}")
         return repr(page), page.links
 
     words, links = todo(priced.alice)
@@ -45,79 +47,79 @@ def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(pric
     assert "It is for Photo archive. within 2 days Confirm…" in words
     assert f"{sign}farmer&as={priced.frank.tid}" in links
     priced.sign(made, "farmer", priced.frank)
-    assert "Nothing waits for alice.3bot" in look_alone(f"/people/{priced.alice.tid}")
+    assert "Nothing waits for alice.3bot" in get_new_page(f"/people/{priced.alice.tid}")
 
 
-def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(priced, look_alone):
+def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(priced, get_new_page):
     path = f"/people/{priced.alice.tid}"
     made = priced.bring("deploy", priced.order(description="Choir", **DAYS))
     priced.report(f"{made.id}-1", priced.north, "error", message="the disk is broken")
-    assert "1 thing waits for alice.3bot" in look_alone(path)
-    assert "Choir does not run disk 1-1: the disk is broken View…" in look_alone(path)
-    assert "Choir 1 disk · 1 part failed" in look_alone(path)
+    assert "1 thing waits for alice.3bot" in get_new_page(path)
+    assert "Choir does not run disk 1-1: the disk is broken View…" in get_new_page(path)
+    assert "Choir 1 disk · 1 part failed" in get_new_page(path)
     priced.report(f"{made.id}-1", priced.north)
     priced.clock.now += 28 * 86400
-    page = look_alone(path)
+    page = get_new_page(path)
     assert "Choir ends in 2 days Then its data is erased. 30 more days cost 10.00 EUR. Extend…" in page
     assert f"/reservations/{made.id}/extend" in page.links
     priced.extend(made, NOW + 60 * 86400)
-    assert "Pay 10.00 EUR to frank.3bot for Choir Paid already? It counts when" in look_alone(path)
+    assert "Pay 10.00 EUR to frank.3bot for Choir Paid already? It counts when" in get_new_page(path)
 
 
-def test_money_that_has_to_go_back_is_named_on_the_pages_of_both(priced, look_alone):
+def test_money_that_has_to_go_back_is_named_on_the_pages_of_both(priced, get_new_page):
     made = priced.bring("pay", priced.order(description="Choir", **DAYS))
     priced.sign(made, "delete", priced.bob, priced.carol)
     priced.sign(made, "farmer", priced.frank)
-    assert "Return the payment of alice.3bot Choir, 10.00 EUR" in look_alone(f"/people/{priced.frank.tid}")
-    assert "Get your payment back Choir, 10.00 EUR" in look_alone(f"/people/{priced.alice.tid}")
+    assert "Return the payment of alice.3bot Choir, 10.00 EUR" in get_new_page(f"/people/{priced.frank.tid}")
+    assert "Get your payment back Choir, 10.00 EUR" in get_new_page(f"/people/{priced.alice.tid}")
 
 
-def test_the_most_urgent_things_come_first_and_the_rest_is_counted(own, look_alone):
+def test_the_most_urgent_things_come_first_and_the_rest_is_counted(new_world, get_new_page):
     for days in range(30, 2, -1):
         until = {"expiration_provisioning": NOW + days * 86400, "expiration_reservation": NOW + 60 * 86400}
-        own.register(own.order(description=f"Order {days}", **until))
-    page = look_alone(f"/people/{own.alice.tid}")
+        new_world.register(new_world.order(description=f"Order {days}", **until))
+    page = get_new_page(f"/people/{new_world.alice.tid}")
     words = repr(page)
     assert "28 things wait for alice.3bot" in page
     assert "and 8 more, less urgent" in page
     assert words.index("Order 3 ") < words.index("Order 4 ") < words.index("Order 22 ") < words.index("less urgent")
 
 
-def test_a_person_has_orders_and_nodes(own, look_alone):
+def test_a_person_has_orders_and_nodes(new_world, get_new_page):
     """What waits for a signature of theirs is not listed twice."""
-    made = own.bring("deploy", own.order(description="Choir", **DAYS))
-    own.report(f"{made.id}-1", own.north)
-    own.register(own.order(description="Photo archive", **DAYS))
-    page = look_alone(f"/people/{own.alice.tid}")
+    made = new_world.bring("deploy", new_world.order(description="Choir", **DAYS))
+    new_world.report(f"{made.id}-1", new_world.north)
+    new_world.register(new_world.order(description="Photo archive", **DAYS))
+    page = get_new_page(f"/people/{new_world.alice.tid}")
     assert "Choir 1 disk · runs ends 14 Feb" in page
     assert repr(page).count("Photo archive") == 1
-    farmer = look_alone(f"/people/{own.frank.tid}")
-    assert {f"/nodes/{own.north.node_id}", f"/nodes/{own.named.node_id}"} < set(farmer.links)
-    assert f"/nodes/{own.south.node_id}" not in farmer.links
+    farmer = get_new_page(f"/people/{new_world.frank.tid}")
+    assert {f"/nodes/{new_world.north.node_id}", f"/nodes/{new_world.named.node_id}"} < set(farmer.links)
+    assert f"/nodes/{new_world.south.node_id}" not in farmer.links
 
 
-def test_nobody_is_at_the_address_of_nobody(look):
-    assert "there is no user" in look("/people/99", status=404)
-    assert "there is no user" in look("/people/alice", status=404)
+def test_nobody_is_at_the_address_of_nobody(get_page):
+    assert "there is no user" in get_page("/people/99", status=404)
+    assert "there is no user" in get_page("/people/alice", status=404)
 
 
-def test_a_node_that_waits_for_approval_waits_for_its_farmer(own, look_alone):
+def test_a_node_that_waits_for_approval_waits_for_its_farmer(new_world, get_new_page):
     """Also on a grid without any order."""
-    own.call("nodes_approve", node_id=own.south.node_id, approved=False)
-    page = look_alone(f"/people/{own.grace.tid}")
+    new_world.call("nodes_approve", node_id=new_world.south.node_id, approved=False)
+    page = get_new_page(f"/people/{new_world.grace.tid}")
     assert "1 thing waits for grace.3bot" in page
-    assert f"Is the machine {own.south.node_id[:6]}…{own.south.node_id[-4:]} yours?" in page
-    now = look_alone("/now")
+    assert f"Is the machine {new_world.south.node_id[:6]}…{new_world.south.node_id[-4:]} yours?" in page
+    now = get_new_page("/now")
     assert ("1 node waits for approval." in now, "grace.3bot has to approve a node" in now) == (True, True)
-    assert f"/nodes/{own.south.node_id}" in set(page.links) & set(now.links)
+    assert f"/nodes/{new_world.south.node_id}" in set(page.links) & set(now.links)
 
 
-def test_an_offline_node_with_running_orders_waits_for_its_farmer(own, look_alone):
-    made = own.bring("deploy", own.order(expiration_reservation=own.clock.now + 30 * 86400))
-    own.polled(own.north, made)
-    own.report(f"{made.id}-1", own.north)
-    own.manager._runtime.context.meters.polls.forget(own.north.node_id)  # it goes by the real time
-    own.clock.now += 20 * 86400
-    assert "does not answer Apps run on it, at north farm." in look_alone(f"/people/{own.frank.tid}")
-    now = look_alone("/now")
+def test_an_offline_node_with_running_orders_waits_for_its_farmer(new_world, get_new_page):
+    made = new_world.bring("deploy", new_world.order(expiration_reservation=new_world.clock.now + 30 * 86400))
+    new_world.polled(new_world.north, made)
+    new_world.report(f"{made.id}-1", new_world.north)
+    new_world.manager._runtime.context.meters.polls.forget(new_world.north.node_id)  # it goes by the real time
+    new_world.clock.now += 20 * 86400
+    assert "does not answer Apps run on it, at north farm." in get_new_page(f"/people/{new_world.frank.tid}")
+    now = get_new_page("/now")
     assert ("frank.3bot has an offline node with running orders" in now, "Nothing is stuck" in now) == (True, False)

@@ -1,7 +1,7 @@
 """The pages of an order that is changed: who signs what, what it costs, and what became of it."""
 
 import pytest
-from http_app import Server
+from support.http_app import Server
 from support.money import DAY, set_prices
 from support.revisions import App, container
 from support.sites import Website, offer_gateway, site, website
@@ -14,10 +14,10 @@ PEOPLE = ("alice", "bob", "carol", "frank", "mallory")
 
 
 @pytest.fixture
-def read(own):
+def read(new_world):
     """Read a page as one of the people."""
-    secrets = {f"user:{getattr(own, name).tid}": f"{name}-0123456789-abcdef" for name in PEOPLE}
-    server = Server(own, secrets=secrets)
+    secrets = {f"user:{getattr(new_world, name).tid}": f"{name}-0123456789-abcdef" for name in PEOPLE}
+    server = Server(new_world, secrets=secrets)
     yield lambda path, name="alice", **more: looking(server)(
         path, secret=f"{name}-0123456789-abcdef", follow_redirects=True, **more
     )
@@ -25,17 +25,19 @@ def read(own):
 
 
 @pytest.fixture
-def app(own):
+def app(new_world):
     """An app that alice changes alone. 10 GiB cost 1 EUR for 30 days."""
-    set_prices(own)
-    return App(own, description="")
+    set_prices(new_world)
+    return App(new_world, description="")
 
 
 @pytest.fixture
-def shared(own):
+def shared(new_world):
     """The same, but bob and carol have to agree."""
-    set_prices(own)
-    return App(own, signing_request_provision={"signers": [own.bob.tid, own.carol.tid], "quorum_min": 2})
+    set_prices(new_world)
+    return App(
+        new_world, signing_request_provision={"signers": [new_world.bob.tid, new_world.carol.tid], "quorum_min": 2}
+    )
 
 
 def shown(page):
@@ -53,7 +55,7 @@ def link(page, part):
     return next(each for each in page.links if part in each)
 
 
-def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(own, shared, read):
+def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_world, shared, read):
     mounts = [{"volume_id": "-2", "mountpoint": "/db"}]
     draft = shared.edited(4, flist=f"docker://{IMAGE}", environment={"MODE": "a\u202eb"}, volumes=mounts)
     draft["options"][2] |= {"command": ["rm", "-r", "/db"], "entrypoint": ["env"]}
@@ -70,7 +72,7 @@ def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(own,
         assert words in shown(page)
     assert ("db:1" in shown(page), "deletes data" in page) == (False, False)
     text = shared.history(number=2).revisions[0].json
-    assert signed(page) == f"tfgrid.workloads/2 change 1 {own.bob.tid} 2\n{text}".encode()
+    assert signed(page) == f"tfgrid.workloads/2 change 1 {new_world.bob.tid} 2\n{text}".encode()
     assert "reservation sign change 1 --revision 2 --key KEY" in page
 
 
@@ -112,9 +114,9 @@ def test_a_co_signer_reads_a_peer_that_is_no_device(shared, read):
     assert f"connect to 10.1.1.0/24 {key}, for 10.1.9.0/24, at 192.0.2.9:51820 added" in read(f"{PAGE}/sign", "bob")
 
 
-def test_data_that_a_revision_deletes_comes_first(own, shared, read):
+def test_data_that_a_revision_deletes_comes_first(new_world, shared, read):
     draft = shared.without(2, 3, delete_data=[2])
-    draft["containers"].append(container(own, 5, "cache:1", entrypoint="serve --all"))
+    draft["containers"].append(container(new_world, 5, "cache:1", entrypoint="serve --all"))
     shared.change(draft)
     page = shown(read(f"{PAGE}/sign", "bob"))
     assert page.index("It deletes data disk 1-2 (data), 10 GiB") < page.index("db is removed")
@@ -123,22 +125,28 @@ def test_data_that_a_revision_deletes_comes_first(own, shared, read):
     assert "It deletes data: disk 1-2 (data)" in read(PAGE, "bob")
 
 
-def test_only_parties_see_what_revisions_do(own, shared, read):
+def test_only_parties_see_what_revisions_do(new_world, shared, read):
     shared.change(shared.edited(4, flist=f"docker://{IMAGE}"))
     assert "Version 2 waits for bob.3bot and carol.3bot to sign Change service web" in read(PAGE, "frank")
-    paths = (PAGE, f"{PAGE}/sign?purpose=change&as={own.bob.tid}", "/now", f"/people/{own.bob.tid}", "/order?again=1")
+    paths = (
+        PAGE,
+        f"{PAGE}/sign?purpose=change&as={new_world.bob.tid}",
+        "/now",
+        f"/people/{new_world.bob.tid}",
+        "/order?again=1",
+    )
     assert [path for path in paths if "web:2" in read(path, "mallory").response.text] == []
     assert "Only participants can sign here" in read(paths[1], "mallory")
     assert "Versions" not in read(PAGE, "mallory")
 
 
-def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
+def test_everybody_finds_the_tasks_of_a_revision(new_world, shared, read):
     shared.change(shared.edited(2, size=30))
     assert "bob.3bot is asked to agree to a change" in read("/now")
     assert "Agree that alice.3bot changes it app, 2.00 EUR" in read("/", "bob")
-    assert f"sign?purpose=change&as={own.bob.tid}&revision=2" in read("/remind?reservation=1")
+    assert f"sign?purpose=change&as={new_world.bob.tid}&revision=2" in read("/remind?reservation=1")
     assert "Pay 2.00" not in read(PAGE)
-    for person in (own.bob, own.carol):
+    for person in (new_world.bob, new_world.carol):
         shared.answer("change", person)
     assert "frank.3bot has to confirm the payment of more room" in read("/now")
     assert "Did 2.00 EUR from alice.3bot arrive? Look for “order 1 revision 2”" in read("/", "frank")
@@ -148,39 +156,39 @@ def test_everybody_finds_the_tasks_of_a_revision(own, shared, read):
     assert "bob.3bot agreed to version 2" in page
 
 
-def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(own, app, read):
+def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(new_world, app, read):
     app.change(app.edited(2, size=30))
     page = read(link(read("/", "frank"), "/sign?"), "frank")
     assert "Room 20 GiB of hard disk added" in page
     assert ("alice.3bot pays you once 2.00 EUR" in page, "until 2027-02-14 08:00 UTC" in page) == (True, True)
     assert "Reference “order 1 revision 2”, account first bank." in page
-    assert signed(page).startswith(f"tfgrid.workloads/2 change-paid 1 {own.frank.tid} 2\n".encode())
+    assert signed(page).startswith(f"tfgrid.workloads/2 change-paid 1 {new_world.frank.tid} 2\n".encode())
     decline = read(link(page, "purpose=decline"), "frank")
     assert "reservation decline 1 --revision 2 --key KEY" in decline
-    arguments = {"reservation_id": 1, "tid": own.frank.tid, "revision": 2, "reason": "no disks left"}
-    own.call("sign_decline", signature=own.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
+    arguments = {"reservation_id": 1, "tid": new_world.frank.tid, "revision": 2, "reason": "no disks left"}
+    new_world.call("sign_decline", signature=new_world.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
     page = read(PAGE)
     assert ("frank.3bot declined version 2" in page, "later end" in page) == (True, False)
     assert "declined Change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
 
 
-def test_the_link_to_a_replaced_revision_says_so(own, shared, read):
+def test_the_link_to_a_replaced_revision_says_so(new_world, shared, read):
     for size in (30, 40):
         shared.change(shared.edited(2, size=size))
-    page = read(f"{PAGE}/sign?purpose=change&as={own.bob.tid}&revision=2", "bob")
+    page = read(f"{PAGE}/sign?purpose=change&as={new_world.bob.tid}&revision=2", "bob")
     assert "Version 2 no longer waits. This page is about version 3." in page
-    late = read(f"{PAGE}/sign?purpose=change-paid&as={own.frank.tid}&revision=2", "frank")
+    late = read(f"{PAGE}/sign?purpose=change-paid&as={new_world.frank.tid}&revision=2", "frank")
     assert "pays you once 2.00 EUR" in late
     assert "too late to count. Return the money to alice.3bot." in late
-    shared.answer("change-paid", own.frank, number=2)
+    shared.answer("change-paid", new_world.frank, number=2)
     assert "has to return 2.00 EUR to alice.3bot It was for “order 1 revision 2”" in read(PAGE)
     assert "frank.3bot confirmed the payment of version 2" in read(PAGE)
 
 
-def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(own, read):
-    set_prices(own)
-    own.call("farms_accept", farm_id=1, add=[own.alice.tid])
-    app = App(own)
+def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(new_world, read):
+    set_prices(new_world)
+    new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
+    app = App(new_world)
     app.change(app.edited(2, size=30))
     page = read(PAGE, "frank")
     assert "frank.3bot accepted version 2 by a rule" in page
@@ -189,20 +197,20 @@ def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(
     assert ("once 2.00 EUR" in room, "1.00 EUR" in room, "no longer counts as credit" in room) == (True, False, True)
 
 
-def test_free_room_does_not_make_a_paid_order_look_free(own, app, read):
-    own.call("nodes_set_free_to_use", node_id=own.north.node_id, free_to_use=True)
+def test_free_room_does_not_make_a_paid_order_look_free(new_world, app, read):
+    new_world.call("nodes_set_free_to_use", node_id=new_world.north.node_id, free_to_use=True)
     app.change(app.edited(2, size=30))
     assert "Give this more room, for free?" in read(f"{PAGE}/sign", "frank")
     assert "frank.3bot confirmed payment" in read(PAGE)
     assert "1.00 EUR of 1.00 EUR for “order 1”" in read(f"{PAGE}/sign?purpose=delete")
 
 
-def test_a_later_end_and_a_revision_wait_side_by_side(own, shared, read):
+def test_a_later_end_and_a_revision_wait_side_by_side(new_world, shared, read):
     shared.change(shared.edited(2, size=30))
     assert "This withdraws version 2" in read(f"{PAGE}/extend?days=30")
-    own.answer("extend", shared.reservation, own.alice, until=own.clock.now + 60 * DAY)
-    for person in (own.bob, own.carol):
-        own.answer("extend", shared.reservation, person, until=own.clock.now + 60 * DAY)
+    new_world.answer("extend", shared.reservation, new_world.alice, until=new_world.clock.now + 60 * DAY)
+    for person in (new_world.bob, new_world.carol):
+        new_world.answer("extend", shared.reservation, person, until=new_world.clock.now + 60 * DAY)
     shared.change(shared.edited(4, entrypoint="serve"))
     page = read(PAGE)
     assert "Version 3 waits for bob.3bot and carol.3bot to sign" in page
@@ -240,35 +248,35 @@ def test_all_pages_have_what_the_revision_that_counts_says(app, read):
     assert ("app Running" in page, "1-3" in page, "Version 2 runs Remove service db" in page) == (1, 0, 1)
 
 
-def test_nothing_waits_in_an_order_that_is_deleted(own, app, read):
+def test_nothing_waits_in_an_order_that_is_deleted(new_world, app, read):
     app.change(app.edited(2, size=30))
-    own.sign(app.reservation, "delete", own.alice)
+    new_world.sign(app.reservation, "delete", new_world.alice)
     for _ in range(2):
         page = read(PAGE)
         assert ("Version 2 waits" in page, "Pay 2.00 EUR" in page) == (False, False)
-        assert "too late" in read(f"{PAGE}/sign?purpose=change-paid&as={own.frank.tid}&revision=2", "frank")
+        assert "too late" in read(f"{PAGE}/sign?purpose=change-paid&as={new_world.frank.tid}&revision=2", "frank")
         app.work()
 
 
-def test_the_page_links_to_a_name_and_its_gateways_farmer_reads_the_name_that_she_signs_for(own, read):
-    offer_gateway(own, own.south)
-    own.call("farms_edit", farm_id=2, farmer_tid=own.frank.tid)
-    app = Website(own, site(own))
+def test_the_page_links_to_a_name_and_its_gateways_farmer_reads_the_name_that_she_signs_for(new_world, read):
+    offer_gateway(new_world, new_world.south)
+    new_world.call("farms_edit", farm_id=2, farmer_tid=new_world.frank.tid)
+    app = Website(new_world, site(new_world))
     assert link(read(PAGE), "https://choir") == "https://choir.gw.example"
-    app.change(app.publishing(site(own), site(own, "www.choir.example")))
+    app.change(app.publishing(site(new_world), site(new_world, "www.choir.example")))
     asked = shown(read(f"{PAGE}/sign?purpose=change-paid", "frank"))
     assert ("1 web address" in asked, "https://www.choir.example" in asked) == (True, True)
-    app.answer("change-paid", own.frank)
-    assert f"www.choir.example CNAME customer-{own.alice.tid}.gw.example" in str(read(PAGE))
+    app.answer("change-paid", new_world.frank)
+    assert f"www.choir.example CNAME customer-{new_world.alice.tid}.gw.example" in str(read(PAGE))
 
 
-def test_co_signers_read_the_names_of_an_order_and_those_that_a_revision_changes(own, read):
-    offer_gateway(own, own.south)
-    signers = {"signers": [own.bob.tid, own.carol.tid], "quorum_min": 2}
-    app = Website(own, site(own), signing_request_provision=signers)
-    app.change(app.publishing(site(own, "band")))
+def test_co_signers_read_the_names_of_an_order_and_those_that_a_revision_changes(new_world, read):
+    offer_gateway(new_world, new_world.south)
+    signers = {"signers": [new_world.bob.tid, new_world.carol.tid], "quorum_min": 2}
+    app = Website(new_world, site(new_world), signing_request_provision=signers)
+    app.change(app.publishing(site(new_world, "band")))
     asked = shown(read(f"{PAGE}/sign?purpose=change", "bob"))
     assert "https://band.gw.example: port 80 of service web" in asked
     assert "Public at https://choir.gw.example: port 80 of service web →" in asked
-    own.register_signed(website(own, site(own, "jazz"), signing_request_provision=signers))
+    new_world.register_signed(website(new_world, site(new_world, "jazz"), signing_request_provision=signers))
     assert "https://jazz.gw.example: port 80" in shown(read("/reservations/2/sign?purpose=provision", "bob"))

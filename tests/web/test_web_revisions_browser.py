@@ -8,7 +8,7 @@ import pytest
 from nacl.public import PrivateKey
 from support.money import set_prices
 from support.revisions import App
-from world import World
+from support.world import World
 
 from .browsers import browser, download, expect, findings, open_page, read_code
 from .choir import Choir

@@ -4,11 +4,11 @@ import re
 import shlex
 
 import pytest
-from closed_grid import URL, closed_grid
-from node_grids import podman
 from playwright.sync_api import TimeoutError as NotFoundInTime
-from real_node import until
+from support.closed_grid import URL, closed_grid
 from support.images import busybox
+from support.node_grids import podman
+from support.real_node import until
 
 from .browsers import PATIENCE, PHONE, download, expect, join
 

@@ -5,9 +5,9 @@ import re
 from html import unescape
 
 import pytest
-from http_app import Server
+from support.http_app import Server
 from support.money import DAY
-from world import NOW
+from support.world import NOW
 
 from .choir import Choir
 
@@ -35,9 +35,9 @@ def glossary(repository):
 
 
 @pytest.fixture
-def read(own):
+def read(new_world):
     """Read a page as alice, without the menu, and without what is folded away."""
-    server = Server(own, secrets={f"user:{own.alice.tid}": ALICE["authorization"].removeprefix("Bearer ")})
+    server = Server(new_world, secrets={f"user:{new_world.alice.tid}": ALICE["authorization"].removeprefix("Bearer ")})
 
     def words(path, **form):
         response = server("POST" if form else "GET", path, headers=ALICE, data=form)
@@ -50,18 +50,23 @@ def read(own):
     server.stop()
 
 
-def test_no_page_asks_a_customer_for_a_word_of_the_glossary(own, read, glossary):
+def test_no_page_asks_a_customer_for_a_word_of_the_glossary(new_world, read, glossary):
     alone = {"signing_request_delete": {"signers": []}, **DAYS}
-    new, running = own.bring("create", own.every_kind(**alone)), own.bring("deploy", own.every_kind(**alone))
-    own.report(f"{running.id}-3", own.north, "error")
-    lost = own.bring("deploy", own.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **alone))
-    own.call("nodes_remove", node_id="node-1", lost=True)
-    sign = f"sign?as={own.alice.tid}&purpose="
+    new, running = (
+        new_world.bring("create", new_world.every_kind(**alone)),
+        new_world.bring("deploy", new_world.every_kind(**alone)),
+    )
+    new_world.report(f"{running.id}-3", new_world.north, "error")
+    lost = new_world.bring(
+        "deploy", new_world.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **alone)
+    )
+    new_world.call("nodes_remove", node_id="node-1", lost=True)
+    sign = f"sign?as={new_world.alice.tid}&purpose="
     paths = ["/login", "/account", "/notifications", "/apps", "/order", f"/order?again={new.id}"]
-    paths += [f"/reservations/{new.id}/{sign}customer", f"/reservations/{lost.id}/returned?from={own.frank.tid}"]
+    paths += [f"/reservations/{new.id}/{sign}customer", f"/reservations/{lost.id}/returned?from={new_world.frank.tid}"]
     acts = ("extend", f"{sign}extend&until={NOW + 60 * 86400}", f"{sign}delete", "retry?workload=3")
     pages = {path: read(path) for path in (*paths, *(f"/reservations/{running.id}/{act}" for act in acts))}
-    waiting = [own.bring(state, own.every_kind(**alone)) for state in ("sign", "pay")]
+    waiting = [new_world.bring(state, new_world.every_kind(**alone)) for state in ("sign", "pay")]
     pages |= {f"order {each.id}": read(f"/reservations/{each.id}") for each in (new, *waiting, running, lost)}
     pages["review"] = read("/order", **ORDER)
     pages["mistakes"] = read("/order", **WRONG)
@@ -69,18 +74,18 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(own, read, glossary)
     assert found_in(pages, glossary) == found_in(pages, PROTOCOL) == {}
 
 
-def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_its_own(own, read):
-    choir = Choir(own)
+def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_its_own(new_world, read):
+    choir = Choir(new_world)
     db = f"{choir.id}-{choir.number('db')}"
-    own.report(db, own.north, data_json=json.dumps({"image_volumes": ["/var/lib/db"]}))
-    own.answer("extend", choir.reservation, own.alice, until=NOW + 60 * DAY)
-    own.answer("decline", choir.reservation, own.frank)
-    own.clock.now += 3 * DAY
-    app, sign = f"/reservations/{choir.id}", f"sign?as={own.alice.tid}&purpose="
+    new_world.report(db, new_world.north, data_json=json.dumps({"image_volumes": ["/var/lib/db"]}))
+    new_world.answer("extend", choir.reservation, new_world.alice, until=NOW + 60 * DAY)
+    new_world.answer("decline", choir.reservation, new_world.frank)
+    new_world.clock.now += 3 * DAY
+    app, sign = f"/reservations/{choir.id}", f"sign?as={new_world.alice.tid}&purpose="
     pages = {path: read(path) for path in ("/apps", app, f"{app}/{sign}delete", f"{app}/extend")}
     for words in (pages[app], pages[f"{app}/{sign}delete"]):
         assert "Service db has no disk at /var/lib/db" in words
         assert re.search(r"rank.3bot declined the later end.*Machine \S+ has been offline", words, re.DOTALL)
     assert found_in(pages, PROTOCOL) == {}
-    told = "\n".join(own.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
-    assert re.search(rf"container {db} \(db\) has no disk.*\nthreebot {own.frank.tid} declined.*\nnode ", told)
+    told = "\n".join(new_world.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
+    assert re.search(rf"container {db} \(db\) has no disk.*\nthreebot {new_world.frank.tid} declined.*\nnode ", told)

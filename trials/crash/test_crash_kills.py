@@ -12,7 +12,7 @@ from workloadmanager.bcdb import open_store
 KINDS = {"one process": 1, "two processes": 2, "deadlines": 1}
 """The kinds of load, with the number of processes at once."""
 
-LONGEST_START, LONGEST_WORK = 0.06, 0.4
+MAX_START_TIME, MAX_WORK_TIME = 0.06, 0.4
 """The latest second at which a victim is killed, from its start or from the begin of its work."""
 
 LATER = 1.1
@@ -30,7 +30,7 @@ def test_nothing_acknowledged_is_lost(name, amount, seed, tmp_path):
         journal.touch()
         for number in range(KINDS[name]):
             working = bool(random.randrange(4))
-            moment = random.uniform(0, LONGEST_WORK if working else LONGEST_START)
+            moment = random.uniform(0, MAX_WORK_TIME if working else MAX_START_TIME)
             work = {"path": str(tmp_path / "store"), "journal": str(journal), "seed": seed}
             if name == "deadlines":
                 work |= {"deadlines": True, "now": BEGINNING + 100_000 * lives}

@@ -4,7 +4,7 @@ import time
 
 import pytest
 from crash.victims import chance
-from node_grids import grid, podman
+from support.node_grids import grid, podman
 
 __all__ = ["grid", "podman"]
 

@@ -8,7 +8,7 @@ from crash.people import BEGINNING, DIRECTORY, MACHINES, PHONEBOOK, order
 import workloadmanager
 from workloadmanager.bcdb import Store, open_store
 
-__all__ = ["Grid", "order_of", "verify"]
+__all__ = ["RunningManager", "order_of", "verify"]
 
 LONG_LIVED = 400 * 86_400
 """The seconds until a reservation has to be deployed."""
@@ -21,7 +21,7 @@ def order_of(token, *, signs=False):
     return order(Random(token), token, BEGINNING, signs=signs, cosigned=False, seconds=LONG_LIVED)  # noqa: S311
 
 
-class Grid:
+class RunningManager:
     """A running workload manager, as a context.
 
     Arguments:

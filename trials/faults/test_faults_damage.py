@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 from faults.child import started
-from faults.grid import Grid, verify
+from faults.grid import RunningManager, verify
 from faults.said import refused, says
 
 from workloadmanager.bcdb import open_store, recognise_store
@@ -84,7 +84,7 @@ def test_truncated_file(store, length):
 def test_deleted_lock_file_while_open(folder):
     """Where it is open, the store stays usable. Others are refused until it is closed; then the file is created."""
     store = Path(folder, "store")
-    with Grid(store) as grid:
+    with RunningManager(store) as grid:
         grid.register()
         assert started(use, str(store)).returncode == 0
         (store / "lock.mdb").unlink()

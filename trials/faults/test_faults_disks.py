@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from faults.child import in_a_process
-from faults.grid import Grid, verify
+from faults.grid import RunningManager, verify
 from faults.said import refused
 
 CAPABILITIES = 0x20080522
@@ -42,7 +42,7 @@ def put_ballast(store, size):
 
 def fill(folder, make_room, *faults):
     """Changes are refused while there is no space, and nothing is lost. With free space, it works without a restart."""
-    with Grid(f"{folder}/store") as grid:
+    with RunningManager(f"{folder}/store") as grid:
         put_ballast(grid.manager.store, 5 * MEGABYTE // 2)
         for _ in range(2):
             refused(lambda: grid.register(MANY), *faults)
@@ -72,11 +72,11 @@ def test_file_may_not_grow(folder):
 
 def test_map_full(folder):
     """A store at its maximum size refuses changes, until it is opened with a larger one."""
-    with Grid(f"{folder}/store", map_size=2 * 1024**2) as grid:
+    with RunningManager(f"{folder}/store", map_size=2 * 1024**2) as grid:
         refused(lambda: grid.register(MANY), "map full")
         grid.poll()
         grid.verify()
-    with Grid(f"{folder}/store", map_size=8 * 1024**2) as larger:
+    with RunningManager(f"{folder}/store", map_size=8 * 1024**2) as larger:
         larger.register()
         verify(larger.manager.store, larger.acknowledged | grid.acknowledged)
 
@@ -85,11 +85,11 @@ def test_map_full(folder):
 def test_read_only_mount(folder):
     """Neither an old nor a new store can be opened there. The old one works after the disk is writable again."""
     mount(folder, "size=8m")
-    with Grid(f"{folder}/store") as grid:
+    with RunningManager(f"{folder}/store") as grid:
         grid.register()
     mount(folder, "remount,ro")
     for name in ("store", "another"):
-        refused(lambda name=name: Grid(f"{folder}/{name}"), "read-only mount")
+        refused(lambda name=name: RunningManager(f"{folder}/{name}"), "read-only mount")
     mount(folder, "remount,rw")
     verify(f"{folder}/store", grid.acknowledged)
 
@@ -99,20 +99,20 @@ def test_rights_lost_while_running(folder):
     """The process with the open store continues. No store can be opened or created without permission."""
     respect_modes()
     store = Path(folder, "store")
-    with Grid(store) as grid:
+    with RunningManager(store) as grid:
         grid.register()
         for path in (*store.iterdir(), store):
             path.chmod(0)
         grid.register()
         grid.poll()
         grid.verify()
-    refused(lambda: Grid(store), "no right")
+    refused(lambda: RunningManager(store), "no right")
     store.chmod(0o700)
     for path in store.iterdir():
         path.chmod(0o400)
-    refused(lambda: Grid(store), "no right")
+    refused(lambda: RunningManager(store), "no right")
     Path(folder).chmod(0o500)
-    refused(lambda: Grid(f"{folder}/another"), "no right")
+    refused(lambda: RunningManager(f"{folder}/another"), "no right")
     for path in (Path(folder), *store.iterdir()):
         path.chmod(0o700)
     verify(store, grid.acknowledged)
@@ -123,7 +123,7 @@ def test_full_disk_during_export_and_backup(folder):
     """Both fail and leave no partial copy, and the store keeps working."""
     copies = Path(folder, "copies")
     copies.mkdir()
-    with Grid(f"{folder}/store") as grid:
+    with RunningManager(f"{folder}/store") as grid:
         store = grid.manager.store
         put_ballast(store, 3 * MEGABYTE)
         grid.register()

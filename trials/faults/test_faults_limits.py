@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from faults.calling import LIST, Caller
 from faults.child import in_a_process
-from faults.grid import Grid, verify
+from faults.grid import RunningManager, verify
 from faults.said import SAID, refused
 
 from workloadmanager.bcdb import open_store
@@ -28,7 +28,7 @@ def leave_files(spare):
 @in_a_process()
 def test_out_of_files(folder):
     """Opening another store and backups fail, and the open store keeps working."""
-    with Grid(f"{folder}/store") as grid:
+    with RunningManager(f"{folder}/store") as grid:
         grid.register()
         allow_again = leave_files(0)
         refused(lambda: open_store(f"{folder}/another"), "too many files")
@@ -47,7 +47,7 @@ def test_out_of_files_for_connections(folder):
     handler = logging.Handler()
     handler.emit = lambda record: said.append(record.getMessage())
     logging.getLogger("workloadmanager").addHandler(handler)
-    with Grid(f"{folder}/store", gedis="tcp://127.0.0.1:0") as grid:
+    with RunningManager(f"{folder}/store", gedis="tcp://127.0.0.1:0") as grid:
         first = Caller(grid.port)
         assert isinstance(first.ask(LIST, {}), bytes)
         links = [socket.socket() for _ in range(40)]
@@ -78,8 +78,8 @@ def hoard():
 def test_out_of_memory(folder):
     """A store that needs too much memory is refused; the default size fits. Later failures affect one call."""
     resource.setrlimit(resource.RLIMIT_AS, (4 * GIBIBYTE, -1))
-    refused(lambda: Grid(f"{folder}/store", map_size=8 * GIBIBYTE), "no memory")
-    with Grid(f"{folder}/store") as grid:
+    refused(lambda: RunningManager(f"{folder}/store", map_size=8 * GIBIBYTE), "no memory")
+    with RunningManager(f"{folder}/store") as grid:
         grid.register(10)
         used = int(Path("/proc/self/statm").read_text().split()[0]) * resource.getpagesize()
         resource.setrlimit(resource.RLIMIT_AS, (used + 1024**2, -1))

@@ -7,7 +7,7 @@ from contextlib import ExitStack, closing
 import pytest
 from crash.people import DIRECTORY, PHONEBOOK
 from faults.calling import REGISTER, Caller
-from faults.grid import Grid, order_of
+from faults.grid import RunningManager, order_of
 from faults.said import refused, says
 
 from workloadmanager.errors import InputError, Overloaded, Unavailable
@@ -61,7 +61,7 @@ class Failing:
 def test_a_part_of_the_host_fails(folder, part, fault):
     """Calls that need it fail, without details of the error. Others work, and all do after the part has recovered."""
     failing = Failing()
-    with Grid(f"{folder}/store", **{part: failing}) as grid:
+    with RunningManager(f"{folder}/store", **{part: failing}) as grid:
         grid.register()
         failing.fault = FAULTS[fault]
         said = refused(grid.register, "part failed")
@@ -77,7 +77,7 @@ def test_a_part_of_the_host_fails(folder, part, fault):
 def test_an_actor_killed_in_the_middle_of_a_batch(folder):
     """Waiting callers get an error at once. Acknowledged changes are stored, others completely or not at all."""
     failing = Failing()
-    with Grid(f"{folder}/store", phonebook=failing) as grid:
+    with RunningManager(f"{folder}/store", phonebook=failing) as grid:
         actor, told = grid.manager.actors["reservation_register"], []
         failing.gate.clear()
         asked = {f"batch {number}.": actor.ask(order_of(f"batch {number}."), block=False) for number in range(BATCH)}
@@ -102,7 +102,7 @@ def test_an_actor_killed_in_the_middle_of_a_batch(folder):
 def test_a_full_inbox_refuses_at_once(folder):
     """Further messages are refused at once, and polls work. Then all waiting messages are answered."""
     failing = Failing()
-    with Grid(f"{folder}/store", phonebook=failing) as grid:
+    with RunningManager(f"{folder}/store", phonebook=failing) as grid:
         actor, waiting = grid.manager.actors["reservation_register"], []
         failing.gate.clear()
         first = actor.ask(order_of("first."), block=False)
@@ -124,7 +124,7 @@ def test_a_full_inbox_refuses_at_once(folder):
 def test_polls_go_on_while_more_is_asked_than_can_be_done(folder):
     """Every command of a flood over many connections is answered, and polls are answered meanwhile."""
     orders = [order_of(f"flood {number}.") for number in range(EACH)]
-    with Grid(f"{folder}/store", gedis="tcp://127.0.0.1:0") as grid, ExitStack() as links:
+    with RunningManager(f"{folder}/store", gedis="tcp://127.0.0.1:0") as grid, ExitStack() as links:
         callers = [links.enter_context(closing(Caller(grid.port))) for _ in range(CALLERS)]
         for caller in callers:
             for order in orders:

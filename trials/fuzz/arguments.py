@@ -14,7 +14,7 @@ from workloadmanager.actors import HOST, Caller, Request, Role
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.server.gedis._resp import Format, json_reply, msgpack_reply, read_payload
 
-from .grid import ALL_CALLS, Grid
+from .grid import ALL_CALLS, FuzzedManager
 from .outcome import attempt
 
 NAMES = tuple(ALL_CALLS)
@@ -48,7 +48,7 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
         return
     name, caller = word.decode("latin-1"), CALLERS[(rest[0] - FIRST) % len(CALLERS)]
     name = name if name in NAMES else NAMES[zlib.crc32(word) % len(NAMES)]
-    grid = grids.pop() if grids else Grid()
+    grid = grids.pop() if grids else FuzzedManager()
     reply = attempt(lambda: make(grid, name, caller, rest[1:]))
     if name == "workloads_list":  # it stores when the node was seen, maybe after its answer
         grid.stop()

@@ -7,13 +7,13 @@ import zlib
 from itertools import pairwise
 
 import hiredis
-from wire import Wire, make_front
+from support.wire import Wire, make_front
 
 from workloadmanager.server import Gedis, Limits
 from workloadmanager.server._access import LOGIN, Login
 from workloadmanager.threebot import Calls
 
-from .grid import SECONDS, Grid
+from .grid import SECONDS, FuzzedManager
 
 LIMITS = Limits(maximum_request_bytes=64 * 1024, maximum_page=5, maximum_outstanding=8)
 LITTLE_MORE = bytes(64)
@@ -22,7 +22,7 @@ CHANGING = re.compile(rb"[0-9a-f]{64}|\d+(?:\.\d+)?")
 """The parts of replies that differ between connections: challenges, connection numbers and times."""
 
 
-class Server(Grid):
+class Server(FuzzedManager):
     """The shared parts of all connections."""
 
     def __init__(self):

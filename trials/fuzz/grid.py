@@ -10,7 +10,7 @@ from workloadmanager.rules import Settings
 from workloadmanager.schema import Registry
 from workloadmanager.threebot import directory, phonebook
 
-__all__ = ["ALL_CALLS", "NOW", "SECONDS", "Grid"]
+__all__ = ["ALL_CALLS", "NOW", "SECONDS", "FuzzedManager"]
 
 NOW = 1_700_000_000
 SECONDS = 20
@@ -36,7 +36,7 @@ class Actors(dict):
         return self[name]
 
 
-class Grid:
+class FuzzedManager:
     """The store and the actors.
 
     Users 1 to 4 are a customer, a farmer, a co-signer, and an unrelated user. Revision 2 of reservation 4, which runs,

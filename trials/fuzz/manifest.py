@@ -20,7 +20,7 @@ for each in ("models", "actors", "elsewhere"):
     (ROOT / each).mkdir()
 (ROOT / "out").symlink_to("/")
 
-MOST_TOLD = 100
+MAX_TOLD = 100
 
 
 def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
@@ -30,7 +30,7 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
     if isinstance(manifest, WorkloadManagerError):
         assert isinstance(manifest, SchemaError)
         last = data.count(b"\n") + data.count(b"\r") + 1
-        for problem in manifest.errors[:MOST_TOLD]:  # the last one has the number of further errors
+        for problem in manifest.errors[:MAX_TOLD]:  # the last one has the number of further errors
             assert problem.source.endswith(MANIFEST), problem
             assert 0 <= problem.line <= last, problem
         return

@@ -8,7 +8,7 @@ from random import Random
 
 import atheris
 
-MOST_MEMORY = 4 * 1024**3
+MAX_MEMORY = 4 * 1024**3
 """The memory limit of the process in bytes, as libFuzzer checks the use only from time to time."""
 
 
@@ -25,7 +25,7 @@ def mutator(mutated):
 
 if __name__ == "__main__":
     name, *options = sys.argv[1:]
-    resource.setrlimit(resource.RLIMIT_AS, (MOST_MEMORY, MOST_MEMORY))
+    resource.setrlimit(resource.RLIMIT_AS, (MAX_MEMORY, MAX_MEMORY))
     logging.basicConfig(level=logging.ERROR)  # the log of an actor explains a finding
     with atheris.instrument_imports(include=["workloadmanager"]):
         target = import_module(f"fuzz.{name}")

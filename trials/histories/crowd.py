@@ -7,7 +7,7 @@ from histories import seen
 from histories.diary import Diary
 from histories.intents import Delete, Deleted, Report, Sign
 from histories.people import Cast
-from histories.proposals import SHAPES, Wish, propose
+from histories.proposals import SHAPES, Requirements, propose
 from histories.sending import arguments_of, send
 from histories.specification import Get, Listed, Polled, Register
 
@@ -191,7 +191,7 @@ class Crowd:
         signers = [tuple(random.sample(people, random.randint(0, 3))) for _ in range(2)]
         asks = [(each, random.randint(1, len(each)) if each else 0) for each in signers]
         nodes = (random.choice(machines), random.choice(machines))
-        wish = Wish(
+        wish = Requirements(
             random.randrange(len(SHAPES)), nodes, *asks, lead=100, life=100, description=f"reservation {number}"
         )
         customer = random.choice(self.cast.people)

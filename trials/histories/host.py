@@ -6,10 +6,10 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from histories.orders import Row
-from world import NOW, Clock
+from support.world import NOW, Clock
 
 import workloadmanager
-from workloadmanager.actors import forget_rooms
+from workloadmanager.actors import forget_reserved_resources
 from workloadmanager.threebot import WorkloadManager
 
 CHECK_AFTER = 1_000
@@ -50,7 +50,7 @@ class Host:
         """Check that the store is consistent, and that its sums of reserved room match all reservations."""
         assert self.manager.store.check() == []
         before = self.reserved()
-        self.manager.store.write(forget_rooms)
+        self.manager.store.write(forget_reserved_resources)
         assert self.reserved() == before
 
     def reserved(self):

@@ -7,7 +7,7 @@ from histories.extending import Extending
 from histories.intents import Delete, Deleted, Report, Sign
 from histories.orders import HOLD, Refused
 from histories.parties import FEW, NODE, PERSON, WHICH, there_is_one
-from histories.proposals import BESIDE_THE_TEXT, MISTAKES, SHAPES, Wish, propose, resealed
+from histories.proposals import BESIDE_THE_TEXT, MISTAKES, SHAPES, Requirements, propose, resealed
 from histories.rulebook import counted
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import seed as seeded
@@ -30,7 +30,7 @@ SIGNERS = st.lists(PERSON, min_size=1, max_size=3).flatmap(
 ASKS = st.just(((), 0)) | SIGNERS
 """The signers and the quorum: no signers, or one to three, which can be the same."""
 WISHES = st.builds(
-    Wish,
+    Requirements,
     shape=st.integers(0, len(SHAPES) - 1),
     nodes=st.tuples(NODE, NODE),
     provision=ASKS,

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
-from world import key_of
+from support.world import key_of
 
 from workloadmanager.signing import Key, sign, sign_result
 

@@ -14,7 +14,7 @@ NOBODY = 2_000_000_000
 _NUMBERS = count()
 
 
-class Wish(NamedTuple):
+class Requirements(NamedTuple):
     """The parameters of a reservation.
 
     Attributes:

@@ -7,7 +7,7 @@ import pytest
 from histories.crowd import CALLERS, Crowd
 from histories.linearizing import is_explained
 from histories.specification import Get, Specification, State
-from world import Clock
+from support.world import Clock
 
 import workloadmanager
 from workloadmanager.client import connect

@@ -97,7 +97,7 @@ FAULTS = {
             "test_every_farmer_signs_once",
         ),
         "the room of a reservation that is over stays reserved": Fault(
-            "actors/_room.py",
+            "actors/_capacity.py",
             "_add(transaction, more)",
             "_add(transaction, {})",
             "test_a_deletion_frees_room_that_was_counted",
@@ -204,7 +204,7 @@ FAULTS = {
             "test_a_text_with_another_image_is_refused",
         ),
         "a name is free as soon as its reservation is deleted": Fault(
-            "actors/_names.py",
+            "actors/_name_claims.py",
             "return holder.until > now",
             "return False",
             "test_a_name_stays_with_its_customer_for_thirty_days_after_it_ran",
@@ -252,7 +252,7 @@ FAULTS = {
             "test_damage_to_an_index_is_named_and_healed",
         ),
         "pages have no maximum size": Fault(
-            "server/_front.py",
+            "server/_state.py",
             "(number == 0 or number > most)",
             "number == 0",
             "test_a_page_is_no_longer_than_the_limit",

@@ -7,10 +7,10 @@ one before left has expired. What lists everything, or wants other options, open
 from contextlib import ExitStack
 
 import pytest
-from world import Clock
+from support.world import Clock
 
 from .epochs import EPOCHS
-from .grid import NOW, Grid, Server
+from .grid import NOW, GoldenFarm, Server
 
 LATER = 7200
 """Seconds after which reservations of an hour have expired, and polls are forgotten."""
@@ -36,7 +36,7 @@ def open_grid(clock):
     with ExitStack() as grids:
 
         def open_one(gedis=None):
-            grid = Grid(clock, gedis)
+            grid = GoldenFarm(clock, gedis)
             grids.callback(grid.close)
             return grid
 
@@ -53,7 +53,7 @@ def fresh_grid(open_grid):
 def grid(clock, server):
     """A grid of the test's own behind the shared server, whose store agrees with itself after it."""
     clock.now += LATER
-    grid = Grid(clock, server=server)
+    grid = GoldenFarm(clock, server=server)
     yield grid
     grid.close()
     assert server.manager.store.check() == []

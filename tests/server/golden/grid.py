@@ -58,7 +58,7 @@ class Server:
             self.manager.stop()
 
 
-class Grid:
+class GoldenFarm:
     """A farm with two nodes, and clients of any epoch, at a server.
 
     Everything but what a client does is done in the process.

@@ -15,7 +15,7 @@ from .decoding import anything
 from .documents import KINDS, UNKNOWN
 from .documents import reservation as reservation_of
 from .epochs import CLIENTS, E1, E3, E4, E5, EPOCHS
-from .grid import ABSENT, FIRST_NODE, SECOND_NODE, Grid, Server
+from .grid import ABSENT, FIRST_NODE, SECOND_NODE, GoldenFarm, Server
 from .payloads import outcome, reserved, result
 from .wire import command, compact
 
@@ -215,7 +215,7 @@ def test_a_signed_result_needs_no_login(open_grid):
 
 def test_an_unsigned_result_is_that_of_the_node_which_polled(clock):
     """Of a node without a key, where the operator accepts such; of a network on two it could be from either."""
-    with closing(Server(clock, unsigned_results=True)) as server, closing(Grid(clock, server=server)) as grid:
+    with closing(Server(clock, unsigned_results=True)) as server, closing(GoldenFarm(clock, server=server)) as grid:
         data, client = grid.network(), grid.client(E4)
         for number, each in enumerate(data["networks"][0]["network_resources"]):
             each["node_id"] = f"node-{number}"

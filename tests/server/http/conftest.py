@@ -1,7 +1,7 @@
 """A server whose application is asked without a socket."""
 
 import pytest
-from http_app import SECRET, Server
+from support.http_app import SECRET, Server
 
 from workloadmanager.signing import Key
 

@@ -6,14 +6,14 @@ import hiredis
 import httpx
 import pytest
 from support.revisions import offer_change
-from world import GUEST, OPERATOR, STRANGER, World, key_of
+from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
 from workloadmanager.directory import WISHES, Wishes
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.rules import WorkloadKind, digest_of
 from workloadmanager.server import Gedis
-from workloadmanager.server._front import Names
+from workloadmanager.server._state import Names
 from workloadmanager.server.http._table import BASE, TABLE, WITH_BODY
 from workloadmanager.signing import Key, sign, sign_user
 

@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import httpx
 import pytest
-from http_app import Server
-from world import World
+from support.http_app import Server
+from support.world import World
 
 from workloadmanager.server import Limits
 from workloadmanager.signing import sign

@@ -5,8 +5,8 @@ import re
 from pathlib import Path
 
 import pytest
-from http_app import Server
 from openapi_spec_validator import OpenAPIV31SpecValidator
+from support.http_app import Server
 
 from workloadmanager.server import Limits, http
 from workloadmanager.server.gedis._own_calls import describe  # what system.api_meta replies

@@ -9,7 +9,7 @@ from itertools import islice
 
 import httpx
 import pytest
-from world import World
+from support.world import World
 
 from workloadmanager.server import Gedis
 
@@ -174,12 +174,12 @@ def test_one_address_has_sixteen_streams(http, watch):
             status = response.status_code
 
 
-@pytest.mark.parametrize("own", [{"http": "127.0.0.1:0"}], indirect=True, ids=["served"])
-def test_a_stop_ends_the_streams(own):
-    with httpx.stream("GET", f"{own.manager.addresses[0]}/api/v2/events", timeout=30) as response:
+@pytest.mark.parametrize("new_world", [{"http": "127.0.0.1:0"}], indirect=True, ids=["served"])
+def test_a_stop_ends_the_streams(new_world):
+    with httpx.stream("GET", f"{new_world.manager.addresses[0]}/api/v2/events", timeout=30) as response:
         stream = Stream(response)
         assert dict(stream._fields()).keys() == {":", "id"}
-        own.manager.stop()
+        new_world.manager.stop()
         assert list(stream.lines) == []
 
 

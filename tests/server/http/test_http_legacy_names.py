@@ -1,7 +1,7 @@
 """The paths of the successor system refuse the twins of names, as all others do."""
 
 import pytest
-from world import key_of
+from support.world import key_of
 
 
 @pytest.mark.parametrize("twin", ["\u0430lice.3bot", "aIice.3bot"], ids=ascii)

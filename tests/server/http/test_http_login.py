@@ -1,7 +1,7 @@
 """Who asks: by a secret, by a session, or nobody that is known; and which requests of web pages are refused."""
 
 import pytest
-from http_app import Server
+from support.http_app import Server
 
 from workloadmanager.signing import sign_login
 

@@ -8,12 +8,12 @@ from dataclasses import replace
 from histories.year.revisions import Revision
 from histories.year.texts import BROKEN, Box, Disk, data_of, edited, of_kind
 from histories.year.times import DAY
-from world import OPERATOR
+from support.world import OPERATOR
 
 from workloadmanager.errors import Conflict, InputError
 from workloadmanager.signing import sign
 
-MOST_REVISIONS = 40
+MAX_REVISIONS = 40
 """Of one order: the manager keeps all of them, and each container has an address."""
 
 
@@ -254,7 +254,7 @@ class Changing:
         """Give a container that does not start, or went back, an image that works."""
         workloads = order.changes.current.workloads
         box = workloads[number]._replace(image=f"nginx:{self.random.randrange(1000, 2000)}")
-        if len(order.changes.revisions) < 2 * MOST_REVISIONS:
+        if len(order.changes.revisions) < 2 * MAX_REVISIONS:
             self.propose(order, self.write(order, workloads | {number: box}))
 
     def poll_for(self, order):
@@ -267,7 +267,7 @@ class Changing:
         is_over, has_box = self.happens(0.03), self.happens(0.7)
 
         def is_wanted(order):
-            is_right = bool(order.running) != is_over and len(order.changes.revisions) < MOST_REVISIONS
+            is_right = bool(order.running) != is_over and len(order.changes.revisions) < MAX_REVISIONS
             return is_right and (not has_box or of_kind(Box, order.changes.current.workloads))
 
         return self.any_order(is_wanted)

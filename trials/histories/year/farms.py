@@ -10,8 +10,8 @@ from typing import Any
 from histories.year.books import Share
 from histories.year.texts import BROKEN, Box
 from histories.year.times import DAY
-from world import Machine as Entry
-from world import key_of, node
+from support.world import Machine as Entry
+from support.world import key_of, node
 
 PRICES = {
     "EUR": ("4.5", "1.25", "0.013", "0.11"),

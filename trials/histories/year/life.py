@@ -23,7 +23,7 @@ from histories.year.changing import Changing
 from histories.year.farms import LIMITS, PRICES, Farm, Machine
 from histories.year.people import People
 from histories.year.times import DAY, HOUR, YEAR, Times
-from world import GUEST, NOW, World
+from support.world import GUEST, NOW, World
 
 import workloadmanager
 from workloadmanager.bcdb import Timekeeper

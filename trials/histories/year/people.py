@@ -10,7 +10,7 @@ from histories.year.audit import month_of
 from histories.year.books import Order
 from histories.year.texts import BROKEN, Box, Network, data_of, first_workloads, of_kind, room_on
 from histories.year.times import DAY
-from world import OPERATOR
+from support.world import OPERATOR
 
 
 class People:

@@ -81,9 +81,9 @@ class Changes:
         old, new = self.current.workloads, revision.workloads
         return {number: one for number, one in (old | new).items() if old.get(number) != new.get(number)}
 
-    def growing(self, revision, room_of):
+    def growing(self, revision, resources_of):
         """Return by how much a revision exceeds some room, for the nodes on which it does."""
-        found = {node: beyond(room_on(node, revision.workloads), room_of(node)) for node in self.held}
+        found = {node: beyond(room_on(node, revision.workloads), resources_of(node)) for node in self.held}
         return {node: room for node, room in found.items() if any(room)}
 
     def objections(self, revision, machines, clock):

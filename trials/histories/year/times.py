@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from world import NOW
+from support.world import NOW
 
 HOUR, DAY, YEAR = 3600, 86_400, 365 * 86_400
 

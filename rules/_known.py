@@ -9,13 +9,13 @@ from ..models.documents import Container, Data, Reservation
 from ..released import warn
 from ..schema import NOT_SET
 from ._accept_rules import AcceptRule
-from ._case import Found, placements_of, workloads_of
+from ._case import WorkloadRef, placements_of, workloads_of
 from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
 from ._networks import Member, in_subnet, members_of
 from ._offers import Availability
 from ._options import Options
 from ._prices import Tariff, names_by_node, rates_of
-from ._room import Hardware, Room, rooms_of, root_room
+from ._resources import Hardware, Resources, node_resources, root_resources
 from ._settings import Settings
 from ._terms import Price, Sites, Terms
 
@@ -23,7 +23,7 @@ from ._terms import Price, Sites, Terms
 class Lookups(msgspec.Struct, frozen=True):
     """The workloads of a registration, and the users, nodes and reservations that it refers to."""
 
-    workloads: Sequence[Found] = ()  # all workloads, in the order of the model
+    workloads: Sequence[WorkloadRef] = ()  # all workloads, in the order of the model
     tids: frozenset[int] = frozenset()  # threebot ids to look up in the phonebook: customer, signers, declared farmers
     node_ids: frozenset[str] = frozenset()  # nodes to look up in the directory
     reservation_ids: frozenset[int] = frozenset()  # other reservations whose volumes it mounts
@@ -53,10 +53,10 @@ class KnownEntries(msgspec.Struct, frozen=True):
             warn("Surroundings(known_tids=…, volumes=…)", "needs and keys", 3)
             msgspec.structs.force_setattr(self, "keys", {**dict.fromkeys(self.known_tids, b""), **self.keys})
 
-    def roots(self) -> dict[str, Room]:
+    def roots(self) -> dict[str, Resources]:
         """Return the room that the root of each container takes, for the nodes that count it."""
         return {
-            node_id: root_room(offer.root_size, self.hardware[node_id].sru)
+            node_id: root_resources(offer.root_size, self.hardware[node_id].sru)
             for node_id, offer in self.availability.items()
             if offer.root_size and node_id in self.hardware
         }
@@ -117,7 +117,7 @@ def first_terms(
     return Terms(
         owners={} if is_of_one_farmer else owners,
         prices=prices,
-        rates=rates_of(rooms_of(known.needs.workloads), known.tariffs, names_by_node(known.needs.sites)),
+        rates=rates_of(node_resources(known.needs.workloads), known.tariffs, names_by_node(known.needs.sites)),
         priced=now if prices else 0,
         free=tuple(sorted({*owners.values()} - by_agreement - {each.farmer_tid for each in prices})),
         holds_until=holds_until,

@@ -19,7 +19,7 @@ _BOUNDS = (
 )
 _KINDS = ("input", "not_found", "permission", "conflict", "overloaded", "unavailable", "internal")
 _OTHER = "other"
-_LONGEST_NAME = 128
+_MAX_NAME_LENGTH = 128
 POLL_SILENCE = 600  # seconds without a poll after which a node is silent
 
 
@@ -66,7 +66,7 @@ class Polls:
         if steady < due and abs(now - stored) <= HOUR:
             self.seen[node_id] = steady
             return False
-        if node_id not in self.seen and (len(self.seen) >= self._most or len(node_id) > _LONGEST_NAME):
+        if node_id not in self.seen and (len(self.seen) >= self._most or len(node_id) > _MAX_NAME_LENGTH):
             self.left_out += 1
             return False
         self.seen[node_id], self._store_at[node_id] = steady, (steady + HOUR, now)

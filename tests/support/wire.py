@@ -3,7 +3,7 @@
 import queue
 
 from workloadmanager.address import parse_address
-from workloadmanager.server._front import Front, Names
+from workloadmanager.server._state import Names, ServerState
 from workloadmanager.server.gedis import Connection, Connections
 from workloadmanager.threebot import Health
 
@@ -15,7 +15,7 @@ def make_front(context, calls, options, **others):
     """Return what the connections of a server share; well and without metrics, unless these are given."""
     well = {"health": lambda: Health(alive=True, ready=True, checks=()), "metrics": str}
     facts = {"names": Names(), "version": "1.2.3", **well, **others}
-    return Front(calls=calls, context=context, gedis=options, **facts)
+    return ServerState(calls=calls, context=context, gedis=options, **facts)
 
 
 class Wire:

@@ -2,8 +2,8 @@
 
 Run it after a change of the table::
 
-    python docs/draw_states.py            # writes the drawing into the page
-    python docs/draw_states.py --check    # exits with 1 if the page is not up to date
+    python scripts/draw_states.py            # writes the drawing into the page
+    python scripts/draw_states.py --check    # exits with 1 if the page is not up to date
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from pathlib import Path
 
 from workloadmanager.rules import TABLE, NextAction
 
-PAGE = Path(__file__).with_name("states.md")
-BEGIN = "<!-- drawn by docs/draw_states.py: do not edit by hand -->"
+PAGE = Path(__file__).parent.parent / "docs" / "states.md"
+BEGIN = "<!-- drawn by scripts/draw_states.py: do not edit by hand -->"
 END = "<!-- end of the drawing -->"
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Write the reference: docs/reference.md with all public names, and docs/calls.md with all calls.
 
-Run it with the installed package: ``python docs/write_reference.py``. With ``--check`` it writes nothing, and fails
+Run it with the installed package: ``python scripts/write_reference.py``. With ``--check`` it writes nothing, and fails
 if a page is not up to date.
 """
 
@@ -20,7 +20,7 @@ from typing import get_origin
 
 from workloadmanager.actors import CALLS
 
-FOLDER = Path(__file__).parent
+FOLDER = Path(__file__).parent.parent / "docs"
 MODULES = (
     "",
     ".threebot",
@@ -37,14 +37,14 @@ MODULES = (
 HEAD = """# Reference
 
 The public names, by the module that offers them. Each explains itself with `help(...)`. This page is
-written by `docs/write_reference.py`.
+written by `scripts/write_reference.py`.
 """
 
 CALLS_HEAD = """# Calls
 
 All calls, as `help(...)` describes them: first those of the workload manager, then those of the
 [directory](directory.md) and the phonebook. [Calls from Python](python.md) has examples, [access](access.md#calls) who
-may make them. This page is written by `docs/write_reference.py`.
+may make them. This page is written by `scripts/write_reference.py`.
 """
 
 
@@ -74,6 +74,12 @@ def explained_values(module: ModuleType) -> dict[str, str]:
     return found
 
 
+def is_alias(module: ModuleType, name: str) -> bool:
+    """Return whether a name is a second one for a class or a function that the module offers under its own name."""
+    own_name = getattr(getattr(module, name), "__name__", name)
+    return own_name != name and own_name in module.__all__
+
+
 def section(name: str) -> str:
     """Return the section of one module."""
     module = public_module(name)
@@ -82,8 +88,8 @@ def section(name: str) -> str:
     rows = []
     for public in sorted(module.__all__):
         offered = getattr(module, public)
-        if getattr(offered, "__module__", "").endswith(".released"):
-            continue  # deprecated names are not listed
+        if getattr(offered, "__module__", "").endswith(".released") or is_alias(module, public):
+            continue  # the names of earlier versions are not listed
         own = values.get(public) or (offered.__doc__ if callable(offered) and get_origin(offered) is None else "")
         rows.append(f"| `{public}` | {first_sentence(own or '')} |")
     lines = [

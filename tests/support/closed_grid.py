@@ -5,10 +5,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from node_grids import lacks, public_around
-from real_node import Grid, run
 from support.joining import NewMachine
+from support.node_grids import lacks, public_around
 from support.public import Visitor
+from support.real_node import RealGrid, run
 
 import workloadmanager
 from workloadmanager.server import Gedis, Http
@@ -17,7 +17,7 @@ NAME = "grid.example"
 URL = f"https://{NAME}"
 
 
-class ClosedGrid(Grid):
+class ClosedGrid(RealGrid):
     """The grid.
 
     Attributes:

@@ -17,16 +17,16 @@ from ..rules import (
     OPEN,
     Case,
     KnownEntries,
-    Room,
+    Resources,
     WorkloadKind,
-    check_room,
+    check_capacity,
+    node_resources,
     reserving,
-    rooms_of,
-    spare_rooms,
+    spare_resources,
     total_of,
 )
 from ._context import Context
-from ._held import HELD
+from ._network_claims import HELD
 
 ROOMS = "node_reserved"
 """The collection with the sums, by node id."""
@@ -41,7 +41,7 @@ _RULES = 3
 BATCH = 250
 """How many new reservations are added to the sums in one transaction."""
 
-_MOST_NEW = 10_000
+_MAX_NEW = 10_000
 """Above this number of new reservations, registrations add some to the sums, so that the next use is not too slow."""
 
 _UNLIMITED = 2**60
@@ -50,14 +50,14 @@ _UNLIMITED = 2**60
 class Reserved(NamedTuple):
     """What reservations keep on a node. Roots are counted apart, as the node can change their size."""
 
-    room: Room = NOTHING
+    room: Resources = NOTHING
     containers: int = 0
 
     def plus(self, other: "Reserved", times: int = 1) -> "Reserved":
         """Return the sum."""
         return Reserved(self.room.plus(other.room, times), self.containers + other.containers * times)
 
-    def with_roots(self, root: Room) -> Room:
+    def with_roots(self, root: Resources) -> Resources:
         """Return the room with a root for each container."""
         return self.room.plus(root, self.containers)
 
@@ -69,13 +69,13 @@ _decode = msgspec.msgpack.Decoder(Reserved).decode
 def _count(sums: defaultdict[str, Reserved], case: Case, times: int = 1) -> None:
     """Add what a reservation keeps to some sums, or subtract it."""
     for found in reserving(case):
-        for node_id, room in rooms_of([found]):
+        for node_id, room in node_resources([found]):
             sums[node_id] = sums[node_id].plus(Reserved(room, int(found.kind is WorkloadKind.container)), times)
-    for node_id, room in spare_rooms(case).items():
+    for node_id, room in spare_resources(case).items():
         sums[node_id] = sums[node_id].plus(Reserved(room), times)
 
 
-def own_rooms(case: Case, roots: Mapping[str, Room]) -> dict[str, Room]:
+def own_rooms(case: Case, roots: Mapping[str, Resources]) -> dict[str, Resources]:
     """Return what a reservation keeps on its nodes, with the roots of its containers."""
     sums = defaultdict[str, Reserved](Reserved)
     _count(sums, case)
@@ -86,7 +86,7 @@ def update_reserved_room(context: Context, transaction: Transaction, before: Cas
     """Update the sums after a change of a reservation. Most changes neither reserve nor free room."""
     if before is None:
         number = after.reservation.id
-        if number % BATCH == 0 and number - _last_added(transaction) > _MOST_NEW:
+        if number % BATCH == 0 and number - _last_added(transaction) > _MAX_NEW:
             _add_some(context, transaction)
         return
     is_same = before.reservation.results == after.reservation.results and before.holds == after.holds
@@ -104,7 +104,9 @@ def rooms_in(reader: Reader) -> Mapping[str, Reserved]:
     return {str(key): _decode(stored) for key, stored in reader.documents(ROOMS) if key != _ADDED}
 
 
-def forget_rooms(transaction: Transaction, collections: Iterable[str] = (ROOMS, _EARLIER_ROOMS, HELD)) -> None:
+def forget_reserved_resources(
+    transaction: Transaction, collections: Iterable[str] = (ROOMS, _EARLIER_ROOMS, HELD)
+) -> None:
     """Delete what nodes are known to hold: the sums of room, names and ports. The next use finds it out again."""
     for collection in collections:
         for key, _ in transaction.documents(collection):
@@ -140,10 +142,10 @@ def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: 
             free[node_id] = left
         elif node_id in roots:
             free[node_id] = left._replace(cpu=_UNLIMITED, memory=_UNLIMITED)
-    return list(check_room(known.needs.workloads, free, _find_another, roots))
+    return list(check_capacity(known.needs.workloads, free, _find_another, roots))
 
 
-def free_rooms(context: Context, reader: Reader, known: KnownEntries) -> dict[str, Room]:
+def free_rooms(context: Context, reader: Reader, known: KnownEntries) -> dict[str, Resources]:
     """Return the room that is not reserved on the nodes that reported their capacity. It can be negative."""
     add_all(context, reader)
     stored, roots, free = reader.get_documents(ROOMS, known.hardware), known.roots(), {}
@@ -167,7 +169,7 @@ def add_all(context: Context, reader: Reader) -> None:
         pass
 
 
-def _find_another(there: str, needed: Room) -> str:
+def _find_another(there: str, needed: Resources) -> str:
     units = {"cpu": "", "memory": "MiB", "hdd": "GiB", "ssd": "GiB"}
     options = [f"--{name} {amount}{units[name]}" for name, amount in needed._asdict().items() if amount]
     return f"but its node has {there} free; find another one: workloadmanager node find {' '.join(options)}"
@@ -179,7 +181,7 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
     if added == newest:
         return False
     if not added:
-        forget_rooms(transaction, [ROOMS, _EARLIER_ROOMS])  # those of an earlier version
+        forget_reserved_resources(transaction, [ROOMS, _EARLIER_ROOMS])  # those of an earlier version
     last = min(added + BATCH, newest)
     rooms = defaultdict[str, Reserved](Reserved)
     for record in transaction.find(Filter(states=OPEN, from_id=added + 1, to_id=last)):

@@ -15,12 +15,12 @@ from support.images import busybox
 from support.nodes import PodmanHost, RealNode, containers_conf, missing, new_keys
 from support.registries import Registry
 from support.revisions import App
-from world import World
+from support.world import World
 
 import workloadmanager
 from workloadmanager.signing import seal
 
-__all__ = ["IMAGE", "Grid", "Revisions", "configure_podman", "missing", "run", "sealed", "shell", "until"]
+__all__ = ["IMAGE", "RealGrid", "Revisions", "configure_podman", "missing", "run", "sealed", "shell", "until"]
 
 IMAGE = "docker://docker.io/library/busybox:1"
 SMALL = ("--root-size", "1GiB", "--image-space", "2GiB")
@@ -49,7 +49,7 @@ def sealed(node, **options):
     return {"sealed": seal(node.node_id, json.dumps(options))}
 
 
-class Grid:
+class RealGrid:
     """A workload manager, real nodes that poll it, and a customer.
 
     Attributes:
@@ -246,7 +246,7 @@ class Grid:
 
 
 class Revisions(App):
-    """The revisions of a reservation in a `Grid`."""
+    """The revisions of a reservation in a `RealGrid`."""
 
     def __init__(self, grid, reservation):
         self.world, self.reservation, self.id = grid.world, reservation, reservation.id

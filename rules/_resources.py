@@ -8,7 +8,7 @@ from typing import NamedTuple, Protocol
 
 from ..errors import Problem
 from ..schema import NOT_SET
-from ._case import Case, Found, workloads_of
+from ._case import Case, WorkloadRef, workloads_of
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
 from ._terms import Amounts
@@ -27,7 +27,7 @@ class Hardware(Protocol):
     sru: int
 
 
-class Room(NamedTuple):
+class Resources(NamedTuple):
     """An amount of each resource: virtual cores, memory in MiB, and disks in GiB."""
 
     cpu: int | float = 0  # a fraction is exact to a thousandth
@@ -46,30 +46,30 @@ class Room(NamedTuple):
         return self.millicores, self.memory, self.hdd, self.ssd
 
     @classmethod
-    def of(cls, amounts: Sequence[int]) -> Room:
+    def of(cls, amounts: Sequence[int]) -> Resources:
         """Return the room with some `amounts`."""
         return cls(cores_of(amounts[0]), *amounts[1:])
 
-    def above(self, other: Room) -> Room:
+    def above(self, other: Resources) -> Resources:
         """Return by how much each amount exceeds that of another room; 0 where it does not."""
-        return Room.of([max(each, 0) for each in self.minus(other).amounts])
+        return Resources.of([max(each, 0) for each in self.minus(other).amounts])
 
-    def plus(self, other: Room, times: int = 1) -> Room:
+    def plus(self, other: Resources, times: int = 1) -> Resources:
         """Return the sum with another room, or with several of them."""
         cpu = self.cpu + other.cpu * times
-        return Room(
+        return Resources(
             cpu if isinstance(cpu, int) else cores_of(round(cpu * 1000)),
             self.memory + other.memory * times,
             self.hdd + other.hdd * times,
             self.ssd + other.ssd * times,
         )
 
-    def minus(self, other: Room) -> Room:
+    def minus(self, other: Resources) -> Resources:
         """Return the difference, which can be negative."""
         return self.plus(other, -1)
 
 
-NOTHING = Room()
+NOTHING = Resources()
 """No room at all."""
 
 
@@ -78,80 +78,80 @@ def cores_of(millicores: int) -> int | float:
     return millicores / 1000 if millicores % 1000 else millicores // 1000
 
 
-def root_room(root_size: int, ssd: int) -> Room:
+def root_resources(root_size: int, ssd: int) -> Resources:
     """Return what the root of a container takes on a node with ``ssd`` GiB of SSD: SSD if it has any, else HDD."""
-    return Room(ssd=root_size) if ssd else Room(hdd=root_size)
+    return Resources(ssd=root_size) if ssd else Resources(hdd=root_size)
 
 
-def container_room(capacity: Mapping[str, int], millicores: int = 0) -> Room:
+def container_resources(capacity: Mapping[str, int], millicores: int = 0) -> Resources:
     """Return the cores and the memory that a container gets: one core and 1 GiB for what is 0 or not set.
 
     ``capacity`` is the field of that name, as plain data. With the ``millicores`` of its options, the cores are those
     that it reserves and pays.
     """
     cores = cores_of(millicores) if 0 < millicores < NOT_SET else _set(capacity["cpu"]) or _CORES_BY_DEFAULT
-    return Room(cores, _set(capacity["memory"]) or _MEMORY_BY_DEFAULT)
+    return Resources(cores, _set(capacity["memory"]) or _MEMORY_BY_DEFAULT)
 
 
-def room_of(found: Found) -> Room:
+def resources_of(found: WorkloadRef) -> Resources:
     """Return what a workload reserves on its node, and pays for.
 
-    A container reserves its `container_room`. A kubernetes machine of size n has n cores, n times 2 GiB
+    A container reserves its `container_resources`. A kubernetes machine of size n has n cores, n times 2 GiB
     of memory and n times 50 GiB on a solid-state disk. A network reserves nothing.
     """
     workload = found.workload
     match found.kind:
         case WorkloadKind.container:
             capacity = {"cpu": workload.capacity.cpu, "memory": workload.capacity.memory}
-            return container_room(capacity, found.options.millicores if found.options else 0)
+            return container_resources(capacity, found.options.millicores if found.options else 0)
         case WorkloadKind.volume:
             return _on_disk(workload.type, workload.size)
         case WorkloadKind.zdb:
             return _on_disk(workload.disk_type, workload.size)
         case WorkloadKind.kubernetes:
             size = _set(workload.size)
-            return Room(size, size * _MEMORY_OF_SIZE, 0, size * _DISK_OF_SIZE)
+            return Resources(size, size * _MEMORY_OF_SIZE, 0, size * _DISK_OF_SIZE)
     return NOTHING
 
 
-def rooms_of(workloads: Iterable[Found]) -> Iterator[tuple[str, Room]]:
+def node_resources(workloads: Iterable[WorkloadRef]) -> Iterator[tuple[str, Resources]]:
     """Yield the nodes on which workloads reserve something, with what each reserves there."""
     for found in workloads:
-        if any(room := room_of(found)):
+        if any(room := resources_of(found)):
             yield found.workload.node_id, room
 
 
-def reserved_by(case: Case) -> Mapping[str, Room]:
+def reserved_by(case: Case) -> Mapping[str, Resources]:
     """Return what a reservation reserves on its nodes; nodes on which it reserves nothing are absent.
 
     It reserves room as long as it `Case.holds`. A workload that its node reported as deleted reserves nothing; a failed
     one can be tried again.
     """
-    return by_node([*rooms_of(reserving(case)), *spare_rooms(case).items()])
+    return by_node([*node_resources(reserving(case)), *spare_resources(case).items()])
 
 
-def by_node(rooms: Iterable[tuple[str, Room]]) -> dict[str, Room]:
+def by_node(rooms: Iterable[tuple[str, Resources]]) -> dict[str, Resources]:
     """Return the sum of some rooms on each node."""
-    sums: dict[str, Room] = {}
+    sums: dict[str, Resources] = {}
     for node_id, room in rooms:
         sums[node_id] = sums.get(node_id, NOTHING).plus(room)
     return sums
 
 
-def spare_rooms(case: Case) -> dict[str, Room]:
+def spare_resources(case: Case) -> dict[str, Resources]:
     """Return the room that farmers have confirmed and a smaller revision does not use, by node. It stays reserved."""
     if case.terms.changes is None or case.state is not NextAction.deploy:
         return {}
-    used, running = by_node(rooms_of(reserving(case))), case.running_farmers()
+    used, running = by_node(node_resources(reserving(case))), case.running_farmers()
     return {
         node_id: spare
         for node_id, share in case.terms.changes.confirmed.items()
         if case.owner_of(node_id) in running and node_id not in case.terms.dropped
-        if any(spare := Room.of(share.room).above(used.get(node_id, NOTHING)))
+        if any(spare := Resources.of(share.room).above(used.get(node_id, NOTHING)))
     }
 
 
-def reserving(case: Case) -> list[Found]:
+def reserving(case: Case) -> list[WorkloadRef]:
     """Return the workloads of a reservation that count in `reserved_by`."""
     reservation = case.reservation
     if not case.holds:
@@ -162,16 +162,16 @@ def reserving(case: Case) -> list[Found]:
     return [each for each in workloads if format_gwid(reservation.id, each.workload.workload_id) not in ended]
 
 
-def total_of(hardware: Hardware) -> Room:
+def total_of(hardware: Hardware) -> Resources:
     """Return the total room of a node."""
-    return Room(hardware.cru, hardware.mru * 1024, hardware.hru, hardware.sru)
+    return Resources(hardware.cru, hardware.mru * 1024, hardware.hru, hardware.sru)
 
 
-def check_room(
-    workloads: Sequence[Found],
-    there: Mapping[str, Room],
-    tell: Callable[[str, Room], str],
-    roots: Mapping[str, Room] = MappingProxyType({}),
+def check_capacity(
+    workloads: Sequence[WorkloadRef],
+    there: Mapping[str, Resources],
+    tell: Callable[[str, Resources], str],
+    roots: Mapping[str, Resources] = MappingProxyType({}),
 ) -> Iterator[Problem]:
     """Find the workloads that do not fit on their nodes, together with the workloads before them.
 
@@ -181,16 +181,16 @@ def check_room(
         tell: returns the end of a message, given the amount on the node, and what the workloads need there so far.
         roots: what the root of each container takes, by node.
     """
-    needed: dict[str, Room] = {}
+    needed: dict[str, Resources] = {}
     for found in workloads:
         node_id = getattr(found.workload, "node_id", "")  # a network has none, and needs no room
         if node_id not in there:
             continue
-        room, is_container = room_of(found), found.kind is WorkloadKind.container
+        room, is_container = resources_of(found), found.kind is WorkloadKind.container
         if is_container and node_id in roots:
             room = room.plus(roots[node_id])
         needed[node_id] = together = needed.get(node_id, NOTHING).plus(room)
-        for name, own, wanted, most in zip(Room._fields, room, together, there[node_id], strict=True):
+        for name, own, wanted, most in zip(Resources._fields, room, together, there[node_id], strict=True):
             if own and wanted > most:
                 others = " with the workloads before it" if wanted > own else ""
                 field = f"capacity.{name}" if is_container else "size"
@@ -207,8 +207,8 @@ def _in_words(resource: str, amount: float) -> str:
     return "1 core" if (resource, amount) == ("cpu", 1) else f"{amount} {_UNITS[resource]}"
 
 
-def _on_disk(kind: int, size: int) -> Room:
-    return Room(0, 0, 0, _set(size)) if kind else Room(0, 0, _set(size), 0)
+def _on_disk(kind: int, size: int) -> Resources:
+    return Resources(0, 0, 0, _set(size)) if kind else Resources(0, 0, _set(size), 0)
 
 
 def _set(amount: int) -> int:

@@ -3,7 +3,7 @@
 import asyncio
 
 import httpx
-from wire import make_front
+from support.wire import make_front
 
 from workloadmanager.server import Address, Gedis, Http
 from workloadmanager.server._access import LOGIN, Login

@@ -25,7 +25,7 @@ STOP_SECONDS = 10
 """The time that commands and requests in progress have to finish when the server stops."""
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
-LONGEST_NAME = 255
+MAX_NAME_LENGTH = 255
 PAGED = frozenset({"reservation_list", "workloads_list", "nodes_list", "farms_list", "users_list"})
 """The calls whose replies are pages of a list."""
 _DIGITS = re.compile(r"[0-9]{1,20}")
@@ -75,11 +75,11 @@ class Names:
 
     def find(self, name: bytes) -> Route | None:
         """Return the route of a command, or None if there is no such call."""
-        return self._by_name.get(name) or self._by_name.get(name[:LONGEST_NAME].lower())
+        return self._by_name.get(name) or self._by_name.get(name[:MAX_NAME_LENGTH].lower())
 
     def unknown(self, name: bytes, others: Iterable[bytes]) -> NotFound:
         """Return the error for an unknown name, which suggests the closest call or one of the ``others``."""
-        text = name[:LONGEST_NAME].decode(errors="replace")
+        text = name[:MAX_NAME_LENGTH].decode(errors="replace")
         known = [(each.decode(), each.decode()) for each in others]
         known += [(each, route.names[0]) for route in self.routes.values() for each in route.names]
         by_ending = {each.rpartition(".")[2]: first for each, first in reversed(known)}
@@ -100,7 +100,7 @@ class Names:
 
 
 @dataclass(slots=True, kw_only=True)
-class Front:
+class ServerState:
     """The state that connections of both protocols share. It belongs to the thread of the event loop."""
 
     calls: Calls

@@ -18,8 +18,8 @@ _KEYS = "registration_keys"
 
 _KEPT = 30
 _DAY = 86400
-_MOST_FORGOTTEN = 100
-LONGEST_KEY = 64
+_MAX_FORGOTTEN = 100
+MAX_KEY_LENGTH = 64
 
 
 class _Use(msgspec.Struct, frozen=True, array_like=True):
@@ -41,8 +41,8 @@ class Repeat:
     """
 
     def __init__(self, context: Context, key: str, reservation: Reservation, ordered: Ordered, who: Caller) -> None:
-        if len(key) > LONGEST_KEY or not (key.isascii() and key.isprintable()):
-            raise InputError(f"must be 1 to {LONGEST_KEY} printable ASCII characters", path="idempotency_key")
+        if len(key) > MAX_KEY_LENGTH or not (key.isascii() and key.isprintable()):
+            raise InputError(f"must be 1 to {MAX_KEY_LENGTH} printable ASCII characters", path="idempotency_key")
         self._key = key
         if key:
             self._place = f"{who}\n{reservation.customer_tid}\n{key}"
@@ -91,7 +91,7 @@ def _forget(transaction: Transaction, until: int) -> None:
     """Delete the keys of all days up to ``until``, a few at a time."""
     day = transaction.number(_KEYS) or until
     while day <= until:
-        keys = list(islice(transaction.lookup(_KEYS, "day", day), _MOST_FORGOTTEN))
+        keys = list(islice(transaction.lookup(_KEYS, "day", day), _MAX_FORGOTTEN))
         for key in keys:
             transaction.delete_document(_KEYS, key)
         if keys:

@@ -6,13 +6,13 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from ..errors import InputError, printable
-from ..rules import FLIST_ADDRESS, IMAGE_NAME, Room, image_form
+from ..rules import FLIST_ADDRESS, IMAGE_NAME, Resources, image_form
 from ._publication import Publication
 
 IMAGE = "nginx:stable"
 FLIST = "https://hub.grid.tf/tf-official-apps/base:latest.flist"  # a small Linux with a shell
 EXAMPLES = "examples: nginx:1.27, ghcr.io/org/app:1, or https://hub.example/app.flist"
-MACHINE = Room(cpu=1, memory=2048, ssd=50)  # the capacity of a kubernetes machine of size 1
+MACHINE = Resources(cpu=1, memory=2048, ssd=50)  # the capacity of a kubernetes machine of size 1
 NO_GATEWAY = "none"  # as the gateway of a wish, it keeps gateways out of the network
 
 _OCI = "docker://"
@@ -22,7 +22,7 @@ _SSH_KEY = re.compile(r"(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( |$)")
 class Part(NamedTuple):
     """Workloads that have to be on one node."""
 
-    room: Room  # without the disks below
+    room: Resources  # without the disks below
     needs: frozenset[str]  # what the node has to offer, as in `OFFERS`
     containers: int = 0  # how many of them are containers, whose roots take disk, too
     disks: tuple[int, ...] = ()  # the GiB of each disk that can be SSD or HDD
@@ -46,11 +46,11 @@ class Container:
         kinds += [image_form(self.image)] if self.image else []
         kinds += ["options"] if self.cpu % 1 else []
         disks = tuple(size for size, _ in self.mounts)
-        return Part(Room(cpu=self.cpu, memory=self.memory), frozenset(kinds), containers=1, disks=disks)
+        return Part(Resources(cpu=self.cpu, memory=self.memory), frozenset(kinds), containers=1, disks=disks)
 
 
 @dataclass(kw_only=True)
-class Wish:
+class Requirements:
     """The workloads that a customer wants, and where. All disks are in GiB."""
 
     containers: Sequence[Container] = ()
@@ -77,8 +77,8 @@ class Wish:
         """Return the parts in the order in which the draft has them."""
         return [
             *(each.part() for each in self.containers),
-            *(Part(Room(), frozenset({"volume"}), disks=(size,)) for size in self.disks),
-            *(Part(Room(), frozenset({"zdb", "network"}), disks=(size,)) for size in self.zdbs),
+            *(Part(Resources(), frozenset({"volume"}), disks=(size,)) for size in self.disks),
+            *(Part(Resources(), frozenset({"zdb", "network"}), disks=(size,)) for size in self.zdbs),
             *[Part(MACHINE, frozenset({"kubernetes", "network"}))] * self.machines,
         ]
 

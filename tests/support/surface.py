@@ -17,7 +17,7 @@ import redis
 import workloadmanager
 from workloadmanager.cli import main
 
-RELEASED = Path(__file__).with_name("released.txt")
+RELEASED = Path(__file__).parent.parent / "released.txt"
 MODULES = (
     *("", ".actors", ".bcdb", ".client", ".directory", ".errors", ".rules", ".schema", ".server", ".signing"),
     *(".threebot", ".threebot.client", ".threebot.directory", ".threebot.gedis", ".threebot.phonebook"),

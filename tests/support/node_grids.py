@@ -7,10 +7,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from real_node import Grid, shell
 from support import applications, public
 from support.hosts import Missing
 from support.nodes import missing
+from support.real_node import RealGrid, shell
 
 
 def lacks(reason):
@@ -45,7 +45,7 @@ def _grids():
     with TemporaryDirectory(prefix="grid-") as name, ExitStack() as stack:
         folder = Path(name)
         folder.chmod(0o711)  # users of containers have to pass through
-        yield lambda nodes=1, *options: stack.enter_context(Grid(folder, nodes, *options))
+        yield lambda nodes=1, *options: stack.enter_context(RealGrid(folder, nodes, *options))
 
 
 @pytest.fixture

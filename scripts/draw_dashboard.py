@@ -2,7 +2,7 @@
 
 Run it after a change of the pages. It needs Chromium::
 
-    python docs/draw_dashboard.py
+    python scripts/draw_dashboard.py
 """
 
 import shutil
@@ -12,9 +12,9 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from workloadmanager.cli._demo_web import Grid
+from workloadmanager.cli._demo_web import DemoGrid
 
-FOLDER = Path(__file__).with_name("pictures")
+FOLDER = Path(__file__).parent.parent / "docs" / "pictures"
 DESK, PHONE = (1280, 1000), (390, 844)
 ONLY_HERE = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
 """The page of an app asks its private address for the log, and that may be the address of something else."""
@@ -25,7 +25,7 @@ PHONES = """<style>
 </style>"""
 
 
-def first_order(page: Page, grid: Grid) -> Iterator[str]:
+def first_order(page: Page, grid: DemoGrid) -> Iterator[str]:
     """Join and order, and yield each step while the page shows it."""
     page.goto("/")
     page.get_by_label("New here?").fill("Nadia")
@@ -59,7 +59,7 @@ def take(page: Page, size: tuple[int, int], name: str = "") -> bytes:
     return page.screenshot(path=FOLDER / f"{name}.png", scale="css") if name else page.screenshot()
 
 
-def draw(browser: Browser, grid: Grid) -> None:
+def draw(browser: Browser, grid: DemoGrid) -> None:
     """Take the pictures of a first order, at a desk and on a phone, and that of Now."""
     page = browser.new_page(base_url=grid.manager.addresses[0], device_scale_factor=2)
     figures = []
@@ -77,7 +77,7 @@ def draw(browser: Browser, grid: Grid) -> None:
 
 def main() -> None:
     """Take all screenshots."""
-    grid = Grid("127.0.0.1:0")
+    grid = DemoGrid("127.0.0.1:0")
     with grid.manager, sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=ONLY_HERE)
         draw(browser, grid)
