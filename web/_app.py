@@ -46,7 +46,7 @@ from ._reservation import reservation_page
 from ._reservations import find, reservations_page
 from ._sign import extend_page, remind_page, sign_page
 from ._site import Download, PageData, PageRequest, Redirect, Site, path_of
-from ._words import noun_of
+from ._words import in_page_words
 
 _SLASH = "\0"
 """Stands for an encoded slash while a path is matched. No path has it otherwise, as no name has it."""
@@ -268,7 +268,7 @@ def _templates() -> Environment:
     """Return the templates, which all servers of a process share."""
     loader = PackageLoader("workloadmanager.web")
     found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
-    found.filters.update(number="{:,}".format, time=_time, span=span, date=date, noun=noun_of)
+    found.filters.update(number="{:,}".format, time=_time, span=span, date=date, in_page_words=in_page_words)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
     found.globals["static"] = f"/static/{_digest()}"
     return found

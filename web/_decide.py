@@ -9,7 +9,7 @@ from ._sign import QUESTIONS
 from ._sign_words import afterwards, heading, keep_in_mind, otherwise, words_of
 from ._site import PageData, PageRequest, Redirect
 from ._warnings import warnings_in
-from ._words import noun_of
+from ._words import in_page_words, noun_of
 
 
 def delete_page(visit: PageRequest) -> PageData:
@@ -65,7 +65,8 @@ def returned_page(visit: PageRequest) -> PageData:
     number, deleted = case.reservation.id, _deleted(visit, PaymentReturned(tid))
     if deleted is None:
         raise Redirect(f"/reservations/{number}")
-    owed = [f"{each.amount or 'money'}: {each.reason}" for each in rules.refunds_of(case) if each.farmer_tid == tid]
+    refunds = [each for each in rules.refunds_of(case) if each.farmer_tid == tid]
+    owed = [f"{each.amount or 'money'}: {in_page_words(each.reason)}" for each in refunds]
     paid = [each for each in payments_in(visit, case, farmer=tid) if amount_of(each, "owed")]
     money = [f"Of {amount_of(each)} for “{each.reference}”: {parts_of(each)}." for each in paid]
     after = [f"This counts as returned, and {visit.person(tid)} is no longer reminded. It moves no money."]

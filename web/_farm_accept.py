@@ -9,7 +9,7 @@ from ..drafts import user_of
 from ..errors import InputError, NotFound
 from ..rules import cores_of
 from ..schema import NOT_SET
-from ..words import DAY, EVERYBODY, NOBODY, as_sentence, count, duration, size
+from ..words import DAY, EVERYBODY, NOBODY, as_sentence, count, size, span
 from ._calls import calls_of
 from ._farms import own_farm
 from ._site import PageData, PageRequest, Redirect
@@ -41,7 +41,7 @@ def limit_words(terms: Any) -> str:  # noqa: ANN401 - the reply of a call
         terms.millicores and count(cores_of(terms.millicores), "core"),
         terms.memory and f"{size(terms.memory, 'MiB')} of memory",
         terms.disk and f"{size(terms.disk, 'GiB')} of disk",
-        terms.seconds and duration(terms.seconds),
+        terms.seconds and span(terms.seconds),
     )
     return ", ".join(filter(None, limits))
 

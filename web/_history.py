@@ -25,8 +25,8 @@ _DID = {
     "sign_extend_paid": "confirmed the payment of the later end",
     "workload_retry": "wanted a failed part to be tried again",
     "payment_returned": "has a payment back",
-    "nodes_remove": "gave up a machine",
-    "workloads_list": "came back after it was given up",
+    "nodes_remove": "marked a machine as lost",
+    "workloads_list": "came back after it was marked as lost",
     HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
     ASSUMED: "had a day to remove a part, and never reports that",
 }

@@ -18,7 +18,6 @@ from ..rules import (
     WorkloadKind,
     WorkloadRef,
     container_resources,
-    describe_options,
     format_gwid,
     options_of,
     sites_of,
@@ -27,7 +26,7 @@ from ..rules import (
 from ..schema import to_dict
 from ..words import DAY, HOUR
 from ._site import PageRequest
-from ._words import as_typed, noun_of
+from ._words import as_typed, noun_of, option_lines
 
 _DATA = "/data"  # where the form mounts the first disk of a container
 _COPIED = {
@@ -160,7 +159,7 @@ class Earlier:
             return []
         options, container = found.options, found.workload
         lines = [("name", options.name)] if options and options.name else []
-        lines += describe_options(options, container.entrypoint)
+        lines += option_lines(options, container.entrypoint)
         lines += [("setting", name) for name, value in container.environment.items() if not _fits_a_line(value)]
         return lines + [("address", "a public one, IPv6")] * _is_public(found)
 

@@ -13,11 +13,11 @@ from ..rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, prices_
 from ..words import as_sentence
 from ._order_form import OrderForm
 from ._site import PageRequest
+from ._words import in_page_words
 
 _MOST = 8
 """The places to choose from. Others can be found by country."""
 _PREFERRED = frozenset({"options", "change"})  # a node with these takes names, and can change what runs
-_NODE = re.compile(r"\b(?:(?<=[Tt]he )|(?<=[Nn]o )|(?<=its )|(?<=other ))(?:node|gateway)(?=(?:s|'s)?(?:[ ,]|\.?$))")
 _SMALLER = {"cpu": "fewer cores", "memory": "less memory", "disk": "a smaller disk"}
 
 _Rooms = Sequence[tuple[Any, Resources]]
@@ -158,11 +158,6 @@ class Places:
             "disk": any(sum(each.disks) >= max(most.ssd, most.hdd, 1) for each in needs),
         }
         return f"{reason} Try {' and '.join(_SMALLER[each] for each in lacking if lacking[each]) or 'smaller sizes'}."
-
-
-def in_page_words(text: str) -> str:
-    """Return a sentence of a draft with the word that pages have for nodes, of which gateways are some."""
-    return _NODE.sub("machine", text.replace("no gateway", "no other node"))
 
 
 def _sums(prices: Iterable[Price]) -> dict[str, Decimal]:

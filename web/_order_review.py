@@ -25,11 +25,12 @@ from ..rules import (
     with_signature,
 )
 from ._order_form import OrderForm, person_of
-from ._order_places import Offer, in_page_words
+from ._order_places import Offer
 from ._order_secrets import without_secrets
 from ._sign_words import afterwards, keep_in_mind, signing, terms_of_order, words_of
 from ._site import PageData, PageRequest, sign_path
 from ._warnings import warnings_in
+from ._words import in_page_words
 
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 

@@ -142,7 +142,7 @@ def _machines(names: Sequence[str]) -> str:
 def _what_is_left(visit: PageRequest, items: Sequence[Item]) -> str:
     """Return what nodes may still have of a deleted reservation."""
     if lost := dict.fromkeys(visit.node(each.node_id) for each in items if each.status.status == "lost"):
-        return f"Its data may still be on what was given up, and never confirmed the removal: {', '.join(lost)}."
+        return f"Its data may still be on machines that were marked as lost: {', '.join(lost)}."
     return "Nothing of it is left on any machine."
 
 

@@ -51,7 +51,7 @@ def standing_of(visit: PageRequest, case: Case) -> Standing:
     if failed:
         return Standing(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
     if lost and is_running:
-        return Standing(part, is_stuck=True, problem=f"node {visit.node(next(iter(lost)))} was given up")
+        return Standing(part, is_stuck=True, problem=f"node {visit.node(next(iter(lost)))} was marked as lost")
     if went_back and not silent:
         return Standing(part, is_stuck=True, problem=f"{count(went_back, 'part')} went back")
     if silent:

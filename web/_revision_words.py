@@ -10,7 +10,7 @@ from ..errors import printable
 from ..rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
 from ..schema import to_dict
 from ..words import count, date
-from ._words import as_typed, isolated, noun_of, site_in_words
+from ._words import as_typed, isolated, noun_of, option_lines, site_in_words
 
 _MAX_STAYING = 6
 _HIDDEN = "It differs in a part that only the exact text has."
@@ -311,5 +311,5 @@ def _options(found: WorkloadRef, options: WorkloadOptions) -> Iterator[tuple[str
     alone |= {field: WorkloadOptions(**{field: getattr(options, field)}) for field in _OPTIONS}
     alone |= {f"files.{path}": WorkloadOptions(files={path: file}) for path, file in options.files.items()}
     for field, option in alone.items():
-        if lines := rules.describe_options(option, found.workload.entrypoint * (field == "entrypoint")):
+        if lines := option_lines(option, found.workload.entrypoint * (field == "entrypoint")):
             yield field, lines[0][0], [text for _, text in lines]

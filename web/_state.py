@@ -57,7 +57,7 @@ def service_state(visit: PageRequest, case: Case, status: WorkloadStatus) -> Sta
     if case.is_ending(node_id, number) and not is_tried_again:
         return State(ENDED, "its machine has not removed it yet" * (status.status == "pending"))
     if status.status == "lost":
-        return State(SILENT, f"the machine {visit.node(node_id)} was given up")
+        return State(SILENT, f"the machine {visit.node(node_id)} was marked as lost")
     if status.status == "error" and not (case.terms.sites and not can_retry(visit, case, number)):  # or only a name
         return State(FAILED, said or "its machine gave no reason")
     if status.status == "deleted":
@@ -78,6 +78,8 @@ def can_retry(visit: PageRequest, case: Case, workload_id: int) -> bool:
 
 
 def _why_ended(visit: PageRequest, case: Case) -> str:
+    if case.state is NextAction.invalid and case.terms.lost and not case.terms.declined:
+        return f"the machine {visit.node(next(iter(case.terms.lost)))} was marked as lost"
     if case.state is NextAction.invalid:
         return f"it {rules.why_invalid(case, visit.person) or 'was not signed or paid in time'}"
     return "its machines are removing it" if case.state is NextAction.delete else "it was deleted, or its time was over"

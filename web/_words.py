@@ -1,5 +1,6 @@
 """Words for names and reservations."""
 
+import re
 from collections import Counter
 from unicodedata import bidirectional
 
@@ -7,6 +8,7 @@ from ..rules import (
     Case,
     Site,
     WorkloadKind,
+    WorkloadOptions,
     WorkloadRef,
     WorkloadStatus,
     describe_options,
@@ -29,11 +31,17 @@ ACTS = {
 """What happens in each state before a reservation ends, in order."""
 STATES = tuple(ACTS)
 _NOUNS = {"container": "service", "volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
+_NODE = re.compile(r"\b((?:[Aa]|[Tt]he|[Nn]o|[Ii]ts|other) )(?:node|gateway)(?=(?:s|'s)?(?:[ ,]|\.?$))")
 
 
 def noun_of(kind: str) -> str:
     """Return what people call a kind of workload."""
     return _NOUNS.get(kind, kind)
+
+
+def in_page_words(message: str) -> str:
+    """Return a message of the API with "machine" for the nouns "node" and "gateway"."""
+    return _NODE.sub(r"\1machine", message.replace("no gateway", "no other node"))
 
 
 def number_of_part(status: WorkloadStatus) -> int:
@@ -99,12 +107,18 @@ def variables_of(found: WorkloadRef) -> list[str]:
     return plain + [f"{name}, which only its machine can read" for name in found.workload.secret_environment]
 
 
+def option_lines(options: WorkloadOptions | None, entrypoint: str) -> list[tuple[str, str]]:
+    """Return the options of a container as ``(label, text)``. What the customer typed is shown unchanged."""
+    lines = describe_options(options, entrypoint)
+    return [(label, in_page_words(text) if label == "sealed" else text) for label, text in lines]
+
+
 def contents_of(found: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
     """Return all that a container runs, as labels with lines. It is for the parties of its reservation."""
     return [
         ("image", image_of(found)),
         *([("digest", digest)] if digest else []),
-        *describe_options(found.options, found.workload.entrypoint),
+        *option_lines(found.options, found.workload.entrypoint),
         *[("setting", each) for each in variables_of(found)],
     ]
 

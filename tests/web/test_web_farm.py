@@ -200,7 +200,7 @@ def test_free_orders_start_by_themselves_within_limits_as_people_type_them(new_w
         "seconds",
     ]
     page = send("/farms/1/accept", millicores="1,5", memory="0,5", disk="10 GB", seconds="31")
-    assert "Orders that cost nothing up to 1.5 cores, 512 MiB of memory, 10 GiB of disk, 31 d" in page
+    assert "Orders that cost nothing up to 1.5 cores, 512 MiB of memory, 10 GiB of disk, 31 days" in page
     assert [new_world.state(ordered(new_world)) for _ in range(2)] == ["deploy", "pay"]
     before, form = new_world.call("farms_terms", farm_id=1), fields(read("/farms/1/accept"))
     send("/farms/1/accept", **{name: text for name, text in form.items() if name != "customer"})

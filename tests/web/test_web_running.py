@@ -167,10 +167,10 @@ def test_a_node_that_was_given_up_is_named(new_world, get_new_page, running, pat
     new_world.call("nodes_remove", caller=user(new_world.grace), node_id=new_world.south.node_id, lost=True)
     name = f"{new_world.south.node_id[:6]}…{new_world.south.node_id[-4:]}"
     page = get_new_page(path)
-    assert f"The machine {name} was given up" in page
-    assert "grace.3bot gave up a machine" in page
-    assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a machine was given up." in page
-    assert f"nothing: node {name} was given up" in get_new_page("/reservations")
+    assert f"The machine {name} was marked as lost" in page
+    assert "grace.3bot marked a machine as lost" in page
+    assert "grace.3bot has to return a payment to alice.3bot It was for “order 1”: a machine was" in page
+    assert f"nothing: node {name} was marked as lost" in get_new_page("/reservations")
     back = get_new_page(f"{path}/returned?from={new_world.grace.tid}", secret=SECRET)
     assert f"These parts are deleted, with their data: {running.id}-2." in back
 

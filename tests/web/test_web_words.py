@@ -15,6 +15,7 @@ ALICE = {"authorization": "Bearer alice-0123456789-abcdef"}
 DAYS = {"expiration_provisioning": NOW + 86400, "expiration_reservation": NOW + 30 * 86400}
 ORDER = {"image": "https://hub.example/shop.flist", "size": "1", "room": "1", "signer": "bob.3bot", "do": "review"}
 APART = '<p class="crumbs">.*?</p>|<details id="(?:terminal|technical)".*?</details>|<pre.*?</pre>'
+APART += "|<code>workloadmanager .*?</code>"  # commands have the words of the command line
 WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines": "1", "ssh_keys": "none", "signer": ""}
 PROTOCOL = re.compile(r"\b\d+ d\b|\b\d+(?:-\d+)? \([\w-]+\)|\bthreebot\b|\b[Cc]ontainers? \d|\b[Nn]ode \S+ has\b")
 """As in ``30 d``, ``7-2 (db)``, ``threebot 5``, ``container 7-2`` and ``node attic has``."""
@@ -31,7 +32,7 @@ def glossary(repository):
     text = (repository / "docs/glossary.md").read_text(encoding="utf-8")
     words = [word for names in re.findall(r"^\| (.+?) \|", text, re.MULTILINE)[1:] for word in names.split(", ")]
     assert "workload" in words
-    return re.compile(rf"\b(?:{'|'.join((*words, 'reservation', 'volume'))})s?\b", re.IGNORECASE)
+    return re.compile(rf"\b(?:{'|'.join((*words, 'reservation', 'volume', 'node'))})s?\b(?!-1)", re.IGNORECASE)
 
 
 @pytest.fixture
@@ -57,9 +58,8 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(new_world, read, glo
         new_world.bring("deploy", new_world.every_kind(**alone)),
     )
     new_world.report(f"{running.id}-3", new_world.north, "error")
-    lost = new_world.bring(
-        "deploy", new_world.order(volumes=[{"workload_id": 1, "node_id": "node-1", "size": 1}], **alone)
-    )
+    disks = [{"workload_id": 1, "node_id": "node-1", "size": 1}]
+    lost, unpaid = (new_world.bring(state, new_world.order(volumes=disks, **alone)) for state in ("deploy", "pay"))
     new_world.call("nodes_remove", node_id="node-1", lost=True)
     sign = f"sign?as={new_world.alice.tid}&purpose="
     paths = ["/login", "/account", "/notifications", "/apps", "/order", f"/order?again={new.id}"]
@@ -68,13 +68,15 @@ def test_no_page_asks_a_customer_for_a_word_of_the_glossary(new_world, read, glo
     pages = {path: read(path) for path in (*paths, *(f"/reservations/{running.id}/{act}" for act in acts))}
     waiting = [new_world.bring(state, new_world.every_kind(**alone)) for state in ("sign", "pay")]
     pages |= {f"order {each.id}": read(f"/reservations/{each.id}") for each in (new, *waiting, running, lost)}
+    pages["refund"] = read(f"/reservations/{lost.id}/{sign}delete")
+    pages["never started"] = read(f"/reservations/{unpaid.id}")
     pages["review"] = read("/order", **ORDER)
     pages["mistakes"] = read("/order", **WRONG)
     assert "Order this?" in pages["review"]
     assert found_in(pages, glossary) == found_in(pages, PROTOCOL) == {}
 
 
-def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_its_own(new_world, read):
+def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_its_own(new_world, read, glossary):
     choir = Choir(new_world)
     db = f"{choir.id}-{choir.number('db')}"
     new_world.report(db, new_world.north, data_json=json.dumps({"image_volumes": ["/var/lib/db"]}))
@@ -82,10 +84,11 @@ def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_it
     new_world.answer("decline", choir.reservation, new_world.frank)
     new_world.clock.now += 3 * DAY
     app, sign = f"/reservations/{choir.id}", f"sign?as={new_world.alice.tid}&purpose="
-    pages = {path: read(path) for path in ("/apps", app, f"{app}/{sign}delete", f"{app}/extend")}
+    pages = {path: read(path) for path in ("/apps", app, f"{app}/{sign}delete", f"{app}/extend", f"{app}/change")}
     for words in (pages[app], pages[f"{app}/{sign}delete"]):
         assert "Service db has no disk at /var/lib/db" in words
         assert re.search(r"rank.3bot declined the later end.*Machine \S+ has been offline", words, re.DOTALL)
+    assert {word for found in found_in(pages, glossary).values() for word in found} <= {"farmer"}, "pages say that, too"
     assert found_in(pages, PROTOCOL) == {}
     told = "\n".join(new_world.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
     assert re.search(rf"container {db} \(db\) has no disk.*\nthreebot {new_world.frank.tid} declined.*\nnode ", told)
