@@ -1,4 +1,4 @@
-"""Nodes that are offline, given up, or back (``docs/extending.md``, "Nodes that are gone")."""
+"""Nodes that are offline, given up, or back (``docs/running-reservations.md``, "Nodes that are gone")."""
 
 from collections.abc import Collection
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""The calls that add a signature to a reservation, and those of its customer (``docs/extending.md``)."""
+"""The calls that add a signature to a reservation, and those of its customer (``docs/running-reservations.md``)."""
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future

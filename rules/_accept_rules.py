@@ -14,7 +14,7 @@ from ._shares import farm_prices
 from ._terms import Acceptance, Price
 
 _TRUSTED, _FREE = "accepted_as_trusted", "accepted_as_free"
-ACCEPTED = {_TRUSTED: "the farmer trusts this customer", _FREE: "the farmer accepts all orders that cost nothing"}
+ACCEPTED = {_TRUSTED: "the farmer trusts this customer", _FREE: "the farmer accepts whatever costs nothing"}
 """The rules that accept an order, each with its reason in words. The history has them as its ``call``."""
 
 

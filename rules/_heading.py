@@ -14,7 +14,7 @@ _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
 _EXPECTED = {
     "revision": "the number of this revision, 2 or more",
     "base": "the SHA-256 of the text that it changes, in hex",
-    "issued": "when it was written, in seconds since 1970",
+    "issued": "when it was written, in Unix time",
     "delete_data": "a list of the ids of the workloads whose data can go",
 }
 

@@ -24,7 +24,7 @@ from ._terms import Growth, Price, Repayment
 MAX_WAIT = 3600
 """The seconds for which what has a price can wait to be deployed before that time is made good."""
 _WHOLE = f"{1:.15f}"  # stands for the amount at a farm without prices, so that each second has its share of it
-_WAITED = "the added room waited for signatures"
+_WAITED = "the added capacity waited for signatures"
 
 
 class PaymentState(StrEnum):

@@ -180,11 +180,11 @@ def _check_change(old: WorkloadRef, new: WorkloadRef) -> Iterator[Problem]:
         else changed - _CAN_CHANGE.get(new.kind, frozenset())
     )
     for field in sorted(fixed):
-        advice = "another node needs another order" if field == "node_id" else "keep it as it is"
+        advice = "another node needs another reservation" if field == "node_id" else "keep it as it is"
         yield Problem(f"cannot change; {advice}", f"{new.path}.{field}")
     if new.kind is WorkloadKind.volume and new.workload.size < old.workload.size:
         yield Problem(
-            f"is {new.workload.size}, but it has {old.workload.size} GiB; disks never shrink", f"{new.path}.size"
+            f"is {new.workload.size}, but it has {old.workload.size} GiB; volumes never shrink", f"{new.path}.size"
         )
 
 
@@ -195,7 +195,7 @@ def _check_new(case: Case, new: WorkloadRef, nodes: set[str]) -> Iterator[Proble
     elif not last < new.workload.workload_id < NOT_SET:
         yield Problem(f"must be above {last}, as ids are never used again", f"{new.path}.workload_id")
     elif new.workload.node_id not in nodes:
-        yield Problem("is not a node of this reservation; another node needs another order", new.node_path(0))
+        yield Problem("is not a node of this reservation; another node needs another reservation", new.node_path(0))
 
 
 def _check_removal(

@@ -104,7 +104,7 @@ def check_nodes_take(case: Case, proposal: Proposal, known: KnownEntries) -> Ite
             yield Problem(f"node {node_id!r} cannot change what runs; its farmer has to upgrade it", "data_reservation")
         elif node_id in added and (node.paused or node.waits or known.farmers.get(node_id) != case.owner_of(node_id)):
             why = "its farmer paused it" if node.paused else "it is not approved" if node.waits else "it was sold"
-            yield Problem(f"node {node_id!r} gives no more room, as {why}", "data_reservation")
+            yield Problem(f"node {node_id!r} gives no more capacity, as {why}", "data_reservation")
     if added and known.hardware:
         yield from _room(known, [each for each in known.needs.workloads if not added.keys().isdisjoint(each.node_ids)])
 

@@ -20,7 +20,7 @@ def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
     if not failed:
         raise refusal(case, f"has no failed workload {gwid} that can be tried again")
     if any(urls_of(result) is not None for each, result in case.reports() if each in failed):
-        raise refusal(case, f"has names in network {gwid}, which its gateway tries again by itself")
+        raise refusal(case, f"has names in network {gwid}, which its gateway retries by itself")
     if not event.delete_data and (loss := _loss(case, failed)):
         advice = "wait for its node to mend it, or confirm that the data can go"
         message = f"{loss}, and trying it again deletes them: {advice}"

@@ -35,7 +35,7 @@ def is_next(case: Case, event: events.Proposed, _now: int) -> bool:
         )
         raise Conflict(message, path="json.revision", next_step=f"reservation history {number}")
     if quorum(case, Purpose.extend_paid).missing and is_larger(case, proposal):
-        raise refusal(case, "cannot grow while its later end waits for payment; pay that, or withdraw the request")
+        raise refusal(case, "cannot grow while its extension waits for payment; pay that, or withdraw the request")
     _check(case, proposal)
     return True
 
@@ -61,7 +61,7 @@ def pays_later(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
     """A farmer confirms a payment for room that a rule has accepted, or that no longer counts."""
     check_signer(case, event)
     if (growth := _growth(case, event.answer.number)) is None or event.answer.tid not in growth.ends:
-        raise refusal(case, f"has no revision {event.answer.number} that adds room at threebot {event.answer.tid}")
+        raise refusal(case, f"has no revision {event.answer.number} that adds capacity at threebot {event.answer.tid}")
     return True
 
 
@@ -72,7 +72,7 @@ def declines(case: Case, event: events.Answered | events.RevisionAnswered, _now:
     check_signer(case, event)
     _check_waiting(case, event)
     if case.growth is None or event.answer.tid not in case.growth.ends:
-        raise refusal(case, f"needs no more room at threebot {event.answer.tid}, who has nothing to decline")
+        raise refusal(case, f"needs no more capacity at threebot {event.answer.tid}, who has nothing to decline")
     return True
 
 
@@ -97,7 +97,7 @@ def _check(case: Case, proposal: Proposal) -> None:
     InputError.raise_if_any(check_plan(case, proposal))
     for node_id, workload_id in (row for each in plan_of(case, proposal) for row in each.rows):
         if node_id in case.lost_nodes() or case.is_ending(node_id, workload_id):
-            why = "its node is lost" if node_id in case.lost_nodes() else "it is being deleted or tried again"
+            why = "its node is lost" if node_id in case.lost_nodes() else "it is being deleted or retried"
             raise refusal(case, f"cannot change workload {format_gwid(case.reservation.id, workload_id)}: {why}")
 
 

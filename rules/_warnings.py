@@ -17,7 +17,7 @@ class Wording:
     """What warnings call things: the words of the protocol. Pages have a subclass with their own."""
 
     def noun(self, word: str) -> str:
-        """Return the word for ``container``, ``machine``, ``node`` or ``interactive``."""
+        """Return the word for ``container``, ``volume``, ``machine``, ``node`` or ``interactive``."""
         return word
 
     def label(self, case: Case, workload_id: int) -> str:
@@ -25,7 +25,7 @@ class Wording:
         return label_of(case, workload_id)
 
     def disk(self, gwid: Gwid) -> str:
-        """Return what follows the word ``disk``."""
+        """Return what follows the noun of a volume."""
         return format_gwid(*gwid)
 
     def node(self, node_id: str, name: str) -> str:
@@ -73,7 +73,7 @@ def warnings_of(
         found.append(f"{which} has been offline since {wording.time(seen)}; its farmer has to look after it")
     if not case.holds:
         found.append(
-            f"it has held no room, names or ports since {wording.time(case.terms.holds_until)}, as it is unpaid: "
+            f"it has held no capacity, names or ports since {wording.time(case.terms.holds_until)}, as it is unpaid: "
             "it can be signed only while they are free"
         )
     if ran_before:
@@ -96,7 +96,8 @@ def _shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Ite
         if volume in theirs:
             labels = f"{wording.label(case, workload_id)} and {wording.label(*theirs[volume])}"
             both = f"{wording.noun('container')}s {labels}"
-            yield f"{both} both write to disk {wording.disk(volume)}; two databases on one disk lose data"
+            noun = wording.noun("volume")
+            yield f"{both} both write to {noun} {wording.disk(volume)}; two databases on one {noun} lose data"
 
 
 def _writers(case: Case) -> Iterator[tuple[Gwid, int]]:
@@ -115,8 +116,8 @@ def _image_volumes(case: Case, wording: Wording) -> Iterator[str]:
         if folders := report_of(result).image_volumes:
             who, where = wording.label(case, placement.workload_id), brief(", ".join(folders), 200)
             yield (
-                f"{noun} {who} has no disk at {where}, where its image keeps data: "
-                f"there is little room for it, and it is deleted with the {noun}"
+                f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: "
+                f"there is little space for it, and it is deleted with the {noun}"
             )
 
 

@@ -34,7 +34,7 @@ def second_writer(world, first):
 
 
 def both_write(first, second, volume):
-    return f"containers {first} and {second} both write to disk {volume}; two databases on one disk lose data"
+    return f"containers {first} and {second} both write to volume {volume}; two databases on one volume lose data"
 
 
 def test_the_status_has_what_the_node_says_of_the_image(world):
@@ -71,7 +71,7 @@ def test_data_that_an_image_keeps_without_a_volume_gets_a_warning(world):
     assert world.status(reservation).warnings == []
     report(world, reservation, image_volumes=["/var/lib/mysql"])
     (warning,) = world.status(reservation).warnings
-    assert warning.startswith(f"container {reservation.id}-{DB} (db) has no disk at /var/lib/mysql")
+    assert warning.startswith(f"container {reservation.id}-{DB} (db) has no volume at /var/lib/mysql")
 
 
 def test_interactive_gets_a_warning_only_where_it_gives_no_terminal(world):

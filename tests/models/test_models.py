@@ -25,14 +25,14 @@ def test_every_schema_and_every_field_is_explained(models):
 
 
 def test_every_number_says_its_unit_or_what_it_counts(models):
-    """A date says that it counts seconds; a size says of what."""
+    """A date says that it is Unix time; a size says of what."""
     dates = [each for _, each in _fields(models) if each.kind.name == "T"]
     sizes = [
         each
         for _, each in _fields(models)
         if each.name in ("size", "memory", "mru", "hru", "sru") and each.kind.name == "I"
     ]
-    assert all("seconds since 1970" in each.help for each in dates)
+    assert all("Unix time" in each.help for each in dates)
     assert all("GiB" in each.help or "MiB" in each.help or "size of the machine" in each.help for each in sizes)
     assert (len(dates), len(sizes)) == (9, 7)
 

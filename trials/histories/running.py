@@ -1,4 +1,4 @@
-"""The second implementation of the rules for running reservations, written from ``docs/extending.md``."""
+"""The second implementation of the rules for running reservations, written from ``docs/running-reservations.md``."""
 
 from __future__ import annotations
 
