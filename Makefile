@@ -114,7 +114,7 @@ stubs: install  ## write the types of documents for type checkers, after a chang
 released: install  ## add what this version offers to tests/released.txt, at a release
 	$(BIN)/python tests/support/surface.py
 
-bench: $(BIN)/python  ## run the benchmark; ONLY=calls for one part, ARGUMENTS=--docs to write the page
+bench: $(BIN)/python  ## run the benchmarks; ONLY=calls for one of them, ARGUMENTS=--docs to write the page
 	@$(call install,$(TESTS)$(comma)bench)
 	$(BIN)/python bench/run.py $(addprefix --only ,$(ONLY)) $(ARGUMENTS)
 

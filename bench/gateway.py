@@ -9,8 +9,8 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from measuring import Row, compared
 from real_nodes import BenchGrid, _grid
+from rows import Row, compared, per_second
 from support import applications, nodes, public
 from support.hosts import Host, Missing, run, until
 from support.images import entry
@@ -54,9 +54,9 @@ def gateway(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         until(lambda: all("nginx" in visitor.fetch(f"https://{name}") for name in NAMES), "an answer of both")
         found = []
         for turn in range(rounds + 1):
-            took = {name: 1 / _rate(visitor, name) for name in (NAMES if turn % 2 else NAMES[::-1])}
-            found.append((took[NAMES[0]], took[NAMES[1]]))
-    yield compared(f"requests through a gateway, {CONNECTIONS} connections", found[1:], "≥ 0.75", rate=True)
+            rates = {name: _rate(visitor, name) for name in (NAMES if turn % 2 else NAMES[::-1])}
+            found.append((rates[NAMES[0]], rates[NAMES[1]]))
+    yield compared(f"requests through a gateway, {CONNECTIONS} connections", found[1:], "≥ 0.75", unit=per_second)
 
 
 def _publish(grid: BenchGrid, image: str, authority: Authority) -> None:
@@ -72,8 +72,8 @@ def _serve_directly(grid: BenchGrid, direct: Host, authority: Authority) -> None
     inside = grid.node.podman("ps", "--format", "{{.Pid}}")
     run("ip", "link", "add", "nginx", "netns", direct.pid, "type", "veth", "peer", "direct", "netns", grid.node.pid)
     grid.node.ip(f"link set direct netns {inside}")
-    for words in ("address add 192.0.2.2/30 dev direct", "link set direct up"):
-        grid.node.run("nsenter", "--net", "--target", inside, "ip", *words.split())
+    for command in ("address add 192.0.2.2/30 dev direct", "link set direct up"):
+        grid.node.run("nsenter", "--net", "--target", inside, "ip", *command.split())
     direct.ip("address add 192.0.2.1/30 dev nginx", "link set nginx up")
     (direct.home / "Caddyfile").write_text(CADDYFILE.format(authority=authority.url, name=NAMES[1]))
     direct.environment["SSL_CERT_FILE"] = str(authority.bundle)

@@ -12,7 +12,7 @@ from html import unescape
 from pathlib import Path
 
 import httpx
-from measuring import Row, compared, limited
+from rows import Row, compared, within_budget
 from servers import COMMAND, serving
 from world import World, fill
 
@@ -37,7 +37,7 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     begun = time.perf_counter()
     with serving(folder / "store") as (_, port, http), httpx.Client(base_url=f"http://127.0.0.1:{http}") as browser:
         browser.timeout = httpx.Timeout(120)
-        yield limited(f"`serve` is ready, {stored:,} reservations wait", 60, [time.perf_counter() - begun])
+        yield within_budget(f"`serve` is ready, {stored:,} reservations wait", 60, [time.perf_counter() - begun])
         customer, farmer = (world.customer_tid, world.customer), (world.farmer_tid, world.farmer)
         pages = [("front page", "/", None), ("Apps of the customer", "/apps", customer)]
         pages += [("page of an app", "/reservations/1", customer), ("Farm", "/farm", farmer)]
@@ -50,7 +50,7 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
                 found.append(_elapsed(load))
                 with workloadmanager.start(path=folder / "store") as other:
                     other.reservation_register(reservation=world.order())
-            yield limited(f"{name}, {stored:,} reservations and {NODES:,} nodes, slowest", 0.3, [max(found)])
+            yield within_budget(f"{name}, slowest load", 0.3, found, slowest=True)
         browser.cookies.clear()
         found = [
             (
@@ -59,7 +59,7 @@ def people(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             )
             for turn in range(rounds + 1)
         ]
-        yield compared("an order drafted, checked and registered over HTTP", found[1:], "≤ 1.00")
+        yield compared("ordering in the browser, beside the command line", found[1:], "≤ 1.00", table="growth")
 
 
 def _elapsed(action: Callable[[], object]) -> float:
@@ -94,6 +94,6 @@ def _order_in_browser(browser: httpx.Client, tid: int) -> None:
 def _order_in_terminal(file: Path, port: int, tid: int) -> None:
     """Write the same order into a file, and register it at the same server."""
     shared = ["--connect", f"tcp://127.0.0.1:{port}", "--keys", file.parent / "keys"]
-    wish = ["--customer", str(tid), "--container", IMAGE, "--volume", "10GiB", "--for", "30 days", "--no-access"]
-    for words in (["new", file, *wish, "--yes"], ["register", file]):
-        subprocess.run([COMMAND, "reservation", *words, *shared], check=True, capture_output=True)
+    wanted = ["--customer", str(tid), "--container", IMAGE, "--volume", "10GiB", "--for", "30 days", "--no-access"]
+    for arguments in (["new", file, *wanted, "--yes"], ["register", file]):
+        subprocess.run([COMMAND, "reservation", *arguments, *shared], check=True, capture_output=True)

@@ -6,7 +6,6 @@ import io
 import json
 import os
 import socket
-import statistics
 import sys
 import threading
 import time
@@ -19,7 +18,7 @@ from itertools import count, pairwise
 from pathlib import Path
 from typing import Any
 
-from measuring import Row, limited, row_of
+from rows import Row, beside_podman, percent, within_budget
 from support import applications
 from support.hosts import FAR, Host, Internet, Missing, until
 from support.nodes import RealNode, missing, new_keys
@@ -34,8 +33,8 @@ FILES = 135_000
 NETWORKS, CONTAINERS_EACH = 50, 2
 EXTRA = 1.0
 """The seconds that a start, or the gap in service of a change, may take longer than by hand."""
-SILENCE = 10.0
-"""The most seconds between two polls."""
+MAX_POLL_GAP = 10.0
+"""The seconds that may pass between two polls."""
 MINUTES = 2
 """How long an agent is watched after a restart, and while it is idle. Some of its work comes once in a minute."""
 TIMEOUT = 1800
@@ -175,9 +174,7 @@ def _start(what: str, grid: BenchGrid, image: str, rounds: int) -> Row:
 
     found = [(ordered(), by_hand()) for _ in range(rounds + 1)][1:]
     grid.delete(first)
-    ours, theirs = (statistics.median(side) for side in zip(*found, strict=True))
-    ratios = [here / (there + EXTRA) for here, there in found]
-    return row_of(what, f"{ours:.2f} s", f"{theirs:.2f} s + {EXTRA:g} s", ratios, "≤ 1.00")
+    return beside_podman(what, found, EXTRA)
 
 
 def _gap(grid: BenchGrid, images: tuple[str, str], rounds: int) -> Row:
@@ -196,17 +193,14 @@ def _gap(grid: BenchGrid, images: tuple[str, str], rounds: int) -> Row:
     found = []
     for turn in range(1, rounds + 2):
         change = partial(grid.change_image, reservation, images[turn % 2])
-        ordered = _longest_silence(grid.node.path(f"/run/netns/{namespace}"), "10.30.1.2", change)
-        found.append((ordered, _longest_silence(f"/proc/{grid.node.pid}/ns/net", "127.0.0.1", partial(by_hand, turn))))
+        ordered = _longest_outage(grid.node.path(f"/run/netns/{namespace}"), "10.30.1.2", change)
+        found.append((ordered, _longest_outage(f"/proc/{grid.node.pid}/ns/net", "127.0.0.1", partial(by_hand, turn))))
     grid.node.run("podman", "rm", "--force", "--time", "0", *(f"web{turn}" for turn in range(rounds + 2)))
     grid.delete(reservation)
-    ours, theirs = (statistics.median(side) for side in zip(*found[1:], strict=True))
-    ratios = [here / (there + EXTRA) for here, there in found[1:]]
-    what = "gap in service when an image changes"
-    return row_of(what, f"{ours:.2f} s", f"{theirs:.2f} s + {EXTRA:g} s", ratios, "≤ 1.00")
+    return beside_podman("gap in service when an image changes", found[1:], EXTRA)
 
 
-def _longest_silence(namespace: Path | str, address: str, change: Callable[[], None]) -> float:
+def _longest_outage(namespace: Path | str, address: str, change: Callable[[], None]) -> float:
     """Return the most seconds between two answers of a web server, from before a change until after it."""
     answers: list[float] = []
     done = threading.Event()
@@ -247,20 +241,20 @@ def _many_containers(grid: BenchGrid, image: str) -> Iterator[Row]:
             reservations.append(grid.order(networks=[network], containers=containers))
         for reservation in reservations:
             grid.wait(reservation)
-    yield limited(f"{what}: longest time without a poll while they start", SILENCE, [max(gaps)])
+    yield within_budget(f"{what}: longest time without a poll while they start", MAX_POLL_GAP, [max(gaps)])
     with _polls(grid) as gaps:
         grid.start_node()
         time.sleep(60 * MINUTES)
     if not all(map(grid.runs, reservations)):
         raise RuntimeError("not all containers run after the restart of the agent")
-    yield limited("the same over a restart of the agent", SILENCE, [max(gaps)])
+    yield within_budget("the same over a restart of the agent", MAX_POLL_GAP, [max(gaps)])
     before = _processor_time(grid.node)
     time.sleep(60 * MINUTES)
     used = _processor_time(grid.node) - before
     tunnels = used.pop("wireguard-go", 0) / (60 * MINUTES)  # only where the kernel has no WireGuard
     share = used.total() / (60 * MINUTES)
-    shown = f"{share:.2%}, and {tunnels:.2%} for wireguard-go" if tunnels else f"{share:.2%}"
-    yield row_of("processor time of that node while it is idle", shown, "1%", [share / 0.01], "≤ 1.00")
+    without = f", without {percent(tunnels)} of wireguard-go" if tunnels else ""
+    yield within_budget(f"share of a core of that node while it is idle{without}", 0.01, [share], unit=percent)
 
 
 @contextmanager

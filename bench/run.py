@@ -1,10 +1,10 @@
 """Benchmarks of the workload manager and a plain service with the same functions (`peer/`), in turns in one run.
 
     python bench/run.py                    everything
-    python bench/run.py --only calls       one part; the option lists them
+    python bench/run.py --only calls       one benchmark; --help lists them
     python bench/run.py --docs             write the tables of what it measures into docs/performance.md
 
-The exit status is 1 if a result misses its limit.
+The exit status is 1 if a result misses its bar or its budget.
 """
 
 from __future__ import annotations
@@ -28,12 +28,14 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
 from gateway import gateway  # noqa: E402 - found by the line above
-from measuring import Make, Row, Side, by_turns, compared, limited  # noqa: E402
+from measuring import Make, Side, by_turns  # noqa: E402
+from page import PAGE, head_of, with_results  # noqa: E402
 from peer.manager import Manager  # noqa: E402
 from peer.models import State  # noqa: E402
 from peer.tables import farms, nodes, users  # noqa: E402
 from people import people  # noqa: E402
 from real_nodes import node  # noqa: E402
+from rows import COLUMNS, Row, compared, per_second, within_budget  # noqa: E402
 from servers import COMMAND, postgres, server  # noqa: E402
 from sqlalchemy import insert  # noqa: E402
 from up import up  # noqa: E402
@@ -42,7 +44,6 @@ from world import World, fill  # noqa: E402
 
 import workloadmanager  # noqa: E402
 
-PAGE = REPOSITORY / "docs/performance.md"
 FAR = 10**9
 """The cursor of a node that has seen every reservation."""
 
@@ -105,7 +106,8 @@ def calls(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         yield compared(what, [(ours[0], theirs[0]) for ours, theirs in found], bar)
     for callers, bar in ((8, "≥ 2"), (32, "≥ 2.5")):
         found = by_turns(rounds, callers, 20 * callers, order, registers)
-        yield compared(f"registrations, {callers} callers", [(a[1], b[1]) for a, b in found], bar, rate=True)
+        rates = [(1 / ours[1], 1 / theirs[1]) for ours, theirs in found]
+        yield compared(f"registrations, {callers} callers", rates, bar, unit=per_second)
     both.close()
 
 
@@ -177,7 +179,8 @@ def growth(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         large, small = (partial(perform, wm) for wm in managers)
         _read_into_memory(folder)
         found = by_turns(rounds, callers, times, make, (large, small))
-        yield compared(f"{what}, {stored:,} stored beside 1,000", [(a[0], b[0]) for a, b in found], "≤ 1.50")
+        costs = [(in_large[0], in_small[0]) for in_large, in_small in found]
+        yield compared(f"{what}: {stored:,} stored, beside 1,000", costs, "≤ 1.50", table="growth")
     for wm in managers:
         wm.stop()
 
@@ -208,7 +211,7 @@ def start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         script = f"import time; begun = time.perf_counter(); {line}; print(time.perf_counter() - begun)"
         if "start" in line:
             script = f"import workloadmanager; workloadmanager.start; {script}"
-        yield limited(what, limit, [float(_printed(sys.executable, "-c", script)) for _ in range(rounds)])
+        yield within_budget(what, limit, [float(_printed(sys.executable, "-c", script)) for _ in range(rounds)])
 
     def processor_time(*arguments: str) -> float:
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -226,14 +229,15 @@ def _printed(*command: str) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
-PARTS = {part.__name__: part for part in (calls, growth, start, server, waiting, postgres, node, up, gateway, people)}
-HEAD = "| | workload manager | beside | ratio | spread | bar | |\n|---|---:|---:|---:|---:|---:|---|"
+BENCHMARKS = {
+    each.__name__: each for each in (calls, growth, start, server, waiting, postgres, node, up, gateway, people)
+}
 
 
 def main() -> int:
-    """Run the selected parts, and print their table."""
+    """Run the selected benchmarks, and print their tables."""
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--only", action="append", choices=PARTS, help="measure only this part; can be repeated")
+    options.add_argument("--only", action="append", choices=BENCHMARKS, help="run only this benchmark; can be repeated")
     options.add_argument("--docs", action="store_true", help="write their tables into docs/performance.md")
     options.add_argument("--rounds", type=int, default=7, help="how often each figure is measured")
     options.add_argument("--stored", type=int, default=100_000, help="how many reservations the large store has")
@@ -242,25 +246,19 @@ def main() -> int:
         f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores, {platform.system()} {platform.machine()}, "
         f"Python {platform.python_version()}, workloadmanager {version('workloadmanager')}, {chosen.rounds} rounds"
     )
-    print(f"{conditions}\n\n{HEAD}", flush=True)
+    print(conditions, flush=True)
     missed = 0
-    for name in chosen.only or PARTS:
-        rows = []
+    for name in chosen.only or BENCHMARKS:
         with TemporaryDirectory(prefix="bench-") as folder:
-            for row in PARTS[name](Path(folder), chosen.rounds, chosen.stored):
-                print(row, flush=True)
-                rows.append(row)
+            rows = list(BENCHMARKS[name](Path(folder), chosen.rounds, chosen.stored))
+        for table in COLUMNS:
+            if lines := [f"| `{name}` {row}" for row in rows if row.table == table]:
+                print("", *head_of(table), *lines, sep="\n", flush=True)
         if chosen.docs and rows:
-            _write(name, "\n".join([f"*{conditions}*", "", HEAD, *map(str, rows)]))
+            PAGE.write_text(with_results(PAGE.read_text(encoding="utf-8"), name, rows, conditions), encoding="utf-8")
         missed += sum(not row.holds for row in rows)
-    print(f"\n{missed} bars missed")
+    print(f"\n{missed} missed")
     return int(missed > 0)
-
-
-def _write(part: str, table: str) -> None:
-    """Put the table of a part between its marks in docs/performance.md."""
-    before, begin, rest = PAGE.read_text(encoding="utf-8").partition(f"<!-- table {part} -->\n")
-    PAGE.write_text(f"{before}{begin}{table}\n{rest[rest.index('<!-- table end -->') :]}", encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 import redis
-from measuring import Row, compared, row_of
+from rows import Row, compared, per_second
 from support.postgres_server import running_server
 from world import World, fill
 
@@ -28,7 +28,7 @@ import workloadmanager
 
 CALLERS = 8
 STREAMS, BROWSERS = 300, 50
-PAUSE = 5.0
+RELOAD_INTERVAL = 5.0
 """Seconds after which a browser reloads its page."""
 FAR = 10**9
 COMMAND = Path(sys.executable).with_name("workloadmanager")
@@ -48,12 +48,12 @@ def server(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             took = {side: side(world.nodes) for side in sides}
             found.append((took[ours], took[http], took[peer]))
         yield compared("poll at the server, 8 connections", [(each[0], each[2]) for each in found[1:]], "≤ 0.50")
-        serves = [f"{10 / statistics.median(took):,.0f}" for took in zip(*found[1:], strict=True)]
-        ratios = [each[2] / each[0] for each in found[1:]]
-        yield row_of("nodes that one core serves, a poll every 10 s", serves[0], serves[2], ratios, "≥ 2.00")
+        served = [(10 / each[0], 10 / each[2]) for each in found[1:]]
+        yield compared("nodes that one core serves, a poll every 10 s", served, "≥ 2.00", unit="{:,.0f}".format)
         yield compared("the same poll over HTTP", [each[1:] for each in found[1:]], "≤ 1.00")
         beside = [_beside_watchers(port, world.nodes) for _ in range(rounds)]
-        yield compared(f"time of a poll beside {STREAMS} streams and {BROWSERS} browsers", beside, "≤ 1.30")
+        what = f"poll with {STREAMS} event streams and {BROWSERS} browsers, beside none"
+        yield compared(what, beside, "≤ 1.30", table="growth")
 
 
 def postgres(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
@@ -70,9 +70,10 @@ def postgres(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
         url = database.address.replace("postgresql:///postgres", "postgresql+psycopg:///peer")
         plain = _registered([url] * 3, "peer")
     apart = _registered([str(folder / f"store{number}") for number in range(3)])
-    yield Row("PostgreSQL: two servers beside one", f"{two:,.0f}/s", f"{one:,.0f}/s", two / one, "", "≥ 1.00")
-    yield Row("PostgreSQL: three servers", f"{three:,.0f}/s", f"{plain:,.0f}/s", three / plain, "", "≥ 1.00")
-    yield Row("the same beside three stores on disk", f"{three:,.0f}/s", f"{apart:,.0f}/s", three / apart, "", "≥ 0.50")
+    yield compared("registrations at three servers", [(three, plain)], "≥ 1.00", unit=per_second)
+    growth = partial(compared, unit=per_second, table="growth")
+    yield growth("registrations at two servers, beside one", [(two, one)], "≥ 1.00")
+    yield growth("registrations at three servers, beside three with a store on disk each", [(three, apart)], "≥ 0.50")
 
 
 def _registered(stores: Sequence[str], *side: str) -> float:
@@ -176,7 +177,7 @@ def _watched(port: int) -> Iterator[None]:
 def _browse(port: int, ended: threading.Event) -> None:
     browsers = [HTTPConnection("127.0.0.1", port) for _ in range(BROWSERS)]
     for browser in itertools.cycle(browsers):
-        if ended.wait(PAUSE / BROWSERS):
+        if ended.wait(RELOAD_INTERVAL / BROWSERS):
             return
         browser.request("GET", "/api/v2/reservations?order=newest")
         browser.getresponse().read()

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 import shutil
-import statistics
 import sys
 import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from measuring import Row, row_of
 from real_nodes import TIMEOUT, BenchGrid, _grid
+from rows import Row, beside_podman
 from support import applications
 from support.hosts import Host, Missing, until
 from support.nodes import missing
@@ -54,10 +53,7 @@ def up(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         _keep_images(grid, laptop, images)
         shutil.copy(PROJECT / "site.conf", grid.node.home)
         found = [(_ordered(grid, laptop), _by_hand(grid)) for _ in range(rounds + 1)][1:]
-    ours, theirs = (statistics.median(side) for side in zip(*found, strict=True))
-    ratios = [here / (there + EXTRA) for here, there in found]
-    what = "`up` of five services until the first answer, images present"
-    yield row_of(what, f"{ours:.1f} s", f"{theirs:.1f} s + {EXTRA:g} s", ratios, "≤ 1.00")
+    yield beside_podman("five services until the first answer, images present", found, EXTRA)
 
 
 def _laptop(grid: BenchGrid) -> Host:
@@ -80,8 +76,8 @@ def _keep_images(grid: BenchGrid, laptop: Host, images: Iterable[str]) -> None:
     _type(laptop, "up", "idle.json", "--yes", "--key", "./seed", "--node", grid.node.node_id, "--no-access")
 
 
-def _type(laptop: Host, *words: str) -> str:
-    return str(laptop.run(sys.executable, "-m", "workloadmanager.cli", *words, timeout=TIMEOUT))
+def _type(laptop: Host, *arguments: str) -> str:
+    return str(laptop.run(sys.executable, "-m", "workloadmanager.cli", *arguments, timeout=TIMEOUT))
 
 
 def _ordered(grid: BenchGrid, laptop: Host) -> float:

@@ -7,7 +7,6 @@ import json
 import os
 import random
 import resource
-import statistics
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -16,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import uvloop
-from measuring import Row, limited, row_of
+from rows import Row, percent, within_budget
 from servers import POLL, processor_seconds, serving
 from world import World
 
@@ -108,9 +107,8 @@ def waiting(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
             payments[key.node_id] = world.payment(wm.reservation_register(reservation=order).id, order["json"])
     with serving(folder / "store") as (process, port, _):
         delays, shares = uvloop.run(_measure(process, port, keys, WAIT, payments))
-    yield limited(f"last signature until the node has the work, {NODES:,} connections", 0.2, delays)
-    shown = f"{statistics.median(shares):.1%}", f"{MAX_SHARE:.0%}"
-    yield row_of("the server's share of a core meanwhile", *shown, [each / MAX_SHARE for each in shares], "≤ 1.00")
+    yield within_budget(f"last signature until the node has the work, {NODES:,} connections", 0.2, delays)
+    yield within_budget("the server's share of a core meanwhile", MAX_SHARE, shares, unit=percent)
 
 
 async def _measure(

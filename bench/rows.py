@@ -1,0 +1,82 @@
+"""The results of benchmarks, as rows of four tables. Each row has the median and the range of its rounds."""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+Pairs = Sequence[tuple[float, float]]
+"""For each round, the figure of the workload manager, and the one that it is compared with."""
+Unit = Callable[[float], str]
+
+COLUMNS = {
+    "peer": ("workload manager", "peer", "ratio", "range", "bar"),
+    "podman": ("workload manager", "podman", "ratio", "difference", "range", "bar"),
+    "growth": ("measured", "baseline", "ratio", "range", "bar"),
+    "budget": ("measured", "range", "budget"),
+}
+"""The columns of each table, between the name of a row and whether it holds."""
+
+
+@dataclass(frozen=True)
+class Row:
+    """One measurement, with a cell for each of the `COLUMNS` of its table."""
+
+    table: str
+    what: str
+    cells: tuple[str, ...]
+    holds: bool
+
+    def __str__(self) -> str:
+        return f"| {' | '.join((self.what, *self.cells))} | {'holds' if self.holds else '**missed**'} |"
+
+
+def duration(seconds: float) -> str:
+    """Return seconds in the unit that fits them."""
+    if seconds < 0.001:
+        return f"{seconds * 1e6:,.0f} µs"
+    return f"{seconds * 1000:.3g} ms" if seconds < 0.9995 else f"{seconds:.3g} s"
+
+
+def per_second(rate: float) -> str:
+    """Return a rate, as ``1,200/s``."""
+    return f"{rate:,.0f}/s"
+
+
+def percent(share: float) -> str:
+    """Return a share of a core, as ``9.7 %``."""
+    return f"{share * 100:.3g} %"
+
+
+def compared(what: str, found: Pairs, bar: str, *, unit: Unit = duration, table: str = "peer") -> Row:
+    """Compare two sides by the median of their ratios. ``bar`` is ``≤`` or ``≥``, and a number."""
+    ratios = [ours / theirs for ours, theirs in found]
+    ratio, limit = statistics.median(ratios), float(bar[2:])
+    cells = (*_medians(found, unit), f"{ratio:.2f}", _range(ratios, "{:.2f}".format), bar)
+    return Row(table, what, cells, ratio <= limit if bar.startswith("≤") else ratio >= limit)
+
+
+def beside_podman(what: str, found: Pairs, max_difference: float) -> Row:
+    """Compare seconds with those of plain podman commands. The bar is for the difference, not for the ratio."""
+    ratio = statistics.median(ours / theirs for ours, theirs in found)
+    differences, unit = [ours - theirs for ours, theirs in found], "{:.2f} s".format
+    difference = statistics.median(differences)
+    cells = (*_medians(found, unit), f"{ratio:.1f}", unit(difference), _range(differences, unit))
+    return Row("podman", what, (*cells, f"≤ {max_difference:g} s more"), difference <= max_difference)
+
+
+def within_budget(
+    what: str, budget: float, found: Sequence[float], *, unit: Unit = duration, slowest: bool = False
+) -> Row:
+    """Compare the median of some rounds, or the slowest one, with a fixed limit."""
+    measured = max(found) if slowest else statistics.median(found)
+    return Row("budget", what, (unit(measured), _range(found, unit), unit(budget)), measured <= budget)
+
+
+def _medians(found: Pairs, unit: Unit) -> list[str]:
+    return [unit(statistics.median(side)) for side in zip(*found, strict=True)]
+
+
+def _range(figures: Sequence[float], unit: Unit) -> str:
+    return f"{unit(min(figures))} to {unit(max(figures))}" if len(figures) > 1 else "one run"
