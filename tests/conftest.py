@@ -1,5 +1,6 @@
 """What tests share: a clean registry of actors after each, workload managers on either store, keys, a clock."""
 
+import gc
 import itertools
 import os
 import signal
@@ -34,6 +35,16 @@ settings.register_profile(
 settings.load_profile("tests")
 
 
+def pytest_configure():
+    """Collect garbage less often: with Python's default, the collector walks all tests again and again."""
+    gc.set_threshold(50_000)
+
+
+def pytest_collection_finish():
+    """Let the garbage collector skip the tests and their modules, which live until the end."""
+    gc.freeze()
+
+
 @pytest.fixture(scope="session")
 def repository():
     """The folder of the checkout, whatever it is called."""
@@ -42,7 +53,7 @@ def repository():
 
 @pytest.fixture(scope="module", autouse=True)
 def _no_actor_is_left_behind():
-    """An actor that outlives the tests of its module is a fault of a test or of the stop that it tried."""
+    """An actor that outlives the tests of its module is a bug of a test, or of `stop`."""
     before = set(pykka.ActorRegistry.get_all())  # those of the session
     yield
     left = [reference for reference in pykka.ActorRegistry.get_all() if reference not in before]
@@ -60,7 +71,7 @@ def world():
 
 @pytest.fixture
 def new_world(request):
-    """A world for one test, which may change its clock and its nodes; with settings where they are parametrized."""
+    """A world for one test, which may change its clock and its nodes. Parametrize it indirectly with settings."""
     with World(getattr(request, "param", {})) as alone:
         yield alone
 
@@ -119,13 +130,13 @@ def ctrl_c():
 
 @pytest.fixture
 def last_change():
-    """Which file it is and when it was changed last: ``last_change(path)``; that it was read is no change."""
+    """Returns the inode of a file, and when it was last changed: ``last_change(path)``. Reading is no change."""
 
-    def look(path):
+    def of(path):
         found = path.stat()
         return found.st_ino, found.st_mtime_ns, found.st_ctime_ns
 
-    return look
+    return of
 
 
 @pytest.fixture
