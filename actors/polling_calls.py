@@ -47,7 +47,7 @@ class WorkloadsList(CallActor):
 
     ```in
     node_id = (S)   # the node; left out: the logged-in node, or else all nodes
-    epoch = (I)     # only of reservations registered after this second
+    epoch = (I)     # only of reservations registered after this Unix time
     cursor = (I)    # only of reservations with this id or a higher one
     limit = (I)     # the maximum number from the cursor on, but at least one whole reservation; 0 for all
     ends = (B)      # true: include ends, which says until when each workload is paid
@@ -82,12 +82,12 @@ class WorkloadsList(CallActor):
         if wait:
             _check_wait(wait, node_id)
         if node_id and caller.role not in (Role.operator, Role.user):
-            if context.meters.polls.note(node_id, context.clock()):  # health checks name silent nodes
+            if context.meters.polls.note(node_id, context.clock()):  # health checks name offline nodes
                 hear_of_node(context, node_id, self._call.name, is_proved=caller.role in (Role.node, Role.host))
             if context.timekeeper:
                 context.timekeeper.note_poll()
 
-        def look() -> object | None:
+        def reply_if_work() -> object | None:
             if node_id and not context.store.has_work(node_id, _HANDED_OUT, cursor, now=context.deadline_time()):
                 return None
             page = Page(limit, request.page_bytes)
@@ -96,12 +96,12 @@ class WorkloadsList(CallActor):
             return self._reply(found, node_id, ends=ends) if found else None
 
         since = self._waiting.round
-        if (reply := look()) is not None:
+        if (reply := reply_if_work()) is not None:
             return reply
         empty = self._reply([], node_id, ends=ends)
         if not wait:
             return empty
-        answer, end = self._waiting.add(node_id, wait, look, empty, since=since)
+        answer, end = self._waiting.add(node_id, wait, reply_if_work, empty, since=since)
         if isinstance(request, WaitingRequest):
             request.ended.add_done_callback(lambda _: end())
         return answer
@@ -128,7 +128,7 @@ def _poll(
     """Return the workloads that a node has to run or delete, each with its reservation, by reservation id.
 
     A page never splits a reservation: it always has the first one, and further ones if they fit. Queued workloads below
-    the cursor take no room, as a node never asks for them again.
+    the cursor do not count for the limit, as a node never asks for them again.
     """
     workloads: list[tuple[Case, Workload]] = []
     queued: dict[int, set[int]] = defaultdict(set)

@@ -16,6 +16,7 @@ from typing import get_origin
 import pytest
 
 from workloadmanager import errors, start
+from workloadmanager.actors import CALLS
 from workloadmanager.rules import Settings
 
 from .pages import PAGES, REPOSITORY, blocks, names
@@ -115,6 +116,17 @@ def test_the_links_of_a_page_lead_somewhere(page):
     assert [str(target) for target, _ in (*inside, *mentions) if not target.exists()] == []
     named = [(target, anchor) for target, anchor in inside if anchor and target.suffix == ".md"]
     assert [f"{target.name}#{anchor}" for target, anchor in named if anchor not in anchors(target)] == []
+
+
+def test_the_index_of_the_manual_leads_to_every_page():
+    index = REPOSITORY / "docs" / "README.md"
+    linked = {found["target"] for found in LINK.finditer(index.read_text(encoding="utf-8"))}
+    assert sorted(page.name for page in index.parent.glob("*.md") if page != index and page.name not in linked) == []
+
+
+def test_the_readme_names_the_eleven_calls_before_it_says_how_to_install():
+    top = (REPOSITORY / "README.md").read_text(encoding="utf-8").partition("## Install")[0]
+    assert len(set(re.findall(r"`(\w+)`", top)) & CALLS.keys()) == 11
 
 
 def test_no_page_names_a_file_that_is_gone():
