@@ -27,6 +27,7 @@ from ._lazy import client, drafts, host, server, signing
 from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
 from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, with_node_options
 from ._session import Session
+from ._text import is_journal
 
 if TYPE_CHECKING:
     from ..node import Node
@@ -70,8 +71,15 @@ def diagnose(
     from ._doctor import look_at_manager, report
 
     gateway = gateway_options(gateway_domain, gateway_listen)
+    has_named_store = session.option("store") is not None
     use_files_of_caller(session)
-    manager = [check for check in look_at_manager(session) if check.name in CONNECTION]
+    if session.server is None and not has_named_store and not os.path.lexists(session.place()):
+        advice = (
+            "workloadmanager node join URL TOKEN, with the token from https://HOST/offer; --connect checks a server"
+        )
+        manager = [host.Check("server", host.State.ok, "no server is named, so only this machine is checked", advice)]
+    else:
+        manager = [check for check in look_at_manager(session) if check.name in CONNECTION]
     report(
         session, [*examine(folder, as_root=as_root(), ssh_port=ssh_port), *examine_gateway(folder, gateway), *manager]
     )
@@ -289,6 +297,8 @@ def say_that_it_polls(
 ) -> None:
     """Print the id of a node that runs now, and suggest to approve it if it waits for that, or else what follows."""
     how = "once" if once else "until Ctrl-C; continue in another terminal"
+    if is_journal():
+        how, following = "once" if once else "until it is stopped", ""
     session.said({"node_id": node_id}, f"Node {node_id} polls {how}.")
     with suppress(WorkloadManagerError):  # the server is away, or older
         nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes
@@ -298,7 +308,8 @@ def say_that_it_polls(
         if any(not node.approved for node in own):
             session.note("It gets no orders until its farmer or the operator approves it.")
             following = f"workloadmanager node approve {node_id}"
-    session.note(f"Next: {following}")
+    if following:
+        session.note(f"Next: {following}")
 
 
 def _stopped_by_signals() -> threading.Event:

@@ -20,7 +20,7 @@ from ..errors import WorkloadManagerError, printable
 from ._command import REFUSED, Misuse, command
 from ._lazy import address, server
 from ._session import Session
-from ._text import Look, paint
+from ._text import Look, is_journal, paint
 
 TRY = "tfgrid.workloads.workload_manager.reservation_list '{}'"
 ANYWHERE = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - a client on this machine uses the second
@@ -115,9 +115,10 @@ def _announce(session: Session, configuration: Configuration, ready: server.Read
     document |= {name: found for name, found in (("http", http), ("metrics", list(ready.metrics))) if found}
     lines = [paint(Look.HEADING, f"Serving {printable(ready.store)}")]
     lines += (f"  {paint(Look.NAME, printable(place))}  {paint(Look.DIM, how)}" for place, how, _ in ready.described())
-    first, *more = _first_steps(ready, configuration)
-    lines += (f"{paint(Look.DIM, 'Next')}  {first}", *(f"      {each}" for each in more))
-    lines.append(f"{paint(Look.DIM, 'Stop')}  Ctrl-C, or kill {os.getpid()}")
+    if not is_journal():
+        first, *more = _first_steps(ready, configuration)
+        lines += (f"{paint(Look.DIM, 'Next')}  {first}", *(f"      {each}" for each in more))
+        lines.append(f"{paint(Look.DIM, 'Stop')}  Ctrl-C, or kill {os.getpid()}")
     session.result(document, "\n".join(lines))
 
 

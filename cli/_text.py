@@ -56,6 +56,15 @@ def is_terminal() -> bool:
     return sys.stdout.isatty() or bool(os.environ.get("FORCE_COLOR"))
 
 
+def is_journal() -> bool:
+    """Tell whether stdout is systemd's journal, where nobody can type. A terminal may have inherited the variable."""
+    try:
+        status = os.fstat(sys.stdout.fileno())
+    except (OSError, ValueError):  # stdout is no file
+        return False
+    return os.environ.get("JOURNAL_STREAM") == f"{status.st_dev}:{status.st_ino}"
+
+
 def is_unicode(stream: TextIO) -> bool:
     """Tell whether a stream takes all characters."""
     return (stream.encoding or "utf-8").lower().startswith("utf")

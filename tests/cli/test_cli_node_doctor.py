@@ -91,6 +91,20 @@ def test_it_says_whether_the_store_can_be_used(diagnose, grid):
     assert f"there is no store in {grid}" in diagnose().out
 
 
+@pytest.mark.parametrize("has_sudo", [False, True])
+def test_a_machine_that_has_not_joined_yet_needs_no_store(diagnose, folder, monkeypatch, has_sudo):
+    for name in ("WORKLOADMANAGER_STORE", "XDG_DATA_HOME"):
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("HOME", str(folder / "root"))
+    monkeypatch.setenv("SUDO_USER", "alice" if has_sudo else "")
+    monkeypatch.setattr("pwd.getpwnam", {"alice": SimpleNamespace(pw_dir=str(folder / "alice"))}.__getitem__)
+    finished = diagnose("--json")
+    last = finished.document["findings"][-1]
+    assert (last["about"], last["severity"], "node join" in last["next"]) == ("server", "ok", True)
+    assert "bcdb" not in finished.out
+    assert "there is no folder" in diagnose("--store", "mistyped").out
+
+
 @pytest.mark.parametrize(
     ("arguments", "named"),
     [
