@@ -1,12 +1,19 @@
-"""The client of a workload manager, and the agent of a node (``docs/client.md``)."""
+"""The client of a workload manager, and the agent of a node (``docs/client.md``).
+
+::
+
+    _connect, _client, _calls, _connections   `connect` and `Client`: calls, pages and retries
+    _node_agent, _agent_*                     `NodeAgent`: polls, calls a node's callbacks, and reports
+    _ssh, _ssh_protocol, _node_logs           a customer's direct connections to a node: tools and logs
+"""
 
 from typing import TYPE_CHECKING
 
 from . import _ssh_protocol
-from ._agent_parts import InProgress, Round, Workload
+from ._agent_types import InProgress, Round, Workload
 from ._connect import connect
 from ._node_agent import NodeAgent
-from ._node_api import read_logs as read_logs  # for the command line alone
+from ._node_logs import read_logs as read_logs  # for the command line alone
 
 if TYPE_CHECKING:
     from ._client import Client

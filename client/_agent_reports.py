@@ -1,4 +1,4 @@
-"""What a node agent tells the server: results, which it first writes into its journal, and progress."""
+"""Sends a node agent's results and progress to the server. Results are written to the journal first."""
 
 import json
 import logging
@@ -10,8 +10,8 @@ from typing import Any, Literal
 from .. import signing
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
 from ..rules import ResultState, WorkloadKind, embedded_text
-from ._agent_parts import MAX_MESSAGE, Round, one_line
-from ._journal import Entry, Journal
+from ._agent_journal import Entry, Journal
+from ._agent_types import MAX_MESSAGE_LENGTH, Round, one_line
 
 logger = logging.getLogger("workloadmanager.client._node_agent")
 
@@ -30,7 +30,7 @@ class Reports:
     round: Round = field(default_factory=Round)
     error: WorkloadManagerError | None = None  # of a call in this round
     settled: set[str] = field(default_factory=set)  # the workloads whose result is not worth sending again
-    _told: dict[str, str] = field(default_factory=dict)  # the last progress of each workload
+    _last_progress: dict[str, str] = field(default_factory=dict)  # the last progress of each workload
 
     def record(
         self, entry: Entry, state: Literal["runs", "failed", "deleted"], data: object = None, failure: str = ""
@@ -42,7 +42,7 @@ class Reports:
         entry.has_run = entry.has_run or state == "runs"
         entry.step = "waits" if entry.wanted else ""
         entry.result = None if state == "deleted" else self._result(entry)
-        self._told.pop(gwid, None)
+        self._last_progress.pop(gwid, None)
         self.journal.workloads[gwid] = entry
         self.journal.save()
 
@@ -53,12 +53,12 @@ class Reports:
             data = {name: value for name, value in data.items() if name not in ("since", "reverted")}
         self.record(entry, entry.state, data, entry.failure or "it does not run" * (entry.state == "failed"))
 
-    def tell(self, gwid: str, text: str) -> None:
-        """Tell the customer once what a workload waits for. An older server does not know this call."""
+    def send_progress(self, gwid: str, text: str) -> None:
+        """Send what a workload waits for, once for each message. Older servers lack this call."""
         if gwid not in self.round.in_progress:
             self.round.in_progress.append(gwid)
-        if text and self._told.get(gwid) != text:
-            self._told[gwid] = text
+        if text and self._last_progress.get(gwid) != text:
+            self._last_progress[gwid] = text
             with suppress(WorkloadManagerError, AttributeError):
                 self.client.workload_progress(gwid=gwid, message=text, node_id=self.node_id)
 
@@ -89,7 +89,7 @@ class Reports:
         """Return the report of a deployment, signed in the form of 2020 (``docs/signatures.md``, "Results")."""
         state, message = int(ResultState.error if entry.failure else ResultState.ok), entry.failure or entry.reverted
         if entry.failure and entry.reverted:
-            new, old = (one_line(each, MAX_MESSAGE // 2 - 25) for each in (entry.reverted, entry.failure))
+            new, old = (one_line(each, MAX_MESSAGE_LENGTH // 2 - 25) for each in (entry.reverted, entry.failure))
             message = f"{new}; the version that the node keeps fails too: {old}"
         result = {
             "category": WorkloadKind(entry.workload["type"]).name,
@@ -105,7 +105,7 @@ class Reports:
 
 
 def data_json_of(entry: Entry, data: object) -> str:
-    """Return the data of a result as text. For a changed workload, it says which version it answers."""
+    """Return the data of a result as JSON. For a changed workload, add the version that it refers to."""
     marks = {name: value for name, value in (("since", entry.asked), ("reverted", bool(entry.reverted))) if value}
     if marks:
         data = {**(data if isinstance(data, Mapping) else {} if data is None else {"data": data}), **marks}

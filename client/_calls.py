@@ -47,7 +47,7 @@ def reply_of(name: str, arguments: Mapping[str, Any]) -> Schema:
 
 
 def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
-    """Return whether a call can be repeated safely (``docs/client.md``, "What is tried again").
+    """Return whether a call can be repeated safely (``docs/client.md``, "Retries").
 
     The server recognises a repeated registration by its customer's signature or its idempotency key, and a repeated
     change of a user by its counter. Calls of other packages are never repeated.
@@ -64,7 +64,10 @@ def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
 
 
 def lacking(error: WorkloadManagerError, call: str) -> str:
-    """Return what a server lacks that this version has: the call, or some of its arguments; or else an empty text."""
+    """Return what an older server lacks, the call or some of its arguments, or else an empty string.
+
+    This has to match the error's message: released servers send no other sign of it.
+    """
     if error.message.startswith("there is no command"):
         return f"call {call}"
     known = schemas_of(call_of(ALL_CALLS[call]), REGISTRY).input.properties

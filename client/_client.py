@@ -22,7 +22,7 @@ from ..signing import Key, sign_user
 from ._calls import ALL_CALLS, NAMES, REGISTRY, command_of, is_repeatable, lacking, read_pages, reply_of
 from ._connections import Connections, Link, as_json, client_loop, read_json
 
-_FACTS = ("server", "version", "proto", "id")
+_HELLO_FIELDS = ("server", "version", "proto", "id")
 _AS_JSON = b'{"content_type":"json","response_type":"json"}'
 _AS_MESSAGE_PACK = b'{"content_type":"json","response_type":"msgpack"}'
 """Requests MessagePack replies, which keep the types of numbers and bytes."""
@@ -36,7 +36,7 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
     """
 
     def __init__(self, link: Link, *, timeout: float, attempts: int) -> None:
-        self._address = link.address  # its text has no secret
+        self._address = link.address  # its string form hides the secret
         self._timeout = timeout
         self._connections = Connections(link, timeout, attempts)
         self._close = weakref.finalize(self, self._connections.close)
@@ -79,12 +79,12 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
 
     @property
     def server(self) -> dict[str, Any]:
-        """Facts about the server (``server``, ``version``) and the connection (``proto``, ``id``)."""
+        """The reply to ``HELLO``: the server (``server``, ``version``) and the connection (``proto``, ``id``)."""
         reply = _wait(self._begin(self._connections.send, "hello", b"HELLO"))
         parts = reply if isinstance(reply, list) else []
-        words = [_text(part) if isinstance(part, bytes) else part for part in parts]
-        facts = dict(zip(words[::2], words[1::2], strict=False))
-        return {name: facts[name] for name in _FACTS if name in facts}
+        values = [_text(part) if isinstance(part, bytes) else part for part in parts]
+        fields = dict(zip(values[::2], values[1::2], strict=False))
+        return {name: fields[name] for name in _HELLO_FIELDS if name in fields}
 
     @property
     def info(self) -> dict[str, str]:
@@ -137,12 +137,12 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
 
     async def _answer(self, deadline: float, name: str, arguments: Mapping[str, Any]) -> Any:  # noqa: ANN401 - as above
         """Make a call, with one request for each page of the reply."""
-        place, call = str(self._address), NAMES.get(name, name)
+        location, call = str(self._address), NAMES.get(name, name)
         repeatable = is_repeatable(call, arguments)
         deadline += seconds_to_wait(call.rpartition(".")[2], arguments)
         if "." in name:
             parts = (name.encode(), msgspec.json.encode(arguments), _AS_JSON)
-            return read_json(await self._connections.send(deadline, name, *parts, repeatable=repeatable), place)
+            return read_json(await self._connections.send(deadline, name, *parts, repeatable=repeatable), location)
         if name not in NAMES:
             whole = "; calls of other packages need the full name, such as author.package.call"
             raise NotFound(f'there is no call "{name}"{near_miss(name, NAMES) or whole}')
@@ -154,12 +154,12 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
                 reply = await self._connections.send(deadline, call, *parts, repeatable=repeatable)
             except (InputError, NotFound) as error:
                 if lacks := lacking(error, call):
-                    error.message = f"the server at {place} has no {lacks}; its version may be older than this one"
+                    error.message = f"the server at {location} has no {lacks}; its version may be older than this one"
                 raise
             try:
                 return schema.decode(reply)
             except (InputError, TypeError) as error:
-                message = f"{place} runs another version: its reply is not a {schema.url}"
+                message = f"{location} runs another version: its reply is not a {schema.url}"
                 raise Unavailable(message) from error
 
         return await read_pages(call, arguments, read_page)
@@ -180,7 +180,7 @@ class Phonebook:
         """Add a user; adding the same one again changes nothing and succeeds.
 
         ``key`` is the user's key, which signs the entry. Only an operator can add users without it, with their public
-        key as hex text. A new user gets the next free threebot id, so only existing ones have a ``tid``.
+        key in hex. A new user gets the next free threebot id, so only existing ones have a ``tid``.
         """
         public_key = key.public_key if public_key is None and key is not None else public_key
         if tid is not None:
@@ -255,7 +255,7 @@ class Directory:
     ) -> NodeEntry:
         """Add a node to a farm; adding the same one again succeeds, and records that it was seen.
 
-        The public key is hex text of 64 digits. It is not needed if the node id is the key. Only the operator and the
+        The public key is 64 hex digits. It is not needed if the node id is the key. Only the operator and the
         farmer can set a name.
         """
         node = {"node_id": node_id, "farm_id": farm_id, "public_key_hex": public_key or ""}

@@ -22,8 +22,8 @@ from ..address import Address
 from ..errors import InputError, Internal, Problem, Unavailable, WorkloadManagerError
 from ..schema import brief
 
-_MOST = 16  # connections of a client; further calls wait for a free one
-_PAUSES = EqualJitterBackoff(cap=2, base=0.025)
+_MAX_CONNECTIONS = 16  # per client; further calls wait for a free one
+_BACKOFF = EqualJitterBackoff(cap=2, base=0.025)
 _CLASSES = {
     "tcp": redis.asyncio.Connection,
     "tls": redis.asyncio.SSLConnection,
@@ -82,7 +82,7 @@ class Connections:
 
     def __init__(self, link: Link, timeout: float, attempts: int) -> None:
         self._link = link
-        self._place = str(link.address)
+        self._location = str(link.address)
         self._timeout = timeout
         self._attempts = attempts
         self._pools: dict[asyncio.AbstractEventLoop, redis.asyncio.BlockingConnectionPool] = {}
@@ -99,14 +99,14 @@ class Connections:
             async with asyncio.timeout_at(deadline):
                 for attempt in range(self._attempts):
                     if attempt:
-                        await asyncio.sleep(_PAUSES.compute(min(attempt, 10)))  # old versions fail at 1024
+                        await asyncio.sleep(_BACKOFF.compute(min(attempt, 10)))  # old versions fail at 1024
                     try:
                         async with self._connection() as connection:
                             was_sent = True
                             await connection.send_command(*command)
                             return await connection.read_response()
                     except (redis.ResponseError, redis.AuthenticationError) as error:
-                        raise read_error(str(error), call=call, place=self._place) from error
+                        raise read_error(str(error), call=call, location=self._location) from error
                     except (redis.RedisError, OSError) as error:
                         cause, (reason, is_final) = error, _reason(error)
                     if is_final or (was_sent and not repeatable):
@@ -121,7 +121,7 @@ class Connections:
         else:
             outcome = f"did not answer: {reason}, and it is not known whether the call was carried out; "
             outcome += "look at what is stored before you try again"
-        raise Unavailable(f"{self._place} {outcome}", call=call, next_step=next_step) from cause
+        raise Unavailable(f"{self._location} {outcome}", call=call, next_step=next_step) from cause
 
     def close(self) -> Future[None] | None:
         """Start closing the connections, from any thread. Connections in use are closed after their reply."""
@@ -161,7 +161,7 @@ class Connections:
         elif address.secret:
             options |= {"password": address.secret, "username": address.role or None}
         return redis.asyncio.BlockingConnectionPool(
-            max_connections=_MOST, timeout=None, connection_class=_CLASSES[address.scheme], **options
+            max_connections=_MAX_CONNECTIONS, timeout=None, connection_class=_CLASSES[address.scheme], **options
         )
 
     async def _sign_in(self, key: signing.Key, connection: redis.asyncio.Connection) -> None:
@@ -169,7 +169,7 @@ class Connections:
         role = self._link.address.role
         await connection.on_connect()
         await connection.send_command("auth.challenge", msgspec.json.encode({"role": role}))
-        challenge = str(read_json(await connection.read_response(), self._place).get("challenge", ""))
+        challenge = str(read_json(await connection.read_response(), self._location).get("challenge", ""))
         signature = signing.sign_login(key, role=role, challenge=challenge)
         await connection.send_command("auth.answer", msgspec.json.encode({"signature": signature}))
         await connection.read_response()
@@ -212,20 +212,20 @@ def as_json(call: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
         raise InputError(f"the arguments have no JSON form: {brief(str(error))}", call=call) from error
 
 
-def read_json(body: object, place: str) -> dict[str, Any]:
+def read_json(body: object, location: str) -> dict[str, Any]:
     """Return the JSON object of a reply without a schema."""
     try:
         return msgspec.json.decode(body if isinstance(body, bytes) else b"", type=dict[str, Any])
     except (ValueError, RecursionError) as error:
-        raise Unavailable(f"the server at {place} is not a workload manager: it sent no JSON object") from error
+        raise Unavailable(f"the server at {location} is not a workload manager: it sent no JSON object") from error
 
 
-def read_error(text: str, *, call: str, place: str) -> WorkloadManagerError:
+def read_error(text: str, *, call: str, location: str) -> WorkloadManagerError:
     """Return the exception for an error reply, the same as in the server's process."""
     try:
         refusal = msgspec.json.decode(text[text.find("{") :], type=_Refusal)
     except (ValueError, RecursionError):
-        return Unavailable(f"the server at {place} is not a workload manager: it sent {brief(text)!r}", call=call)
+        return Unavailable(f"the server at {location} is not a workload manager: it sent {brief(text)!r}", call=call)
     kind = _KINDS.get(refusal.kind, Internal)
     message = brief(refusal.message) if kind is Internal else refusal.message
     if refusal.path:

@@ -11,16 +11,16 @@ from typing import Any, Self
 from .. import signing
 from ..errors import InputError, WorkloadManagerError
 from ..schema import shown
-from ._agent_lives import Lives, reservation_of
-from ._agent_parts import Functions, Round, Workload, revision_of
-from ._agent_pauses import Pauses
+from ._agent_journal import Journal
+from ._agent_long_poll import LongPoll
+from ._agent_reconciler import Reconciler, reservation_of
 from ._agent_reports import Reports, logger
-from ._journal import Journal
+from ._agent_types import Callbacks, Round, Workload, revision_of
 
 _MAX_BACKOFF = 60.0  # seconds
 _BUSY_INTERVAL = 0.5  # seconds between two rounds while something is in progress
 _BUSY_BACKOFF = 0.1  # when nothing has changed for long, the interval is this share of that time
-_FULL_POLL, _FULL_POLL_AFTER_REFUSAL = 600.0, 60.0  # seconds between two polls from cursor 0
+_FULL_POLL_INTERVAL, _REVERIFY_INTERVAL = 600.0, 60.0  # seconds between two polls from cursor 0
 
 
 class NodeAgent:
@@ -59,15 +59,15 @@ class NodeAgent:
             raise InputError(f"must be a number of seconds above 0, not {shown(interval)}", path="interval")
         self._client, self._key, self._interval, self._clock = client, key, interval, clock
         self._node_id = node_id or (key.node_id if key is not None else "")
-        self._functions = Functions(deploy, delete, check, replace, describe, change, refresh, verify)
+        self._callbacks = Callbacks(deploy, delete, check, replace, describe, change, refresh, verify)
         self._journal = Journal(journal, self._node_id)
         self._reports = Reports(client, key, self._node_id, self._journal, clock)
-        self._lives = Lives(self._functions, self._reports)
-        self._pauses = Pauses(news)
+        self._reconciler = Reconciler(self._callbacks, self._reports)
+        self._long_poll = LongPoll(news)
         self._full_poll = -math.inf  # when it last polled from cursor 0
-        self._revisions: dict[int, int] = {}  # the one that counted then, by reservation id
-        self._answer: list[Workload] | None = None  # of a poll that waited, for the next round
-        self._is_stuck = False  # whether the server has work that the last round did not lessen
+        self._revisions: dict[int, int] = {}  # the current revision at that poll, by reservation id
+        self._answer: list[Workload] | None = None  # the reply to a long poll, for the next round
+        self._is_stuck = False  # whether the server has work on which the last round made no progress
 
     def __enter__(self) -> Self:
         return self
@@ -94,33 +94,35 @@ class NodeAgent:
         return [gwid for gwid, entry in self._journal.workloads.items() if entry.state == "runs"]
 
     def unseal(self, sealed: str) -> str:
-        """Decrypt a secret of a workload, hex text that was sealed for this node."""
+        """Decrypt a workload's secret: a hex string that was sealed to this node."""
         if self._key is None:
             raise InputError("the agent has no key to decrypt secrets", path="key")
         return signing.unseal(self._key, sealed)
 
     def run(self, stop: threading.Event) -> None:
-        """Repeat `run_once` until an event is set. While the server is down, pauses grow if there is no ``check``."""
-        longest, busy, busy_since = 1.0, list[str](), 0.0
+        """Repeat `run_once` until ``stop`` is set. Without ``check``, it backs off while the server is down."""
+        backoff, busy, busy_since = 1.0, list[str](), 0.0
         while not stop.is_set():
             try:
                 done = self.run_once()
             except WorkloadManagerError as error:
                 logger.warning("node %s: %s", self._node_id, error)
-                self._pauses.sleep(stop, longest * random.uniform(0.5, 1))  # noqa: S311 - no secret
-                longest = min(2 * longest, self._interval if self._functions.check else _MAX_BACKOFF)
+                self._long_poll.sleep(stop, backoff * random.uniform(0.5, 1))  # noqa: S311 - no secret
+                backoff = min(2 * backoff, self._interval if self._callbacks.check else _MAX_BACKOFF)
                 continue
             if done.in_progress != busy or done.reported:
                 busy, busy_since = done.in_progress, self._clock()
-            longest, soon = 1.0, max(_BUSY_INTERVAL, (self._clock() - busy_since) * _BUSY_BACKOFF)
+            backoff, soon = 1.0, max(_BUSY_INTERVAL, (self._clock() - busy_since) * _BUSY_BACKOFF)
             if busy or self._is_stuck:
-                self._pauses.sleep(stop, min(self._interval, soon) if busy else self._interval)
+                self._long_poll.sleep(stop, min(self._interval, soon) if busy else self._interval)
             else:
-                self._answer = self._pauses.wait(stop, self._interval, lambda wait: self._list(self.cursor, wait=wait))
+                self._answer = self._long_poll.wait(
+                    stop, self._interval, lambda wait: self._list(self.cursor, wait=wait)
+                )
         self._answer = None
 
     def run_once(self) -> Round:
-        """Poll, look after the workloads, deploy, change and delete, and report the results.
+        """Poll, check the workloads, deploy, change and delete, and report the results.
 
         Only the server ends a workload: the agent deletes nothing by its own clock. If the poll or a report fails, it
         raises the error at the end; a later round reports the results, which are in the journal.
@@ -130,10 +132,10 @@ class NodeAgent:
         try:
             workloads, is_full = self._poll()
         except Exception:
-            self._lives.look_after()  # also while the server is away
+            self._reconciler.advance_all()  # even while the server is down
             raise
         queued = {each.workload_id for each in workloads if not is_full and reservation_of(each.workload_id) < cursor}
-        self._lives.work(workloads, queued)
+        self._reconciler.reconcile(workloads, queued)
         self._journal.cursor = max([cursor, *(reservation_of(each.workload_id) + 1 for each in workloads)])
         self._journal.save()
         reports.round.waiting = sum(entry.pending and not entry.step for entry in self._journal.workloads.values())
@@ -147,13 +149,13 @@ class NodeAgent:
         self._journal.close()
 
     def _poll(self) -> tuple[list[Workload], bool]:
-        """Return what the server has for the node, and whether that is everything and not only what is new."""
+        """Return the node's workloads, and whether this was a full poll from cursor 0."""
         answer, self._answer = self._answer, None
-        interval = _FULL_POLL_AFTER_REFUSAL if self._lives.has_refusals else _FULL_POLL
-        if self._functions.change is None or 0 <= self._clock() - self._full_poll < interval:
+        interval = _REVERIFY_INTERVAL if self._reconciler.has_refusals else _FULL_POLL_INTERVAL
+        if self._callbacks.change is None or 0 <= self._clock() - self._full_poll < interval:
             workloads = self._list(self.cursor) if answer is None else answer
             # A revision queues only what it touches, but the other containers have to learn its names.
-            if self._functions.change is None or _revisions_in(workloads).items() <= self._revisions.items():
+            if self._callbacks.change is None or _revisions_in(workloads).items() <= self._revisions.items():
                 return workloads, False
         workloads = self._list(0)
         self._full_poll, self._revisions = self._clock(), _revisions_in(workloads)
@@ -162,12 +164,12 @@ class NodeAgent:
 
     def _list(self, cursor: int, **more: float) -> list[Workload]:
         if not more:
-            self._pauses.note_poll()
+            self._long_poll.note_poll()
         workloads: list[Workload] = self._client.workloads_list(node_id=self._node_id, cursor=cursor, **more).workloads
         return workloads
 
 
 def _revisions_in(workloads: list[Workload]) -> dict[int, int]:
-    """Return the revision that counts for each reservation that has been changed."""
+    """Return the current revision of each reservation that has been changed."""
     found = ((reservation_of(each.workload_id), revision_of(each.content, "current")) for each in workloads)
     return {reservation_id: current for reservation_id, current in found if current}

@@ -1,6 +1,6 @@
 """The SSH connection of a customer to the node of a workload (``docs/tools.md``).
 
-The connection runs in a thread of its own. So it stays alive while its caller waits for a slow pipe.
+The connection runs in a thread of its own. So it sends keepalives while its caller waits for a slow pipe.
 """
 
 import asyncio
@@ -22,20 +22,25 @@ T = TypeVar("T")
 
 LOOPBACK = "127.0.0.1"
 _LOGIN_TIMEOUT = 15.0  # seconds for each hop
-_HEAD_START = 1.0  # seconds until the next way is tried, too
-_KEEPALIVE = 15.0  # seconds between two questions to a silent node; the third without an answer ends the connection
+_HEAD_START = 1.0  # seconds until the next route is tried in parallel
+_KEEPALIVE_INTERVAL = 15.0  # seconds; the third unanswered keepalive ends the connection
 _CHUNK = 2**18  # bytes
 _PKCS8 = bytes.fromhex("302e020100300506032b657004220420")  # what precedes the seed of an ed25519 key
-_NOTHING_OF_OPENSSH: dict[str, Any] = {"config": None, "agent_path": None, "gss_host": None, "x509_trusted_certs": None}
+_NO_OPENSSH_DEFAULTS: dict[str, Any] = {
+    "config": None,
+    "agent_path": None,
+    "gss_host": None,
+    "x509_trusted_certs": None,
+}
 
 
 class SshConnection:
-    """A login as a workload, over the first of some ways that leads to its node. Each node has to prove its id.
+    """A login as a workload, over the first route in ``ways`` that reaches its node. Host keys are verified.
 
     Raises:
         PermissionDenied: the node refuses the key.
         Overloaded: the customer has too many connections to it.
-        Unavailable: no way leads there; the message has the reason for each.
+        Unavailable: no route works; the message has the reason for each.
     """
 
     def __init__(self, key: signing.Key, ways: Sequence[Sequence[Hop]]) -> None:
@@ -80,7 +85,7 @@ class SshConnection:
         ``terminal`` is the type of a terminal for the tool, and ``size`` returns its columns and lines.
         """
         if len(command := msgspec.json.encode(request)) > MAX_REQUEST:
-            raise InputError("the command is too long; give long texts to its stdin")
+            raise InputError("the command is too long; pass long input on its stdin")
         output = asyncio.Queue[tuple[Callable[[bytes], object], bytes] | WorkloadManagerError | None](4)
         self._process = process = self._call(self._start(command.decode(), terminal, size()))
         collecting = asyncio.run_coroutine_threadsafe(_collect(process, write, write_error, output), self._loop)
@@ -109,11 +114,11 @@ class SshConnection:
 
         async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             try:
-                far_reader, far_writer = await self._connection.open_connection("localhost", port)
+                remote_reader, remote_writer = await self._connection.open_connection("localhost", port)
                 try:
-                    await asyncio.gather(_copy(reader, far_writer), _copy(far_reader, writer))
+                    await asyncio.gather(_copy(reader, remote_writer), _copy(remote_reader, writer))
                 finally:
-                    far_writer.close()
+                    remote_writer.close()
             except asyncssh.ChannelOpenError as error:
                 complain(error.reason)
             except (OSError, asyncssh.Error, asyncio.CancelledError):  # one side has gone
@@ -144,12 +149,12 @@ class SshConnection:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
     async def _connect(self, ways: Sequence[Sequence[Hop]]) -> asyncssh.SSHClientConnection:
-        """Try the ways in their order. One that is slow gets a head start, and then the next one joins it."""
+        """Try the routes in order. A slow one gets a head start, and then the next one runs in parallel."""
         waiting, reasons = list(ways), list[str]()
         trying = set[asyncio.Task[asyncssh.SSHClientConnection | str]]()
         try:
             while waiting or trying:
-                trying |= {asyncio.create_task(self._follow(waiting.pop(0)))} if waiting else set()
+                trying |= {asyncio.create_task(self._try_route(waiting.pop(0)))} if waiting else set()
                 timeout = _HEAD_START if waiting else None
                 done, trying = await asyncio.wait(trying, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
                 for outcome in await asyncio.gather(*done):
@@ -161,20 +166,20 @@ class SshConnection:
                 each.cancel()
         raise Unavailable(f"the node of {self.gwid} cannot be reached: {'; '.join(reasons)}")
 
-    async def _follow(self, way: Sequence[Hop]) -> asyncssh.SSHClientConnection | str:
-        """Return the connection at the end of a way, or why there is none. What the node itself refuses is raised."""
-        hub, hop = None, way[0]
+    async def _try_route(self, route: Sequence[Hop]) -> asyncssh.SSHClientConnection | str:
+        """Return the connection over a route, or why it failed. A refusal by the target node is raised."""
+        hub, hop = None, route[0]
         try:
-            if way[1:]:
-                hub, hop = await self._log_in(hop, None), way[1]
+            if route[1:]:
+                hub, hop = await self._log_in(hop, None), route[1]
             return await self._log_in(hop, hub)
         except (OSError, asyncssh.Error) as error:
-            if hop is way[-1] and isinstance(error, asyncssh.PermissionDenied):
+            if hop is route[-1] and isinstance(error, asyncssh.PermissionDenied):
                 raise PermissionDenied(f"the node refuses this key for {self.gwid}", path="--key") from error
-            if hop is way[-1] and getattr(error, "code", 0) == asyncssh.DISC_TOO_MANY_CONNECTIONS:
+            if hop is route[-1] and getattr(error, "code", 0) == asyncssh.DISC_TOO_MANY_CONNECTIONS:
                 raise Overloaded(_reason(error)) from error
-            place = f"{way[0].host} port {way[0].port}"
-            return f"{'through its hub at' if hub else 'its hub at' if way[1:] else 'at'} {place}: {_reason(error)}"
+            address = f"{route[0].host} port {route[0].port}"
+            return f"{'through its hub at' if hub else 'its hub at' if route[1:] else 'at'} {address}: {_reason(error)}"
 
     async def _log_in(self, hop: Hop, hub: asyncssh.SSHClientConnection | None) -> asyncssh.SSHClientConnection:
         host_key = b"ssh-ed25519 " + base64.b64encode(key_data(rules.node_key(hop.node_id) or bytes(32)))
@@ -188,9 +193,9 @@ class SshConnection:
             known_hosts=([asyncssh.import_public_key(host_key)], [], []),
             preferred_auth="publickey",
             connect_timeout=_LOGIN_TIMEOUT,
-            keepalive_interval=_KEEPALIVE,
+            keepalive_interval=_KEEPALIVE_INTERVAL,
             **ALGORITHMS,
-            **_NOTHING_OF_OPENSSH,
+            **_NO_OPENSSH_DEFAULTS,
         )
         self._opened.append(connection)
         return connection
@@ -249,7 +254,7 @@ async def _collect(
     write_error: Callable[[bytes], object],
     output: asyncio.Queue[Any],
 ) -> None:
-    """Put the pieces of a tool's output into a queue, each with its function, and None after the tool's end."""
+    """Queue the chunks of a tool's output, each with the function that writes it, and None after the tool exits."""
 
     async def pump(stream: asyncssh.SSHReader[bytes], function: Callable[[bytes], object]) -> None:
         with suppress(OSError, asyncssh.Error):  # then there is no exit status

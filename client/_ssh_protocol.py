@@ -1,7 +1,7 @@
-"""What the tools ask of a node over SSH (``docs/tools.md``). A request is the command of a session, as JSON.
+"""The requests that the tools send to a node over SSH (``docs/tools.md``), as JSON in the command of a session.
 
-A node that cannot do it ends the session with a signal that is named after the ``kind`` of its error, and has the
-message. So its refusals never mix with the output and the exit status of a customer's command.
+A node that refuses a request ends the session with an SSH exit signal: its name is the error's ``kind``, and it carries
+the message. So refusals never mix with the output and the exit status of a customer's command.
 """
 
 from typing import Annotated, Any, NamedTuple
@@ -84,7 +84,7 @@ class UsageReport(msgspec.Struct, frozen=True):
 
 
 class Hop(NamedTuple):
-    """A login at a node. A way to a node is one of them, or two: the first one is then at a hub."""
+    """One SSH login on the route to a node. A route has one hop, or two if it goes through a hub."""
 
     host: str
     port: int
@@ -93,10 +93,10 @@ class Hop(NamedTuple):
 
 
 def error_of(kind: str, message: str) -> WorkloadManagerError:
-    """Return the error that a node has named."""
+    """Return the exception for the error that a node has sent."""
     return _ERRORS.get(kind, Unavailable)(message)
 
 
 def key_data(public_key: bytes) -> bytes:
-    """Return an ed25519 key, as users and nodes have them, in the form of SSH."""
+    """Return an ed25519 public key in SSH's wire format."""
     return _SSH_KEY + public_key

@@ -1,15 +1,36 @@
-"""A real node on this machine: it runs workloads with podman, WireGuard and nftables (``docs/nodes.md``).
+"""A real node: runs workloads on this machine with podman, WireGuard and nftables (``docs/nodes.md``).
 
-Begin with `_machine`, which gives each workload a task in a thread. `_supervisor` has the life of a container, and
-`_gateway` publishes containers. The names that are imported ``as`` themselves are for the command line alone.
+**A container is started in** `_container_lifecycle`. A workload gets there in these steps::
+
+    _node                  polls the server (a `NodeAgent`), and reports the machine's capacity
+    _trust                 verifies the customer's signature
+    _machine, _tasks       give each workload a task in its own thread
+    _container_lifecycle   pulls the image, waits for dependencies, creates and starts the container
+    _container_podman      runs ``podman create`` and ``podman start``, with `_container_arguments`
+    _container_watcher     runs health checks until the container exits
+
+The other modules, by topic::
+
+    _container_*                                dependencies, probes, revisions, and containers of version 0.2
+    _images, _registries, _podman_storage       pulling and storing images
+    _volume_*, _loop_disks                      volumes: mounting, growing, populating from the image
+    _networks, _wireguard*, _firewall, _lan     customer networks
+    _gateway*                                   publishing containers over HTTPS with Caddy
+    _logs, _log_server, ssh/                    logs, and the customer's tools: exec, export, import, forward
+    _doctor*, _capacity                         the checks of ``node doctor``, and what the machine can offer
+    _zdb                                        0-db
+    _workload, _podman, _process                shared: a workload's files, and running programs
+
+Names that are imported ``as`` themselves are only for the command line.
 """
 
-from ._caddy import GatewayOptions
-from ._checks import capacity_of, check_containers_once, default_root_size, examine, problems
-from ._gateway_checks import examine_gateway as examine_gateway
+from ._capacity import capacity_of, default_root_size
+from ._doctor import check_containers_once, examine, problems
+from ._doctor_gateway import examine_gateway as examine_gateway
+from ._gateway_caddy import GatewayOptions
 from ._machine import Machine, Options
 from ._node import Node
-from ._storage import run_podman
+from ._podman_storage import run_podman
 from ._trust import known_customer as known_customer
 from ._trust import trust_key as trust_key
 

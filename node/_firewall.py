@@ -1,7 +1,7 @@
-"""The firewall around customer networks: from them, nobody reaches the machine, its LAN or each other.
+"""The nftables rules that keep customer networks away from the host, its LAN and each other.
 
-The rules stand twice. Those on the host also translate addresses. Those in each network's namespace are out of reach of
-other programs, so the firewall stays closed when one of them runs ``nft flush ruleset``.
+The rules exist twice. Those on the host also do NAT. Those in each network's namespace are out of reach of other
+programs, so the firewall stays closed after an ``nft flush ruleset`` on the host.
 """
 
 import json
@@ -17,17 +17,17 @@ from pathlib import Path
 from string import Template
 
 from ..private_files import replace_private_file
-from ._disks import make_passable
 from ._lan import HOST_VETH_PREFIX, Lan, nft_list, own_resolver
+from ._loop_disks import make_traversable
 from ._process import CURRENT_NETNS, enter_netns, ip, run
 
 HOST_GATEWAY = "169.254.0.1"  # the host end of every egress veth, and the DNS server of every container
-SSH_MARK = 0x776D0022  # of the sockets that the listener for SSH gets; none of them may begin a connection
+SSH_MARK = 0x776D0022  # marks the sockets of the SSH listener, which must not open connections
 
 _SYSCTLS = Path("/proc/sys/net")
 _FORWARDING, _FORWARDING_6 = "ipv4/ip_forward", "ipv6/conf/all/forwarding"
-_DNS_MARK = "0x776d6e73"  # of a DNS query of a container: other ports of the gateway can lead to a neighbour, too
-_CONNECTION_SHARE = 16  # one network may have this fraction of the machine's connection table
+_DNS_MARK = "0x776d6e73"  # marks DNS queries of containers; other ports of the gateway can be DNATed to the LAN
+_CONNECTION_SHARE = 16  # one network may use 1/16 of the host's conntrack table
 _NETLINK_NETFILTER = 12
 _DEBOUNCE = 1.0  # seconds
 _LOCK = threading.Lock()  # nodes in one process share the host
@@ -107,7 +107,7 @@ table inet workloadmanager {{
 
 
 class Firewall:
-    """Keeps the rules and the sysctls in line with the machine's routes. Thread-safe."""
+    """Keeps the rules and the sysctls in sync with the host's routes. Thread-safe."""
 
     def __init__(self, resolver: str, *, has_public_addresses: bool) -> None:
         self._resolver, self._has_public_addresses = resolver, has_public_addresses
@@ -180,7 +180,7 @@ def _namespace_rules(lan: Lan) -> str:
 
 
 def _host_rules(lan: Lan, resolver: str) -> str:
-    """Return the rules of the host. Where the node turned forwarding on, the machine is no router for others."""
+    """Return the host's rules. On interfaces where the node enabled forwarding, only customer traffic is forwarded."""
     original, others = _original_sysctls(), []
     opened = [name.split("/")[2] for name, value in original.items() if name.startswith("ipv4/") and value == "0"]
     if opened and _read(_FORWARDING) == "0":
@@ -193,7 +193,7 @@ def _host_rules(lan: Lan, resolver: str) -> str:
 
 
 def _veth_sysctls(resolver: str) -> dict[str, str]:
-    """Return the sysctls of the node's own interfaces. Any write to ``ip_forward`` resets the first."""
+    """Return the sysctls of the node's veths. Any write to ``ip_forward`` resets their ``forwarding``."""
     values = {"forwarding": "1", "route_localnet": str(int(resolver.startswith("127.")))}
     return {f"ipv4/conf/{veth}/{name}": value for veth in _host_veths() for name, value in values.items()}
 
@@ -222,7 +222,7 @@ def _set(sysctl: str, value: str) -> None:
 
 
 def _original_file() -> Path:
-    """Return the file with the sysctls as they were before the node changed them. A restart resets both."""
+    """Return the file with the sysctls as they were before the node changed them. A reboot resets both."""
     return Path("/run/workloadmanager", f"sysctls-{Path(CURRENT_NETNS).stat().st_ino}.json")
 
 
@@ -240,12 +240,12 @@ def _original_sysctls() -> dict[str, str]:
 def _save_original(sysctls: Mapping[str, str]) -> None:
     file, text = _original_file(), json.dumps(sysctls, sort_keys=True).encode()
     if not file.exists() or file.read_bytes() != text:
-        make_passable(file.parent)
+        make_traversable(file.parent)
         replace_private_file(file, text)
 
 
 class ChangeMonitor:
-    """Hears from the kernel when the machine's addresses, routes, forwarding or nftables rules change."""
+    """Listens on netlink for changes of the host's addresses, routes, forwarding and nftables rules."""
 
     def __init__(self) -> None:
         addresses_and_routes, forwarding, rules = 0x550, 1 << 23, 1 << 6  # the multicast groups of netlink
@@ -260,7 +260,7 @@ class ChangeMonitor:
             self._poll.register(listener, select.POLLIN)
 
     def wait(self, timeout: float) -> None:
-        """Return shortly after a change, or after some seconds."""
+        """Return shortly after a change, or after the timeout."""
         if self._poll.poll(timeout * 1000):
             time.sleep(_DEBOUNCE)
         while events := self._poll.poll(0):

@@ -1,7 +1,7 @@
-"""The images in the node's storage: pulling them, and removing those that no container uses.
+"""Pulls images into the node's storage, and removes those that no container uses.
 
-Each new container asks the registry, and then keeps the image that it got. So a moved tag reaches new reservations and
-never running ones, and a private image serves only those who may pull it.
+Each new container asks the registry, and is then pinned to the image that it got. So a moved tag affects only new
+containers, and only customers who can pull a private image can run it.
 """
 
 import json
@@ -18,16 +18,16 @@ from typing import Any
 
 from ..rules import Healthcheck, RegistryLogin
 from ._podman import Podman, PodmanHangs
+from ._podman_storage import Storage
 from ._process import run
-from ._registries import PULL_TIMEOUT, Registries, full_name
-from ._storage import Storage
-from ._tasks import Task, Turns
+from ._registries import NO_SPACE, PULL_TIMEOUT, Registries, full_name
+from ._tasks import KeyedSemaphore, Task
 from ._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
 
 logger = logging.getLogger(__name__)
 
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}.get(platform.machine(), platform.machine())
-"""The processor of this machine, as images name it."""
+"""The CPU architecture of this machine, as OCI images name it."""
 
 _SCHEME, _LOCAL = "docker://", "localhost/"
 _ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
@@ -37,11 +37,11 @@ _DURATIONS = {
     "start_period": "StartPeriod",
     "start_interval": "StartInterval",
 }
-"""Those of a health check, with their names in an image, which has nanoseconds."""
+"""The durations of a health check, with their keys in an image's configuration, where they are in nanoseconds."""
 _PULLS_PER_CUSTOMER = 3
-_MIN_FREE_SHARE = 0.05  # of the storage, which pulls leave free, so that the containers of others can start
+_MIN_FREE_SHARE = 0.05  # of the storage; pulls leave it free, so that other containers can start
 _PULL_ATTEMPTS = 3  # an image can be removed as unused in the moment after its pull
-_UNSAFE_ANNOTATIONS = ("org.systemd.", "run.oci.")  # podman hands them to the runtime, which obeys them as root
+_UNSAFE_ANNOTATIONS = ("org.systemd.", "run.oci.")  # podman passes them to the runtime, which obeys them as root
 
 
 def image_name(workload: LocalWorkload) -> str:
@@ -53,7 +53,7 @@ def image_name(workload: LocalWorkload) -> str:
 
 
 def image_from(found: Mapping[str, Any]) -> Image:
-    """Return an image, given what ``podman image inspect`` says of it."""
+    """Convert the output of ``podman image inspect``."""
     config = found.get("Config") or {}
     check = found.get("Healthcheck") or config.get("Healthcheck") or {}
     seconds = {field: max(check.get(name, 0), 0) / 1e9 for field, name in _DURATIONS.items()}
@@ -72,14 +72,14 @@ def image_from(found: Mapping[str, Any]) -> Image:
 
 
 class Images:
-    """Provides containers with their images. ``workloads`` is the folder in which their records name them."""
+    """Provides containers with their images. ``workloads`` is the folder with the records that pin them."""
 
     def __init__(self, storage: Storage, farmers: Podman, workloads: Path, allowed_registries: Sequence[str]) -> None:
         self._storage, self._podman, self._farmers, self._workloads = storage, storage.podman, farmers, workloads
         self._registries = Registries(storage, allowed_registries)
-        self._by_customer, self._by_name = Turns(_PULLS_PER_CUSTOMER), Turns(1)
-        self._lock = threading.Lock()  # images are not removed while one is written into a record
-        self._users: set[str] = set()  # the containers that have asked for the storage
+        self._by_customer, self._by_name = KeyedSemaphore(_PULLS_PER_CUSTOMER), KeyedSemaphore(1)
+        self._lock = threading.Lock()  # keeps images from being removed while one is pinned
+        self._users: set[str] = set()  # the names of the containers that hold the storage
         self._pulls = 0
 
     def hold_storage(self, workload: LocalWorkload) -> None:
@@ -89,14 +89,14 @@ class Images:
             self._storage.open()
 
     def keep(self, workload: LocalWorkload, record: Record) -> None:
-        """Save a record with an image that it did not get from `provide`. From then on, the image is not removed."""
+        """Save a record whose image did not come from `provide`. This pins the image."""
         with self._lock:
             workload.save_record(record)
 
     def provide(
         self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None = None
     ) -> Image:
-        """See that the storage has the image of a container, and return it. A new container gets it into its record."""
+        """Return a container's image, and pull it if it is missing. A new container's image is pinned in its record."""
         if record.image and self._podman.inspect("image", record.image.id):
             return record.image
         task.set("pending", f"pulling the image {name}")
@@ -119,7 +119,7 @@ class Images:
             raise RuntimeError(f"the image {name} cannot be pulled: {error}") from error
 
     def release(self, workload: LocalWorkload) -> None:
-        """Remove what only a deleted container used: its image, and after the last container the storage."""
+        """Remove a deleted container's image if it is unused, and the whole storage after the last container."""
         with self._lock:
             self._users.discard(workload.name)
             if not self._users and not any(self._workloads.glob(f"*/{RECORD_FILES}")):
@@ -128,7 +128,7 @@ class Images:
         self.remove_unused()
 
     def remove_unused(self) -> None:
-        """Remove the images that no record names, and the layers of pulls that did not finish."""
+        """Remove the images that no record pins, and the layers of unfinished pulls."""
         with self._lock:
             if not self._storage.exists:
                 return
@@ -139,7 +139,7 @@ class Images:
                 stored += [] if self._pulls else self._images_of_orphan_layers()
                 records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILES}")))
                 if unused := set(stored) - {record.image.id for record in records if record.image}:
-                    self._podman.slowly("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
+                    self._podman.run_unthrottled("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
             except RuntimeError as error:
                 logger.warning("unused images could not be removed: %s", error)
 
@@ -154,13 +154,13 @@ class Images:
                 self._pulls -= 1
 
     def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> str:
-        """Get an image into the storage, and return its id."""
+        """Pull an image, or copy it from the farmer's podman, and return its id."""
         free_before = self._storage.free_share()
 
         def watch() -> None:
             task.raise_if_cancelled()
             if self._storage.free_share() < min(_MIN_FREE_SHARE, free_before * 0.9):
-                raise RuntimeError("no space left")
+                raise RuntimeError(NO_SPACE)
 
         is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"
         if is_farmers or pinned:
@@ -183,7 +183,7 @@ class Images:
             return run("podman", *pull, timeout=PULL_TIMEOUT, env=self._podman.env, watch=watch).split()[-1]
 
     def _pin(self, workload: LocalWorkload, record: Record, image_id: str, name: str) -> Image | None:
-        """Write an image into the record of a container, which keeps it from being removed; None if it is too late."""
+        """Pin an image in a container's record. Return None if the image was removed since its pull."""
         with self._lock:
             found = self._podman.inspect("image", image_id)
             if found is None:
@@ -198,7 +198,7 @@ class Images:
             return record.image
 
     def _images_of_orphan_layers(self) -> Iterator[str]:
-        """Make images of the layers that failed pulls have left, because podman removes layers only with images."""
+        """Wrap the layers of failed pulls in dummy images, because podman removes layers only with their image."""
         layers, images, containers = (self._storage.index(kind) for kind in ("layers", "images", "containers"))
         by_id = {layer["id"]: layer for layer in layers}
         used = {each.get(field) for each in (*layers, *images, *containers) for field in ("parent", "layer")}
@@ -213,7 +213,7 @@ class Images:
 
 
 def _write_image(folder: Path, layers: Sequence[tuple[str, int]]) -> None:
-    """Write an image that names layers by their digests and sizes, but lacks them: the storage has them already."""
+    """Write the manifest and configuration of an image whose layers, as digest and size, are already in the storage."""
     kind, rootfs = "application/vnd.oci.image", {"type": "layers", "diff_ids": [digest for digest, _ in layers]}
     config = json.dumps({"architecture": ARCHITECTURE, "os": "linux", "config": {}, "rootfs": rootfs}).encode()
     config_hash = sha256(config).hexdigest()

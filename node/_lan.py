@@ -1,4 +1,4 @@
-"""The farmer's side of the network: this machine and its neighbours, which customers must not reach."""
+"""The farmer's side of the network: the host and its LAN, which customers must not reach."""
 
 import json
 import re
@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, Self
 
 from ._process import ip
 
-HOST_VETH_PREFIX = "wmh"  # of the machine's ends of the veth pairs to the networks of customers
+HOST_VETH_PREFIX = "wmh"  # of the host ends of the veth pairs to customer networks
 
 _ALWAYS = (
     *("0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"),
@@ -21,11 +21,11 @@ _MIN_PREFIX = 8  # a route with a shorter prefix leads to the internet
 
 
 class Lan(NamedTuple):
-    """The private ranges, and all that the machine has routes to, in any routing table."""
+    """The CIDRs that egress must not reach: private ranges, and every route of the host in any routing table."""
 
     ipv4: tuple[IPv4Network, ...]
     ipv6: tuple[IPv6Network, ...]
-    uplinks: tuple[str, ...]  # the interfaces that lead to the internet, with IPv4
+    uplinks: tuple[str, ...]  # the interfaces with an IPv4 default route
     uplinks6: tuple[str, ...]
     public: tuple[str, ...]  # the public addresses of containers
 
@@ -84,7 +84,7 @@ def resolve(host: str) -> list[IPv4Address | IPv6Address]:
 
 
 def own_resolver() -> str:
-    """Return the IPv4 address of the machine's DNS resolver, one on loopback only if there is no other; or ``""``."""
+    """Return the IPv4 address of the host's DNS resolver, preferably not on loopback, or ``""``."""
     found = list[str]()
     for path in ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"):
         with suppress(OSError):

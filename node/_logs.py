@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-FOLLOW_INTERVAL = 0.3  # seconds between two looks for new lines
+FOLLOW_INTERVAL = 0.3  # seconds between polls for new lines
 _QUOTED_LINES, _QUOTED_CHARACTERS = 5, 600  # in the message about a container that ended
 
 
@@ -33,11 +33,11 @@ class Logs:
         return max(self._folder.glob(f"*/{gwid}"), key=lambda path: path.stat().st_mtime, default=None)
 
     def last_lines(self, gwid: str, offset: int = 0) -> str:
-        """Return the last lines of a container as one, but none from before an offset in its file."""
+        """Return a container's last log lines, joined into one. Lines before the byte ``offset`` are skipped."""
         for path in self._folder.glob(f"*/{gwid}"):
             with path.open("rb") as file:
                 _seek_last_lines(file, _QUOTED_LINES)
-                if file.tell() < offset <= path.stat().st_size:  # else podman has begun a new file
+                if file.tell() < offset <= path.stat().st_size:  # otherwise podman has rotated the file
                     file.seek(offset)
                 lines = map(str.strip, _text_of(file).decode(errors="replace").splitlines())
                 return " | ".join(filter(None, lines))[-_QUOTED_CHARACTERS:]
@@ -52,13 +52,13 @@ class Logs:
 
 
 def follow(path: Path, lines: int) -> Generator[bytes, None, None]:
-    """Yield the logs in a file, or only the last lines, and all that comes later. An empty piece is the end for now."""
+    """Yield a log file, or its last ``lines``, and then follow it. An empty chunk means the end of the file for now."""
     while True:
         with path.open("rb") as file:
             if lines:
                 _seek_last_lines(file, lines)
             is_current, lines = True, 0
-            while is_current:  # until podman begins a new file
+            while is_current:  # until podman rotates the file
                 is_current = path.samefile(f"/proc/self/fd/{file.fileno()}")  # before the end is read
                 while whole := _whole_lines(file):
                     yield from filter(None, [_text_of(whole)])
@@ -89,6 +89,6 @@ def _whole_lines(file: IO[bytes]) -> list[bytes]:
 
 
 def _text_of(lines: Iterable[bytes]) -> bytes:
-    """Return the text in lines of podman: time, stream, F or P, text. After P, the container's line goes on."""
+    """Return the payload of ``k8s-file`` lines: time, stream, tag, payload. The tag is F (full) or P (partial)."""
     parts = [line.split(b" ", 3) for line in lines]
     return b"".join(part[3] if part[2] == b"F" else part[3].rstrip(b"\n") for part in parts if len(part) == 4)

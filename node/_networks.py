@@ -46,8 +46,8 @@ class Namespace:
     net_dev: IO[str]  # /proc/net/dev, opened inside the namespace
     reservation_id: int = 0  # the newest reservation that configured it
     gateway_cidr: str = ""  # the node's address on the bridge, such as 10.20.1.1/24
-    cidr: str = ""  # the range of the whole network, on all nodes; empty until the setup is complete
-    egress: str = ""  # its address as the host sees it; empty once it is deleted
+    cidr: str = ""  # of the whole network, on all nodes; empty until the setup is complete
+    egress: str = ""  # its source address on the host; empty once it is deleted
     _lock: threading.Lock = field(default_factory=threading.Lock)  # threads share the file offset of `net_dev`
 
     @property

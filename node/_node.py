@@ -1,4 +1,4 @@
-"""The node agent of this machine: it polls for work, and tells the server what the machine has and offers."""
+"""The node agent of this machine: it polls for work, and reports the machine's capacity and offer."""
 
 import logging
 import math
@@ -15,9 +15,9 @@ from typing import Any
 from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, in_words
-from ._disks import GIB, bytes_in
 from ._firewall import ChangeMonitor
 from ._images import ARCHITECTURE
+from ._loop_disks import GIB, parse_size
 from ._machine import Machine, Options
 from ._trust import Trust
 from .ssh import SshServer
@@ -25,10 +25,10 @@ from .ssh import SshServer
 logger = logging.getLogger(__name__)
 
 FEATURES = ("options", "networks", "change")
-"""What this node understands beside the models (``docs/directory.md``)."""
+"""The features that this node supports (``docs/directory.md``)."""
 
 _REPORT_INTERVAL = 600.0  # seconds; a node that sends no report counts as offline
-_FIREWALL_INTERVAL = 60.0  # seconds between two looks at the firewall if the kernel reports no change
+_FIREWALL_INTERVAL = 60.0  # seconds between syncs of the firewall if netlink reports no change
 _FIRST_EPHEMERAL_PORT = 32_768
 
 
@@ -39,7 +39,7 @@ class Node(NodeAgent):
         self,
         manager: Any,  # noqa: ANN401 - `Client` or `WorkloadManager`
         key: signing.Key,
-        farm: Callable[[], int],  # returns the id of its farm; the server can be away when the node starts
+        farm: Callable[[], int],  # returns its farm's id; lazy, as the server can be down at the start
         address: str,  # where other nodes and customers reach this machine
         capacity: Mapping[str, int],  # ``cru`` virtual cores, and GiB of memory and disks: ``mru``, ``hru``, ``sru``
         options: Options,
@@ -71,24 +71,26 @@ class Node(NodeAgent):
             undo.callback(super().close)
             entries = self._journal.workloads.values()
             self._trust.adopt(each.workload for each in entries if each.is_verified and each.state != "deleted")
-            _, most = resource.getrlimit(resource.RLIMIT_NOFILE)  # containers, readers of logs and visitors take some
-            resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+            _, hard_limit = resource.getrlimit(
+                resource.RLIMIT_NOFILE
+            )  # for containers, log readers and gateway traffic
+            resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
             machine.gateway.start(self._closed)
             undo.pop_all()
         if machine.ssh_ports.problem:
             logger.warning("%s", machine.ssh_ports.problem)
-        threading.Thread(target=self._keep_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
+        threading.Thread(target=self._maintain_firewall, args=(ChangeMonitor(),), name="firewall", daemon=True).start()
 
     @property
     def is_busy(self) -> bool:
-        """Whether work on a workload is going on."""
+        """Whether any workload's task is pending."""
         return self._machine.is_busy
 
     def run_once(self) -> Round:
-        """Report what is new about this machine, then do what `NodeAgent` does."""
+        """Send the machine's report if it is due, then run one round of `NodeAgent`."""
         try:
             self.report()
-        finally:  # the workloads need care, also while the server is away
+        finally:  # supervise the workloads even while the server is down
             try:
                 done = super().run_once()
             finally:
@@ -96,27 +98,27 @@ class Node(NodeAgent):
         return done
 
     def report(self) -> None:
-        """Tell the server what this machine has and offers, every ten minutes."""
+        """Report this machine's capacity and offer every ten minutes, and its used UDP ports when they change."""
         if time.monotonic() - self._reported >= _REPORT_INTERVAL:
-            about = {"os_version": platform.platform(), "address": self._address, "uptime": int(time.monotonic())}
-            about |= {"node_id": self.node_id, "farm_id": self._farm()}
-            self._manager.nodes_add(node={**about, "total_resources": self._capacity})
-            with suppress(NotFound):  # a server that takes no offers
+            entry = {"os_version": platform.platform(), "address": self._address, "uptime": int(time.monotonic())}
+            entry |= {"node_id": self.node_id, "farm_id": self._farm()}
+            self._manager.nodes_add(node={**entry, "total_resources": self._capacity})
+            with suppress(NotFound):  # an older server lacks this call
                 self._offer()
             self._reported = time.monotonic()
         self._report_ports()
 
     def close(self) -> None:
-        """Release the journal for another agent. Workloads go on."""
+        """Release the journal for another agent. Workloads keep running."""
         self._closed.set()
         self._ssh.close()
         self._trust.close()
         super().close()
 
     def _offer(self) -> None:
-        """Say what this node runs. Older servers ignore the arguments that they do not know."""
+        """Report what this node can run. Older servers ignore unknown arguments."""
         options = self._options
-        root = bytes_in(options.root_size) / GIB  # the server counts whole GiB
+        root = parse_size(options.root_size) / GIB  # the server counts whole GiB
         self._manager.nodes_offer(
             node_id=self.node_id,
             kinds=["container", "volume", "network", *["zdb"] * bool(options.zdb_image)],
@@ -132,13 +134,13 @@ class Node(NodeAgent):
         )
 
     def _delete(self, workload: Workload) -> None:
-        """Delete a workload. The server hears of a free port first, so that the same can be ordered again at once."""
+        """Delete a workload. Its freed port is reported before the deletion, so it can be reserved again at once."""
         self._machine.delete(workload)
         self._trust.forget(workload)
         self._report_ports()
 
     def _report_ports(self) -> None:
-        """Report which UDP ports programs on this machine use, its tunnels among them."""
+        """Report the UDP ports in use on this machine, including those of WireGuard tunnels."""
         tables = filter(Path.exists, (Path("/proc/thread-self/net", name) for name in ("udp", "udp6")))
         lines = [line for table in tables for line in table.read_text("ascii").splitlines()[1:]]
         used = {int(line.split()[1].rpartition(":")[2], 16) for line in lines}
@@ -157,8 +159,8 @@ class Node(NodeAgent):
         found += [address for interface in node.ifaces for address in interface.addrs]
         return [text.partition("/")[0] for text in found if text]
 
-    def _keep_firewall(self, monitor: ChangeMonitor) -> None:
-        """Write the rules again when the routes change, or another program has removed them."""
+    def _maintain_firewall(self, monitor: ChangeMonitor) -> None:
+        """Rewrite the nftables rules when the routes change, or when another program flushes them."""
         with closing(monitor):
             while not self._closed.is_set():
                 try:

@@ -1,4 +1,4 @@
-"""The command podman, for the node's own storage or for the farmer's."""
+"""Runs the podman command, on the node's own storage or on the farmer's."""
 
 import json
 import os
@@ -9,16 +9,16 @@ from typing import Any, NamedTuple
 
 from ._process import COMMAND_TIMEOUT, CommandTimeout, run
 
-QUERY_TIMEOUT = 20.0  # seconds for a question that needs no work
+QUERY_TIMEOUT = 20.0  # seconds for a read-only command
 SINCE_LABEL = "workloadmanager.since"
 
 _MISSING = re.compile("no such (container|object|image)|image not known", re.IGNORECASE)
-_AT_ONCE = threading.Semaphore(2 * (os.cpu_count() or 1))
-"""More commands at once only wait for podman's locks, until they time out."""
+_COMMAND_SLOTS = threading.Semaphore(2 * (os.cpu_count() or 1))
+"""Limits concurrent commands. More would only queue on podman's locks, and time out."""
 
 
 class PodmanHangs(CommandTimeout):
-    """podman did not answer. That is no failure of a workload, which waits for it."""
+    """podman timed out. This does not fail the workload: its task retries."""
 
 
 class ContainerState(NamedTuple):
@@ -27,10 +27,10 @@ class ContainerState(NamedTuple):
     status: str = ""  # such as running or exited; empty if there is no such container
     pid: int = 0
     conmon_pid: int = 0
-    exit_code: int | None = None  # None unless its program has ended by itself, as opposed to with the machine
+    exit_code: int | None = None  # None unless its program exited; a reboot leaves no exit code
     is_out_of_memory: bool = False
     layer: Mapping[str, str] = {}  # the folders of its overlay
-    since: int = 0  # of its version
+    since: int = 0  # identifies its version, as `LocalWorkload.since`
 
     @property
     def is_running(self) -> bool:
@@ -45,18 +45,18 @@ class Podman:
 
     def __call__(self, *argv: object, timeout: float = COMMAND_TIMEOUT, stdin: str = "") -> str:
         """Run a short command, and return its output."""
-        with _AT_ONCE:
-            return self.slowly(*argv, timeout=timeout, stdin=stdin)
+        with _COMMAND_SLOTS:
+            return self.run_unthrottled(*argv, timeout=timeout, stdin=stdin)
 
-    def slowly(self, *argv: object, timeout: float = COMMAND_TIMEOUT, stdin: str = "") -> str:
-        """Run a command that mostly waits, as for a program to stop. It keeps no other command waiting."""
+    def run_unthrottled(self, *argv: object, timeout: float = COMMAND_TIMEOUT, stdin: str = "") -> str:
+        """Run a command that mostly waits, such as ``rm``. It does not count towards the concurrent commands."""
         try:
             return run("podman", *argv, timeout=timeout, stdin=stdin, env=self.env)
         except CommandTimeout as error:
             raise PodmanHangs(str(error)) from None
 
     def inspect(self, kind: str, name: str) -> dict[str, Any] | None:
-        """Return all about a ``container`` or an ``image``, or None if there is none."""
+        """Return the output of ``podman inspect`` for a ``container`` or an ``image``, or None if it does not exist."""
         try:
             found: dict[str, Any] = json.loads(self(kind, "inspect", "--", name, timeout=QUERY_TIMEOUT))[0]
         except ValueError as error:

@@ -30,7 +30,7 @@ def spawn(
     gid: int | None = None,
     stderr: int = subprocess.PIPE,
 ) -> subprocess.Popen[bytes]:
-    """Start a program with pipes. It ends with the calling thread, so that the next agent does not work beside it."""
+    """Start a program with pipes. It gets SIGTERM when the calling thread ends, so it never overlaps the next agent."""
     group = () if gid is None else (f"--regid={gid}", "--keep-groups")
     command = ["setpriv", *group, "--pdeathsig", "TERM", "--", *map(str, argv)]
     pipe = subprocess.PIPE
@@ -53,10 +53,10 @@ def run(
         stdin: its input.
         env: its whole environment; by default that of the node.
         gid: its group; by default that of the node.
-        watch: is called again and again while the program runs. If it raises, the program is killed.
+        watch: is called periodically while the program runs. If it raises, the program is killed.
 
     Raises:
-        RuntimeError: it failed. The message is the line of its output that tells why.
+        RuntimeError: it failed. The message is the relevant line of its stderr.
     """
     deadline, data = time.monotonic() + timeout, stdin.encode() or None
     with spawn(argv, env=env, gid=gid) as process:
@@ -73,7 +73,9 @@ def run(
     stdout, stderr = (each.decode(errors="replace") for each in output)
     if process.returncode:
         lines = [line.strip() for line in stderr.splitlines() if line.strip()] or [f"{argv[0]} failed"]
-        message = next((line for line in reversed(lines) if "Error: " in line), lines[-1])  # nft goes on with its rules
+        message = next(
+            (line for line in reversed(lines) if "Error: " in line), lines[-1]
+        )  # nft quotes the rule after it
         raise RuntimeError(message.rpartition("Error: ")[2][-500:])
     return stdout
 
@@ -86,7 +88,7 @@ def _output_of(process: subprocess.Popen[bytes], data: bytes | None, timeout: fl
 
 
 def short_hash(*parts: object) -> str:
-    """Return ten characters that differ for other parts. Names of interfaces have at most 15."""
+    """Return the first 10 hex digits of the SHA-256 of ``parts``. With a prefix, they fit an interface name."""
     return sha256("/".join(map(str, parts)).encode()).hexdigest()[:10]
 
 
@@ -107,7 +109,7 @@ def _setns(namespace: BinaryIO) -> None:
 
 
 def ip(command: str, netns_path: str = CURRENT_NETNS) -> str:
-    """Run a command of ``ip``, and return its output. To add what exists is no error."""
+    """Run a command of ``ip``, and return its output. Adding something that exists is not an error."""
     try:
         with enter_netns(netns_path):
             return run("ip", *command.split())
@@ -118,6 +120,6 @@ def ip(command: str, netns_path: str = CURRENT_NETNS) -> str:
 
 
 def ip_batch(commands: Iterable[str], netns_path: str = CURRENT_NETNS) -> None:
-    """Run many commands of ``ip`` in one process. The first error ends them."""
+    """Run many commands of ``ip`` in one process. It stops at the first error."""
     with enter_netns(netns_path):
         run("ip", "-batch", "-", stdin="".join(f"{command}\n" for command in commands))

@@ -1,7 +1,7 @@
-"""Pulls an image for a customer: with her login or none, and never from this machine or its LAN.
+"""Pulls an image for a customer: with the customer's login or none, and never from this machine or its LAN.
 
-A name can resolve to a neighbour, and a registry can redirect to one. So each pull runs with a group id of its own, and
-nftables rejects what that group sends there.
+A registry's name can resolve to the LAN, and a registry can redirect there. So each pull runs with its own GID, and
+nftables rejects the egress of that GID to the LAN.
 """
 
 import base64
@@ -19,10 +19,11 @@ from urllib.parse import urlsplit
 from ..rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
 from ._lan import Lan, resolve
 from ._podman import QUERY_TIMEOUT
+from ._podman_storage import Storage
 from ._process import run, spawn
-from ._storage import Storage
 
 PULL_TIMEOUT = 3600.0  # seconds
+NO_SPACE = "it does not fit into the space that this node has for images"
 
 _FIRST_GID, _GIDS = 2**30 - 2**24, 2**24  # of pulls; below those of customers
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
@@ -33,14 +34,14 @@ _CAUSES = {
         "the registry has no such image, or it is private and needs the right registry_login"
     ),
     ("no image found in",): "it is not made for the processor of this node",
-    ("no space left",): "it does not fit into the space that this node has for images",
+    ("no space left",): NO_SPACE,
     ("no such host",): "the name of its registry does not exist",
 }
-"""What customers read for the errors of podman, by words in these."""
+"""Messages for customers, by substrings of podman's error."""
 
 
 def full_name(image: str) -> str:
-    """Return the name of an image with its registry, so that podman does not look among the images of others."""
+    """Return the fully qualified name of an image. podman would match a short name against other customers' images."""
     found = IMAGE_NAME.fullmatch(image)
     if found is None:
         raise RuntimeError(f"{image} is not the name of an image, such as docker.io/library/nginx:1.27")
@@ -49,7 +50,7 @@ def full_name(image: str) -> str:
 
 
 class Registries:
-    """The way to the registries. ``allowed`` has the hosts in the LAN that customers can name."""
+    """Pulls from registries. ``allowed`` lists the hosts in the LAN that customers may pull from."""
 
     def __init__(self, storage: Storage, allowed: Sequence[str]) -> None:
         self._storage, self._allowed = storage, allowed
@@ -61,7 +62,7 @@ class Registries:
         if not may_pull_from(registry, self._allowed):
             raise RuntimeError(_refusal(registry))
         lan, exceptions = Lan.read(), [*self._allowed, *self._mirrors, *self._proxy_hosts()]
-        with TemporaryDirectory(dir=self._storage.downloads) as folder, _kept_from(lan, exceptions) as gid:
+        with TemporaryDirectory(dir=self._storage.downloads) as folder, _egress_filter(lan, exceptions) as gid:
             Path(folder, "auth.json").write_text(self._auth_file(registry, login), encoding="utf-8")
             env = {**(self._storage.podman.env or {}), **self._proxies}
             env |= {"TMPDIR": folder, "REGISTRY_AUTH_FILE": f"{folder}/auth.json"}
@@ -82,7 +83,7 @@ class Registries:
 
     @property
     def _mirrors(self) -> list[str]:
-        """The hosts to which the farmer redirects pulls. They are hers to choose, so they can be in her LAN."""
+        """The mirrors and redirects in registries.conf. The farmer chose them, so they may be in the LAN."""
         hosts = []
         for prefix, each in self._settings.items():
             mirrors = each.get("Mirrors")
@@ -95,7 +96,7 @@ class Registries:
         return [urlsplit(url if "//" in url else f"//{url}").netloc.rpartition("@")[2] for url in urls]
 
     def _auth_file(self, registry: str, login: RegistryLogin | None) -> str:
-        """Return the logins for a pull: for its registry, and for the one that the farmer put in its place."""
+        """Return the auth.json for a pull. The login is for the registry, and for the farmer's redirect of it."""
         if login is None:
             return "{}"
         location = str(self._settings.get(registry, {}).get("Location") or registry).partition("/")[0]
@@ -104,10 +105,10 @@ class Registries:
 
 
 @contextmanager
-def _kept_from(lan: Lan, exceptions: Sequence[str]) -> Iterator[int]:
-    """Yield a group id whose programs reach nothing in the LAN but DNS servers and some ``HOST[:PORT]``.
+def _egress_filter(lan: Lan, exceptions: Sequence[str]) -> Iterator[int]:
+    """Yield a GID whose processes reach nothing in the LAN except DNS and the ``HOST[:PORT]`` in ``exceptions``.
 
-    The table belongs to the ``nft`` that made it. So no other program can flush it, and it goes when that one ends.
+    The table is owned by its ``nft`` process. So no other program can flush it, and it vanishes with that process.
     """
     gid = _FIRST_GID + secrets.randbelow(_GIDS)
     rules = ["meta l4proto { tcp, udp } th dport 53 accept"]
@@ -146,6 +147,6 @@ def _refusal(registry: str) -> str:
 
 
 def _cause(error: RuntimeError) -> str:
-    """Return why a pull failed, in words for the customer if it is a usual reason."""
+    """Return why a pull failed, reworded for the customer if the cause is a common one."""
     text = str(error)
-    return next((cause for words, cause in _CAUSES.items() if any(each in text.lower() for each in words)), text)
+    return next((cause for patterns, cause in _CAUSES.items() if any(each in text.lower() for each in patterns)), text)

@@ -1,4 +1,4 @@
-"""The work on each workload runs in a thread of its own, so that none holds up another, or the polls."""
+"""Runs the work on each workload in its own thread, so that it blocks neither other workloads nor the polls."""
 
 import logging
 import os
@@ -18,26 +18,26 @@ logger = logging.getLogger(__name__)
 
 State = Literal["pending", "ok", "failed"]
 
-_HANG_BACKOFF = 5.0  # seconds until podman is asked again
-_CANCEL_INTERVAL = 0.2  # seconds after which a task that waits for its turn notices that it is cancelled
+_HANG_BACKOFF = 5.0  # seconds until the retry after podman timed out
+_CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task waits for a semaphore
 
 
 class Cancelled(Exception):
-    """Ends the thread of a task that another one replaces."""
+    """Ends the thread of a task that was replaced by another."""
 
 
 class Trial(NamedTuple):
-    """What a new version of a container has to show before it counts."""
+    """What a new version of a container has to achieve, or be rolled back."""
 
-    seconds: float  # for which it has to run
-    has_to_end: bool  # with code 0, as the job before it did
+    seconds: float  # how long it has to run
+    has_to_end: bool  # whether it has to exit with code 0, as the previous version of the job did
 
 
 class Task:
-    """Brings a workload up and watches it, or deletes it. The agent's thread only reads its attributes.
+    """Deploys and watches a workload, or deletes it. The agent's thread only reads its attributes.
 
-    A task is ``pending`` at first. It is ``ok`` when its work says so or returns, and ``failed`` when its work says so
-    or raises. As long as the work goes on, it can change between the two.
+    A task starts as ``pending``. It becomes ``ok`` when its work returns, and ``failed`` when its work raises. While
+    the work runs, it can also `set` either state, and switch between them.
     """
 
     def __init__(
@@ -45,8 +45,8 @@ class Task:
     ) -> None:
         self.workload, self.deletes = workload, deletes
         self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
-        self.facts: Mapping[str, object] | None = None  # the data of its result
-        self.is_created = False  # whether its network is there; or its container, which has filled its empty volumes
+        self.result_data: Mapping[str, object] | None = None  # sent to the server with its result
+        self.is_created = False  # its network is set up, or its container exists and has populated its volumes
         self.has_started = False  # whether the program of its container was started
         self.pid = 0  # of that program
         self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
@@ -54,9 +54,10 @@ class Task:
         self.is_reported = False  # whether the agent knows that it is no longer pending
         self.finished = 0.0  # when its thread ended, by `time.monotonic`
         self.trial: Trial | None = None
-        self.paused_for: Task | None = None  # the volume for whose growth it stops its container, and starts it again
+        self.paused_for: Task | None = None  # the growing volume for which its container is stopped and restarted
         self.has_stopped = False  # whether that container is stopped now
-        self.knows_users = False  # of a volume: whether the containers that mount it have been told to stop
+        self.waits_for_users = False  # for a volume: it can grow only after its containers have stopped
+        self.knows_users = False  # for a volume: whether the containers that mount it have been told to stop
         self._changed, self._news, self._is_cancelled = changed, news, False
         self._wakeup = os.eventfd(0, os.EFD_CLOEXEC)
 
@@ -72,7 +73,7 @@ class Task:
             self._changed.notify_all()
 
     def cancel(self) -> None:
-        """End the work at its next wait. What it has started goes on."""
+        """End the work at its next wait. Containers that it started keep running."""
         with self._changed:
             self._is_cancelled = True
             if not self.is_finished:
@@ -84,7 +85,7 @@ class Task:
             raise Cancelled
 
     def sleep(self, seconds: float | None, *, pidfd: int | None = None) -> bool:
-        """Wait for some seconds, or without an end. Return True as soon as the process ``pidfd`` has ended."""
+        """Sleep for some seconds, or forever with None. Return True as soon as the process ``pidfd`` exits."""
         poll = select.poll()
         for descriptor in (self._wakeup, *([] if pidfd is None else [pidfd])):
             poll.register(descriptor, select.POLLIN)
@@ -93,7 +94,7 @@ class Task:
         return bool(events)
 
     def wait_until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
-        """Wait for something that other tasks do, and return whether it happened in time."""
+        """Wait for a condition on other tasks, and return whether it became true before the timeout."""
         with self._changed:
             happened = self._changed.wait_for(lambda: self._is_cancelled or condition(), timeout)
         self.raise_if_cancelled()
@@ -152,18 +153,18 @@ class Tasks:
         trial: Trial | None = None,
         paused_for: Task | None = None,
     ) -> Task:
-        """Start a task, which replaces the one that the workload has."""
+        """Start a task, and cancel the workload's previous one."""
         previous, task = self._tasks.get(workload.name), Task(workload, self._changed, self._news, deletes=deletes)
         task.trial, task.paused_for = trial, paused_for
         if previous:
             previous.cancel()
-            task.facts = previous.facts
+            task.result_data = previous.result_data
         self._tasks[workload.name] = task
         threading.Thread(target=task.run, args=(work, previous), name=workload.name, daemon=True).start()
         return task
 
     def notify(self) -> None:
-        """Let the tasks that wait look at their conditions again."""
+        """Wake up the waiting tasks, to re-evaluate their conditions."""
         with self._changed:
             self._changed.notify_all()
 
@@ -171,18 +172,18 @@ class Tasks:
         del self._tasks[task.workload.name]
 
 
-class Turns:
-    """Lets only so many tasks with the same key do something at once, such as those of one customer."""
+class KeyedSemaphore:
+    """A semaphore for each key, such as a customer. A task that waits for it can be cancelled."""
 
-    def __init__(self, at_once: int) -> None:
-        self._at_once, self._lock = at_once, threading.Lock()
+    def __init__(self, limit: int) -> None:
+        self._limit, self._lock = limit, threading.Lock()
         self._semaphores: dict[Hashable, threading.Semaphore] = {}
         self._users = defaultdict[Hashable, int](int)
 
     @contextmanager
     def take(self, key: Hashable, task: Task) -> Iterator[None]:
         with self._lock:
-            semaphore = self._semaphores.setdefault(key, threading.Semaphore(self._at_once))
+            semaphore = self._semaphores.setdefault(key, threading.Semaphore(self._limit))
             self._users[key] += 1
         try:
             while not semaphore.acquire(timeout=_CANCEL_INTERVAL):

@@ -25,7 +25,7 @@ _KEY_CHANGE = re.compile(r"tfgrid\.phonebook/1 (?:update|edit) ([0-9]{1,10}) ([0
 
 
 class Trust:
-    """Gives the agent each workload as its customer signed it. Call it from one thread at a time."""
+    """Verifies each workload against its customer's signed JSON. Call it from one thread at a time."""
 
     def __init__(self, manager: Any, node_id: str, folder: Path) -> None:  # noqa: ANN401 - `Client` or `WorkloadManager`
         self._manager, self._node_id, self._store = manager, node_id, TrustStore(folder)
@@ -36,7 +36,7 @@ class Trust:
         self._store.close()
 
     def adopt(self, workloads: Iterable[Mapping[str, Any]]) -> None:
-        """Note whose the workloads are that ran before this node verified any, given as its journal has them."""
+        """Record the owners of the workloads in the journal, which ran before this node verified signatures."""
         with self._store.transaction():
             for each in workloads if self._store.is_new() else ():
                 with suppress(PermissionDenied, InputError):
@@ -54,7 +54,7 @@ class Trust:
         stamp, current = _revision_in(workload.content)
         with self._store.transaction():
             text = self._store.text(origin)
-        # After a backup was restored, a number can stand for a new text, which then has a later time.
+        # A restored server can reuse a revision number for a new text, which then has a later time.
         if text is None or not text.json or text.number != current or stamp.since > text.since:
             if (revision := self._fetch(origin, current)) is None:
                 return self._at_older_server(workload, origin)
@@ -66,12 +66,12 @@ class Trust:
         return signed
 
     def forget(self, workload: Workload) -> None:
-        """Note that a workload is deleted. Its customer's key stays, and so does what refuses old texts."""
+        """Record that a workload is deleted. The customer's pinned key and the replay protection stay."""
         with self._store.transaction():
             self._store.forget_workload(workload.workload_id)
 
     def _fetch(self, origin: Origin, number: int) -> Any:  # noqa: ANN401 - an object of a model
-        """Return the revision that counts, with its text; None if the server has no such call."""
+        """Return the current revision with its signed text, or None if the server is too old to have this call."""
         try:
             reply = self._manager.reservation_revisions(reservation_id=origin.reservation_id, current=True)
         except NotFound as error:
@@ -83,7 +83,7 @@ class Trust:
         return reply.revisions[0]
 
     def _at_older_server(self, workload: Workload, origin: Origin) -> Workload:
-        """Take the server's word, unless this node has verified something before."""
+        """Accept a workload unverified, unless this node has pinned any key."""
         with self._store.transaction():
             if self._store.has_keys():
                 raise _refusal("the server no longer hands out signed texts; its operator has to upgrade it")
@@ -100,10 +100,12 @@ class Trust:
         self._store.claim_sealed(_sealed_in(content, self._node_id), origin.tid)
 
     def _accept(self, origin: Origin, revision: Any, known: Text | None) -> Text:  # noqa: ANN401 - as above
-        """Verify the text that the server offers for a reservation, and keep it in the place of the ``known`` one."""
+        """Verify the text that the server offers for a reservation, and store it instead of the ``known`` one."""
         digest = rules.digest_of(revision.json)
         text = Text(revision.number, revision.signature.lower(), digest, 0, revision.since, revision.json)
-        if known and (known.number, known.signature, known.digest) == text[:3]:  # also if its key is replaced by now
+        if (
+            known and (known.number, known.signature, known.digest) == text[:3]
+        ):  # valid even if its key was rotated since
             text = text._replace(issued=known.issued)
         else:
             key, counter = self._signer(origin, text)
@@ -121,10 +123,10 @@ class Trust:
         return text
 
     def _check_is_new(self, origin: Origin, text: Text, base: str, known: Text | None) -> None:
-        """Refuse a text that belongs to another reservation, or is older than what this node has had."""
+        """Refuse a replay: a text of another reservation, or one that is older than the ``known`` one."""
         first_seen = self._store.origin_of_signature(text.signature)
         if first_seen not in (None, origin):
-            raise _refusal(f"its customer signed this text for an earlier order ({first_seen.reservation_id})")
+            raise _refusal(f"its customer signed this text for an earlier reservation ({first_seen.reservation_id})")
         if known and (known.number, known.signature) == (text.number, text.signature):
             return  # it ran before it could be verified
         if known is None and text.number > 1:
@@ -138,21 +140,21 @@ class Trust:
             raise _refusal(f"{reason}; sign a new revision, at a computer whose clock is right")
 
     def _signer(self, origin: Origin, text: Text) -> tuple[str, int]:
-        """Verify a text. Return the key to pin from now on with the counter of its change; none if the pin stays."""
+        """Verify a text's signature. Return the key to pin and its rotation counter, or no key if the pin stays."""
         with self._store.transaction():
             customer, unverified = self._store.customer(origin.tid), self._store.unverified(origin.tid)
         if _is_signed(customer.key, origin, text):
             return "", 0
-        told = self._manager.reservation_keys(reservation_id=origin.reservation_id)
+        history = self._manager.reservation_keys(reservation_id=origin.reservation_id)
         if not customer.key and unverified:
             customer = customer._replace(key=self._pin_earlier_signer(origin.tid, unverified))
         is_first = not (customer.key or unverified)
-        trusted = [(key, 0) for key in told.keys] if is_first else [*_successors(customer, told)]
+        trusted = [(key, 0) for key in history.keys] if is_first else [*_successors(customer, history)]
         signer = next(((key, counter) for key, counter in trusted if _is_signed(key, origin, text)), None)
-        present = next((key for key in told.keys[-1:] if not signer and _is_signed(key, origin, text)), "")
+        present = next((key for key in history.keys[-1:] if not signer and _is_signed(key, origin, text)), "")
         if signer or (present and present != customer.offered):
             with self._store.transaction():
-                self._store.note_offer(origin.tid, brief(told.name), present)
+                self._store.note_offer(origin.tid, brief(history.name), present)
         if signer:
             return signer
         if present:
@@ -163,19 +165,19 @@ class Trust:
         raise _refusal("its text is not signed with the key that this node knows of its customer")
 
     def _pin_earlier_signer(self, tid: int, unverified: list[tuple[int, str]]) -> str:
-        """Pin and return the key that made the signature of what ran unverified. No other key fits a signature."""
+        """Pin and return the key that signed the workloads that ran unverified. A signature fits only one key."""
         for reservation_id, signature in unverified:
             with suppress(NotFound, PermissionDenied):
-                told = self._manager.reservation_keys(reservation_id=reservation_id, first=True)
-                for key in told.keys:
-                    if _is_signed(key, Origin(reservation_id, tid, 0), Text(1, signature, json=told.json)):
+                history = self._manager.reservation_keys(reservation_id=reservation_id, first=True)
+                for key in history.keys:
+                    if _is_signed(key, Origin(reservation_id, tid, 0), Text(1, signature, json=history.json)):
                         with self._store.transaction():
                             self._store.pin(tid, key)
                         return str(key)
         return ""
 
     def _workload_in(self, text: Text, origin: Origin, polled: Workload, stamp: rules.Stamp) -> Workload:
-        """Return a workload as an honest server would make it of a text."""
+        """Build a workload from a verified text, as an honest server would."""
         case, number = _case_of(self._manager.registry, origin, text), rules.parse_gwid(polled.workload_id).workload_id
         if not any(each.row == (self._node_id, number) for each in case.placements):
             raise _refusal("the text that its customer signed does not have it on this node")
@@ -194,7 +196,7 @@ class Trust:
         for mount in workload.content.get("volumes", ()):
             owner = self._store.origin_of_workload(mount["volume_id"]) or origin
             if owner.tid != origin.tid or (owner.reservation_id == origin.reservation_id and owner != origin):
-                raise _refusal(f"its volume {mount['volume_id']} belongs to another customer or an earlier order")
+                raise _refusal(f"its volume {mount['volume_id']} belongs to another customer or an earlier reservation")
 
     def _schema(self) -> Any:  # noqa: ANN401 - the schema of a model
         return self._manager.registry.get("tfgrid.workloads.reservation.workload.1")
@@ -212,7 +214,7 @@ def _origin_of(gwid: str, user: str, created: int) -> Origin:
 
 
 def _revision_in(content: Mapping[str, Any]) -> tuple[rules.Stamp, int]:
-    """Return which revision last changed a workload, and the one that counts, as the server says."""
+    """Return the revision that last changed a workload, and the current one, as the server reports them."""
     given = content.get("revision") or {"number": 1, "since": 0, "current": 1}
     numbers = [given.get(name) for name in ("number", "since", "current")] if isinstance(given, Mapping) else [None]
     if not all(type(each) is int and each >= 0 for each in numbers):
@@ -238,11 +240,11 @@ def _is_signed(key: str, origin: Origin, text: Text) -> bool:
     )
 
 
-def _successors(customer: Customer, told: Any) -> Iterator[tuple[str, int]]:  # noqa: ANN401 - a reply
-    """Yield the pinned key, and each key that the one before has signed, with the counter of that change."""
+def _successors(customer: Customer, history: Any) -> Iterator[tuple[str, int]]:  # noqa: ANN401 - a reply
+    """Yield the pinned key and then its chain of signed rotations, each with its counter."""
     key, counter = customer.key, customer.counter
     yield key, counter
-    for change, signature in zip(told.changes, told.signatures, strict=False):
+    for change, signature in zip(history.changes, history.signatures, strict=False):
         found, raw = _KEY_CHANGE.fullmatch(change), rules.signature_bytes(signature)
         is_next = found and raw and int(found[1]) == customer.tid and int(found[2]) > counter
         if found and raw and is_next and rules.verifies(bytes.fromhex(key), change.encode(), raw):
@@ -250,21 +252,21 @@ def _successors(customer: Customer, told: Any) -> Iterator[tuple[str, int]]:  # 
             yield key, counter
 
 
-def latest_key(customer: Customer, told: Any) -> Customer:  # noqa: ANN401 - the reply of `reservation_keys`
-    """Return a customer with the last of the keys that her known one has signed, directly or by way of others."""
-    *_, (key, counter) = _successors(customer, told)
+def latest_key(customer: Customer, history: Any) -> Customer:  # noqa: ANN401 - the reply of `reservation_keys`
+    """Return a customer with the key at the end of the chain of signed rotations."""
+    *_, (key, counter) = _successors(customer, history)
     return customer._replace(key=key, counter=counter)
 
 
 def data_in(registry: Registry, text: Text) -> Any:  # noqa: ANN401 - an object of a model
-    """Return what a verified text orders."""
+    """Return the reservation data in a verified text."""
     model = registry.get("tfgrid.workloads.reservation.data.1")
     return model.convert(json.loads(text.json), unknown="ignore", relative_dates=False, parsed=True)
 
 
 @lru_cache(maxsize=1)  # a poll has the workloads of a reservation together
 def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
-    """Return a running reservation that has nothing but a verified text."""
+    """Build a running reservation from a verified text alone."""
     data = data_in(registry, text)
     reservation: Any = registry.get("tfgrid.workloads.reservation.1").convert({"next_action": "deploy"})
     about = {"id": origin.reservation_id, "customer_tid": origin.tid, "epoch": origin.created}
@@ -274,7 +276,7 @@ def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
 
 
 def _sealed_in(content: Mapping[str, Any], node_id: str) -> set[str]:
-    """Return the digests of all that is sealed to a node in the content of a workload."""
+    """Return the digests of the values in a workload's content that are sealed to a node."""
     resources = [each for each in content.get("network_resources", ()) if each.get("node_id") == node_id]
     values = [each.get("wireguard_private_key_encrypted") for each in resources]
     values += [content.get("password"), content.get("cluster_secret"), content.get("options", {}).get("sealed")]
@@ -301,12 +303,12 @@ def known_customer(folder: Path, customer: str) -> Customer:
 
 
 def trust_key(folder: Path, tid: int, key: str) -> None:
-    """Give the volumes and secrets of a customer on the node in a folder to another key. The node can be running.
+    """Pin another key for a customer, which gives it the customer's volumes and secrets. The node can be running.
 
     Raises:
-        InputError: the key is not hex text of 64 digits.
+        InputError: the key is not 64 hex digits.
     """
     if not _KEY.fullmatch(key):
-        raise InputError("a public key is hex text of 64 digits", path="key")
+        raise InputError("a public key has 64 hex digits", path="key")
     with closing(TrustStore(folder)) as store, store.transaction():
         store.pin(tid, key)

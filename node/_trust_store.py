@@ -1,4 +1,4 @@
-"""What a node remembers in order to trust its customers and not its server: the file ``trust`` in its folder.
+"""The file ``trust`` in the node's folder: pinned keys of customers, and their verified texts.
 
 It is a SQLite database, so that ``node trust`` can change it while the node runs.
 """
@@ -33,7 +33,7 @@ _TEXT = "SELECT number, signature, digest, issued, since, json FROM reservation"
 
 
 class Origin(NamedTuple):
-    """Which reservation something belongs to. An id alone is given again after a backup was restored."""
+    """Identifies a reservation. The id alone does not, because a restored server reuses ids."""
 
     reservation_id: int
     tid: int
@@ -47,7 +47,7 @@ class Text(NamedTuple):
     signature: str
     digest: str = ""  # empty if the node has only seen the signature, at an older server or before its upgrade
     issued: int = 0
-    since: int = 0  # when it began to count, as the server says
+    since: int = 0  # when it took effect, as the server says
     json: str = ""  # empty once the node has no workload of it
 
 
@@ -56,7 +56,7 @@ class Customer(NamedTuple):
 
     tid: int
     key: str = ""  # hex; empty before the first verified workload
-    counter: int = 0  # of the signed change that led to this key
+    counter: int = 0  # of the signed rotation to this key
     name: str = ""  # as the server says
     offered: str = ""  # the key in the phonebook, if the node has refused it
 
@@ -80,7 +80,7 @@ class TrustStore:
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
-        """Store what a ``with`` block changes, durably, or nothing of it. Raises `Unavailable` if the file fails."""
+        """Commit the changes of a ``with`` block atomically and durably. Raise `Unavailable` if the file fails."""
         with self._errors(), self._database:
             yield
 
@@ -102,7 +102,7 @@ class TrustStore:
         self._database.execute(f"{statement} SET key = ?2, counter = ?3, offered = ''", (tid, key, counter))
 
     def note_offer(self, tid: int, name: str, key: str) -> None:
-        """Remember the name of a customer, and the key that was refused, if any, for the farmer."""
+        """Record a customer's name, and the refused key if there is one, for ``node trust``."""
         statement = "INSERT INTO customer (tid, name, offered) VALUES (?1, ?2, ?3) ON CONFLICT (tid) DO UPDATE"
         self._database.execute(f"{statement} SET name = ?2, offered = ?3", (tid, name, key))
 
@@ -137,7 +137,7 @@ class TrustStore:
             self._database.execute("REPLACE INTO workload VALUES (?, ?, ?, ?)", (gwid, *origin))
 
     def forget_workload(self, gwid: str) -> None:
-        """Forget a workload, and the texts that no workload needs: they have the customers' environments."""
+        """Forget a workload, and erase the texts that no workload needs, as they contain environment variables."""
         self._database.execute("DELETE FROM workload WHERE gwid = ?", (gwid,))
         needed = "SELECT id, tid, created FROM workload"
         self._database.execute(
@@ -145,7 +145,7 @@ class TrustStore:
         )
 
     def claim_sealed(self, digests: Iterable[str], tid: int) -> None:
-        """Give sealed values to a customer, unless they belong to somebody already."""
+        """Record a customer as the owner of sealed values, unless they already have one."""
         self._database.executemany("INSERT OR IGNORE INTO sealed VALUES (?, ?)", [(each, tid) for each in digests])
 
     def owner_of_sealed(self, digest: str) -> int | None:

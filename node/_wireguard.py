@@ -52,17 +52,17 @@ def configure_tunnel(interface: str, netns_path: str, resource: Mapping[str, Any
 
 
 def _routes_of(interface: str, netns_path: str) -> set[IPv4Network | IPv6Network]:
-    """Return the routes that earlier peers have got, but for default routes."""
+    """Return the routes that were added for peers, except default routes."""
     lines = ip(f"route show table all dev {interface} proto boot", netns_path).splitlines()
     return {ip_network(line.split()[0]) for line in lines if not line.startswith("default") and " table " not in line}
 
 
 class Endpoints(NamedTuple):
-    """Where the peers of a tunnel are."""
+    """The resolved endpoints of a tunnel's peers."""
 
     usable: dict[str, str]  # address and port by public key
     unresolved: list[str]  # host names without an address
-    in_lan: list[str]  # endpoints that the node does not call; such a peer can still call the node
+    in_lan: list[str]  # endpoints that the node refuses to connect to; these peers can still connect to it
 
 
 def find_endpoints(network: Mapping[str, Any], resource: Mapping[str, Any], hosts_of: NodeHosts | None) -> Endpoints:

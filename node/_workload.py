@@ -1,4 +1,4 @@
-"""A workload as this machine knows it, and what the node remembers of its container."""
+"""A workload on this machine, and the record that the node keeps of its container."""
 
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -16,7 +16,7 @@ UIDS_PER_CUSTOMER = 65_536
 
 
 class Image(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An image, with what it says of its containers."""
+    """An image, with the defaults that it sets for containers."""
 
     id: str
     digest: str = ""  # of its manifest in the registry
@@ -30,11 +30,11 @@ class Image(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Record(msgspec.Struct, omit_defaults=True):
-    """What outlasts the processes of one version of a container, podman's own state, and a restart of the machine."""
+    """The persistent state of one version of a container. It is stored as JSON: do not rename its fields."""
 
-    image: Image | None = None  # the container keeps the image that its name meant at the first pull
+    image: Image | None = None  # pinned at the first pull, even if the tag moves
     is_inherited: bool = False  # whether it is still in the farmer's podman, where version 0.2 started it
-    is_prepared: bool = False  # whether its volumes got the files of the image, and its working folder exists
+    is_prepared: bool = False  # whether its volumes are populated, and its working folder exists
     log_offset: int = 0  # where the logs of the last start begin
     boot_id: str = ""  # of the machine at the last start
     is_done: bool = False  # whether it is a job that ended with code 0
@@ -61,8 +61,8 @@ class LocalWorkload:
 
     @property
     def uid_base(self) -> int:
-        """The user that root in the customer's containers is on this machine."""
-        # Customers have different ranges, so a program that leaves its container can touch nothing of another customer.
+        """The host UID that UID 0 maps to in this customer's containers."""
+        # Each customer has a different range, so a container escape gives no access to other customers' files.
         return FIRST_UID + UIDS_PER_CUSTOMER * (int(self.customer) % 32_767)
 
     @property
@@ -71,11 +71,11 @@ class LocalWorkload:
 
     @property
     def since(self) -> int:
-        """What tells its versions apart; 0 for one that no revision has changed."""
+        """Identifies its version: when a revision last changed it, or 0 if none has."""
         return since_in(self.spec)
 
     def at(self, since: int) -> "LocalWorkload":
-        """Return it with the record and the root of another version."""
+        """Return a copy that refers to the record and the root file system of another version."""
         return replace(self, spec={**self.spec, "revision": {"since": since}})
 
     @property
@@ -84,7 +84,7 @@ class LocalWorkload:
 
     @property
     def root_folders(self) -> dict[str, Path]:
-        """The folders of its overlay that are on its disk, by podman's names for them."""
+        """The overlay's upper and work folders on its disk, keyed by podman's names for them."""
         names = {"UpperDir": "changes", "WorkDir": "work"}
         return {kind: self.folder / "disk" / f"{name}{self._suffix}" for kind, name in names.items()}
 
@@ -94,7 +94,7 @@ class LocalWorkload:
 
     @cached_property
     def options(self) -> WorkloadOptions:
-        """Its options, without what is sealed."""
+        """Its options, without the sealed ones."""
         return options_in(self.spec)
 
     def veth(self, index: int) -> str:

@@ -1,21 +1,21 @@
-"""0-db: a container that runs in the namespace of a customer network, with one namespace of 0-db in it."""
+"""Runs 0-db: a container in the network namespace of a customer network, serving one 0-db namespace."""
 
 import shutil
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from secrets import token_hex
 
-from ._containers import Containers
-from ._disks import GIB, mount_disk
+from ._container_podman import Containers
+from ._loop_disks import GIB, mount_disk
 from ._networks import Namespace
 from ._workload import Image, LocalWorkload
 
 _MODES = {0: "seq", 1: "user"}  # the numbers of the model
-_DATA_FILE_SIZE = 2**25  # bytes: 0-db takes the room of a whole file at once
+_DATA_FILE_SIZE = 2**25  # bytes; 0-db allocates a whole data file at once
 _CONNECT_ATTEMPTS = 100  # to reach one that has just started
 
 
-def zdb_facts(workload: LocalWorkload, netns: Namespace) -> Mapping[str, object]:
+def zdb_result_data(workload: LocalWorkload, netns: Namespace) -> Mapping[str, object]:
     """Return where a 0-db answers: at the node's address in the network."""
     return {"Namespace": workload.gwid, "IP": netns.gateway, "Port": _port(workload)}
 
@@ -33,7 +33,7 @@ def start_zdb(
     unseal: Callable[[str], str],
 ) -> None:
     """Create and start a 0-db, and give a new one its namespace."""
-    user = workload.uid_base // 2  # in a network namespace that exists, a container has no users of its own
+    user = workload.uid_base // 2  # a container that joins an existing netns cannot have a user namespace
     disk = mount_disk(workload.folder, workload.spec["size"] * GIB, user)
     disk.chmod(0o700)
     if not is_configured(workload):  # a namespace can be there without its password

@@ -1,12 +1,12 @@
-"""The node's SSH server, through which customers reach the inside of their containers (``docs/tools.md``).
+"""The node's SSH server, which gives customers logs, exec, export, import and port forwarding (``docs/tools.md``).
 
 ::
 
     customer ── SSH ── listener ── `_messages` ── agent (root) ── keeper (root) ── podman exec, tar
-                       no rights                  decides         outlives the agent, to tidy up
+                       unprivileged               authorises      outlives the agent, to clean up
                           └──────────── pipes ──────────────────────────────────────┘
 
-Begin with `_server`, the agent's side. `_listener` and `_keeper` are programs of their own. Only the listener loads
+Begin with `_server`, the agent's side. `_listener` and `_keeper` are separate programs. Only the listener imports
 asyncssh.
 """
 

@@ -1,4 +1,4 @@
-"""In the listener: carries bytes between the channels of SSH and the descriptors that the agent has handed over."""
+"""Part of the listener: copies bytes between SSH channels and the file descriptors that the agent has passed."""
 
 import asyncio
 import fcntl
@@ -16,10 +16,10 @@ import asyncssh
 from . import _messages as messages
 
 _CHUNK = 2**16  # bytes
-_CONGESTED_PAUSE = 0.01  # seconds
+_CONGESTION_INTERVAL = 0.01  # seconds
 
 IsCongested = Callable[[], bool]
-"""Tells whether the client takes no more for now. Its window does not say so, as it can name any size for that."""
+"""Returns whether the client's TCP connection is full. The SSH window is no limit: the client chooses its size."""
 
 
 def is_congested(connection: socket.socket) -> bool:
@@ -29,7 +29,7 @@ def is_congested(connection: socket.socket) -> bool:
 
 
 async def read_line(line: socket.socket) -> tuple[messages.Answer | None, list[int]]:
-    """Return the outcome on a line; None if the agent has closed it without one."""
+    """Return the outcome on a line (see `_messages`), or None if the agent closed it without one."""
     await _until_ready(line.fileno())
     return messages.receive(line, messages.Answer)
 
@@ -76,20 +76,20 @@ def report(process: asyncssh.SSHServerProcess[bytes], outcome: messages.Answer) 
 
 
 async def serve_connection(
-    far: socket.socket, congested: IsCongested, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
+    remote: socket.socket, congested: IsCongested, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
 ) -> None:
     """Connect a channel to a TCP connection, until both directions have ended."""
 
     async def down() -> None:
-        await _to_client(far.fileno(), writer, congested)
+        await _to_client(remote.fileno(), writer, congested)
         with suppress(OSError):
             writer.write_eof()
 
     async with asyncio.TaskGroup() as group:
         downwards = group.create_task(down())
-        await _from_client(reader, far.fileno())  # also what it has sent before it closed the channel
+        await _from_client(reader, remote.fileno())  # also what it has sent before it closed the channel
         with suppress(OSError):
-            far.shutdown(socket.SHUT_WR)
+            remote.shutdown(socket.SHUT_WR)
         closed = group.create_task(writer.channel.wait_closed())
         await asyncio.wait((downwards, closed), return_when=asyncio.FIRST_COMPLETED)
         downwards.cancel()
@@ -108,7 +108,7 @@ async def _until_closed(channel: asyncssh.SSHServerChannel[bytes], *work: Corout
 
 
 async def _from_client(reader: asyncssh.SSHReader[bytes], descriptor: int) -> None:
-    """Copy until the client has sent all, or the other side takes no more."""
+    """Copy from the client until EOF, or until the descriptor is closed."""
     os.set_blocking(descriptor, False)
     with suppress(OSError, asyncssh.Error):
         while not reader.at_eof():
@@ -126,7 +126,7 @@ async def _from_client(reader: asyncssh.SSHReader[bytes], descriptor: int) -> No
 
 
 async def _to_client(descriptor: int, writer: asyncssh.SSHWriter[bytes], congested: IsCongested) -> None:
-    """Copy until the end, which a terminal tells with an error, or until the client has gone."""
+    """Copy to the client until EOF, which a terminal signals as an error, or until the client disconnects."""
     os.set_blocking(descriptor, False)
     with suppress(OSError, ValueError, asyncssh.Error):
         while True:
@@ -137,7 +137,7 @@ async def _to_client(descriptor: int, writer: asyncssh.SSHWriter[bytes], congest
                 writer.write(data)
             await writer.drain()
             while congested():
-                await asyncio.sleep(_CONGESTED_PAUSE)
+                await asyncio.sleep(_CONGESTION_INTERVAL)
 
 
 async def _until_ready(descriptor: int, *, to_write: bool = False) -> None:

@@ -1,4 +1,4 @@
-"""The workloads of this machine as the tools see them: their tasks, their processes, their folders, their restarts."""
+"""Gives the SSH tools access to this machine's workloads: their tasks, processes and volumes, and restarts."""
 
 import os
 import threading
@@ -8,20 +8,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ...errors import Conflict
-from .._arguments import normal_path
-from .._kept import is_filled, place_of
+from .._container_arguments import normal_path
+from .._container_lifecycle import ContainerLifecycle
 from .._logs import Logs
 from .._networks import NetworkManager
 from .._podman import Podman
-from .._supervisor import Supervisor
 from .._tasks import Task, Tasks
 from .._trust_store import Origin
+from .._volume_anonymous import is_populated, path_of
 from .._workload import LocalWorkload, Record
 
 
 @dataclass(slots=True)
 class Restart:
-    """A customer's wish to restart a container."""
+    """A customer's request to restart a container."""
 
     old: Task
     new: Task | None = None  # once the agent's thread has started it
@@ -29,20 +29,20 @@ class Restart:
 
 @dataclass(slots=True)
 class Inside:
-    """Thread-safe, but only the agent's thread starts tasks, so it calls `start_restart`."""
+    """The tools' view of the workloads. Thread-safe, except that only the agent's thread may call `start_restart`."""
 
     _tasks: Tasks
-    _supervisor: Supervisor
+    _lifecycle: ContainerLifecycle
     _news: threading.Event
     _restarts: dict[str, Restart] = field(default_factory=dict)  # by the name of the container
 
     @property
     def logs(self) -> Logs:
-        return self._supervisor.logs
+        return self._lifecycle.logs
 
     @property
     def networks(self) -> NetworkManager:
-        return self._supervisor.networks
+        return self._lifecycle.networks
 
     def task_of(self, gwid: str, origin: Origin) -> Task | None:
         """Return the task of a workload of exactly this reservation, unless it is being deleted."""
@@ -50,24 +50,24 @@ class Inside:
         return next((each for each in self._tasks if each.workload.folder.name == folder and not each.deletes), None)
 
     def podman_of(self, workload: LocalWorkload) -> Podman:
-        return self._supervisor.podman_of(workload.load_record() or Record())
+        return self._lifecycle.podman_of(workload.load_record() or Record())
 
     def volumes_of(self, workload: LocalWorkload) -> dict[str, Path]:
-        """Return where the volumes of a container are mounted on this machine, by their mount points in it."""
+        """Return the host paths of a container's volumes, keyed by mount point."""
         own = (each.workload for each in self._tasks if each.workload.customer == workload.customer)
         disks = {each.gwid: each.folder / "disk" for each in own if each.kind == "volume"}
         found = {normal_path(each["mountpoint"]): disks.get(each["volume_id"]) for each in workload.spec["volumes"]}
         return {mountpoint: disk for mountpoint, disk in found.items() if disk and disk.is_mount()}
 
-    def lasting_folders(self, workload: LocalWorkload) -> dict[str, Path]:
-        """Return its volumes, and the ``VOLUME`` folders of its image. They are there also while it does not run."""
+    def persistent_folders(self, workload: LocalWorkload) -> dict[str, Path]:
+        """Return a container's volumes, including the anonymous ones. They exist even while it is stopped."""
         image = (workload.load_record() or Record()).image
         listed = map(normal_path, image.volumes if image else ())
-        places = {each: place_of(workload.folder / "disk", each) for each in listed}
-        return {each: place for each, place in places.items() if is_filled(place)} | self.volumes_of(workload)
+        folders = {each: path_of(workload.folder / "disk", each) for each in listed}
+        return {each: folder for each, folder in folders.items() if is_populated(folder)} | self.volumes_of(workload)
 
     def ask_for_restart(self, task: Task) -> Restart:
-        """Let the agent's next round restart a container, if this is still its task then."""
+        """Ask the agent to restart a container in its next round, unless the task is replaced before."""
         restart = self._restarts.get(task.workload.name)
         if restart is None or restart.old is not task:
             restart = self._restarts[task.workload.name] = Restart(task)
@@ -75,7 +75,7 @@ class Inside:
         return restart
 
     def start_restart(self, task: Task) -> tuple[Task, bool]:
-        """Start the restart that a container waits for. Return its task, and whether that is a restart."""
+        """Start a requested restart, if any. Return the container's current task, and whether it is a restart."""
         restart = self._restarts.get(task.workload.name)
         if restart and restart.old is task:
             task = restart.new = self._tasks.start(task.workload, self._restart)
@@ -85,8 +85,8 @@ class Inside:
         self._restarts.pop(workload.name, None)
 
     def _restart(self, task: Task) -> None:
-        self._supervisor.stop(task)
-        self._supervisor.run_container(task)
+        self._lifecycle.stop(task)
+        self._lifecycle.run_container(task)
 
 
 def runs(task: Task) -> bool:
@@ -95,7 +95,7 @@ def runs(task: Task) -> bool:
         ranges = Path(f"/proc/{task.pid}/uid_map").read_text("ascii").split()
     except OSError:
         return False
-    return not task.is_finished and ranges[1:2] == [str(task.workload.uid_base)]  # else the id was given out again
+    return not task.is_finished and ranges[1:2] == [str(task.workload.uid_base)]  # otherwise the PID was reused
 
 
 def require_running(task: Task) -> None:
@@ -107,7 +107,7 @@ def require_running(task: Task) -> None:
 
 @contextmanager
 def process_of(task: Task) -> Iterator[tuple[Path, Callable[[], bool]]]:
-    """Yield the folder in /proc of a container's program, which never means another one, and a test that it runs."""
+    """Yield the /proc folder of a container's program, safe from PID reuse, and a test whether it still runs."""
     require_running(task)
     descriptor = os.open(f"/proc/{task.pid}", os.O_DIRECTORY | os.O_CLOEXEC)
     try:

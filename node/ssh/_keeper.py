@@ -1,7 +1,7 @@
-"""A program that runs one command for a customer, and tidies up after it, also if the agent dies meanwhile.
+"""A program that runs one command for a customer and cleans up after it, even if the agent dies meanwhile.
 
-It needs nothing but Python, and starts in milliseconds. Its argument is a `Job` as JSON. When the pipe ``lifeline``
-closes, it ends the command, which killing ``podman exec`` would not do. It always thaws what it has frozen.
+It imports only the standard library, and starts in milliseconds. Its argument is a `Job` as JSON. When ``lifeline``
+closes, it kills the command, which killing ``podman exec`` would not do. It always unpauses a container that it paused.
 """
 
 import ctypes
@@ -23,7 +23,7 @@ NOT_FROZEN = 125  # the exit status if the container cannot be paused
 
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWUSER, _PR_SET_CHILD_SUBREAPER = 0x10000000, 36
-_GRACE, _GIVE_UP, _INTERVAL = 3.0, 10.0, 0.1  # seconds
+_GRACE_PERIOD, _KILL_TIMEOUT, _POLL_INTERVAL = 3.0, 10.0, 0.1  # seconds
 _THAW_ATTEMPTS = 3
 
 
@@ -32,8 +32,8 @@ class Job(NamedTuple):
 
     lifeline: int
     argv: list[str]
-    folder: int = -1  # if it is open, the command runs there, and not as root of the machine:
-    users: str = ""  # it is root of a user namespace with this map
+    folder: int = -1  # if set, the command runs in this folder, and not as host root
+    users: str = ""  # then it runs as root of a user namespace with this UID map
     frozen: str = ""  # the container that is paused meanwhile
 
 
@@ -43,7 +43,7 @@ def keep(job: Job) -> int:
         signal.signal(number, lambda *_: None)  # unlike an ignored signal, the command does not inherit this
     _LIBC.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # podman's conmon, the parent of the command, stays a descendant
     if os.isatty(0):
-        fcntl.ioctl(0, termios.TIOCSCTTY, 0)  # so that podman hears of new window sizes
+        fcntl.ioctl(0, termios.TIOCSCTTY, 0)  # so that podman gets SIGWINCH
     if job.frozen and not _podman("pause", job.frozen):
         return NOT_FROZEN
     try:
@@ -76,7 +76,7 @@ def _run(job: Job) -> int:
 
 
 def _as_customer(job: Job) -> Callable[[], None]:
-    """Return what makes a process root among the users of a customer, with no right to anything else."""
+    """Return a ``preexec_fn`` that makes the child root in a user namespace with the customer's UIDs."""
     unshare = lambda: _check(_LIBC.unshare(_CLONE_NEWUSER))  # noqa: E731
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=unshare) as holder:  # noqa: S607
         for name in ("uid_map", "gid_map"):
@@ -100,19 +100,19 @@ def _check(result: int) -> None:
 
 def _hang_up(child: subprocess.Popen[bytes]) -> None:
     """Send SIGHUP to the session of a command that still runs in its container, and later SIGKILL."""
-    begun, sessions, told = time.monotonic(), set[int](), set[int]()
-    while (age := time.monotonic() - begun) < _GIVE_UP:
-        has_ended = child.poll() is not None  # before the look: until then, podman can still start the command
+    started, sessions, signalled = time.monotonic(), set[int](), set[int]()
+    while (age := time.monotonic() - started) < _KILL_TIMEOUT:
+        has_ended = child.poll() is not None  # before the scan: until it exits, podman can still start the command
         parents, inside = _processes()
         sessions |= {session for pid, session in inside.items() if _descends(pid, parents)}
         left = {pid for pid, session in inside.items() if session in sessions}
         if has_ended and not left:
             return
-        for pid in left if age > _GRACE else left - told:
+        for pid in left if age > _GRACE_PERIOD else left - signalled:
             with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL if age > _GRACE else signal.SIGHUP)
-        told |= left
-        time.sleep(_INTERVAL)
+                os.kill(pid, signal.SIGKILL if age > _GRACE_PERIOD else signal.SIGHUP)
+        signalled |= left
+        time.sleep(_POLL_INTERVAL)
 
 
 def _processes() -> tuple[dict[int, int], dict[int, int]]:

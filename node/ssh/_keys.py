@@ -1,4 +1,4 @@
-"""Who can log in as a workload, and what its signed text allows."""
+"""Decides which key can log in as a workload, and whether its signed reservation allows exec."""
 
 import logging
 import socket
@@ -15,20 +15,20 @@ from .._trust_store import Customer, Origin, TrustStore
 
 logger = logging.getLogger(__name__)
 
-_PAUSE = 0.1  # seconds between two questions to the server, which strangers can cause
+_LOOKUP_INTERVAL = 0.1  # seconds between key lookups at the server; anybody can trigger them
 _MAX_WAITING = 512  # logins
 
 
 class Keys:
-    """A customer logs in with the key that the node has pinned, or with the last one of those that it has signed.
+    """A customer logs in with the pinned key, or with the latest key in its chain of signed rotations.
 
-    Thread-safe. A thread of its own asks the server, so no login waits long for one that does not answer.
+    Thread-safe. Lookups run in a background thread, so a server that does not answer delays no login for long.
     """
 
     def __init__(self, manager: Any, folder: Path) -> None:  # noqa: ANN401 - `Client` or `WorkloadManager`
         self._manager, self._store, self._lock = manager, TrustStore(folder), threading.Lock()
-        self._followed: dict[int, tuple[str, Customer]] = {}  # by threebot id: a pinned key, and where it has led
-        self._wanted: dict[int, tuple[Origin, list[socket.socket]]] = {}  # with the lines of those who wait
+        self._followed: dict[int, tuple[str, Customer]] = {}  # by threebot id: a pinned key, and its latest rotation
+        self._wanted: dict[int, tuple[Origin, list[socket.socket]]] = {}  # with the lines of the waiting logins
         self._changed, self._is_closed = threading.Condition(), False
         threading.Thread(target=self._follow_all, name="ssh keys", daemon=True).start()
 
@@ -46,8 +46,8 @@ class Keys:
         key = self._customer(origin.tid)[1].key if origin else ""
         return (origin, key) if origin and key else None
 
-    def is_open(self, gwid: str, origin: Origin) -> bool:
-        """Return whether the customer may change what is in a container without those who sign its changes."""
+    def allows_exec(self, gwid: str, origin: Origin) -> bool:
+        """Return whether the customer may run commands in a container without the consent of its co-signers."""
         with self._lock, self._store.transaction():
             text = self._store.text(origin)
         if text is None or not text.json:
@@ -55,7 +55,7 @@ class Keys:
         return rules.gives_shell(data_in(self._manager.registry, text), origin.tid, rules.parse_gwid(gwid).workload_id)
 
     def look_up(self, origin: Origin, line: socket.socket | None = None) -> None:
-        """Ask the server soon whether a customer has changed her key, and then close a line."""
+        """Queue a lookup of a customer's key rotations at the server. ``line`` is closed when it is done."""
         with self._changed:
             is_full = sum(len(lines) for _, lines in self._wanted.values()) >= _MAX_WAITING
             self._wanted.setdefault(origin.tid, (origin, []))[1].extend([line] if line and not is_full else [])
@@ -64,7 +64,7 @@ class Keys:
             line.close()
 
     def _customer(self, tid: int) -> tuple[str, Customer]:
-        """Return the pinned key, and the customer with her latest one."""
+        """Return the pinned key, and the customer with the latest key."""
         with self._lock, self._store.transaction():
             pinned = self._store.customer(tid)
         followed = self._followed.get(tid)
@@ -78,12 +78,12 @@ class Keys:
                     return
                 origin, lines = self._wanted.pop(next(iter(self._wanted)))
             try:
-                with suppress(WorkloadManagerError):  # the server is away, or older: the known key counts
-                    told = self._manager.reservation_keys(reservation_id=origin.reservation_id)
+                with suppress(WorkloadManagerError):  # the server is down or too old: the known key stays valid
+                    history = self._manager.reservation_keys(reservation_id=origin.reservation_id)
                     pinned, customer = self._customer(origin.tid)
-                    self._followed[origin.tid] = pinned, latest_key(customer, told)
+                    self._followed[origin.tid] = pinned, latest_key(customer, history)
             except Exception as error:  # noqa: BLE001 - whatever the server says, this thread goes on
                 logger.warning("the keys of threebot %s cannot be read: %s", origin.tid, in_words(error))
             for line in lines:
                 line.close()
-            time.sleep(_PAUSE)
+            time.sleep(_LOOKUP_INTERVAL)

@@ -1,6 +1,6 @@
-"""The program that speaks SSH with everybody. It has no key and no rights, and decides nothing: it asks the agent.
+"""The unprivileged program that speaks SSH. It has no private key and authorises nothing: it asks the agent.
 
-Its arguments are the node's public key, and the descriptors of its sockets for questions and for events.
+Its arguments are the node's public key, and the file descriptors of its sockets for questions and for events.
 """
 
 import asyncio
@@ -22,9 +22,9 @@ from . import _channels as channels
 from . import _messages as messages
 from ._sandbox import confine
 
-MAX_STRANGERS, MAX_STRANGERS_PER_SOURCE = 256, 16  # connections that are not logged in yet
+_MAX_ANONYMOUS, _MAX_ANONYMOUS_PER_SOURCE = 256, 16  # connections that are not logged in yet
 _LOOK_UP_TIMEOUT = 3.0  # seconds that a login waits for the node's server
-_ACCEPT_PAUSE = 0.1  # seconds after an error, such as a lack of descriptors
+_ACCEPT_BACKOFF = 0.1  # seconds after an error, such as a lack of descriptors
 _ED25519, _SIGNATURE = b"ssh-ed25519", b"\0\0\0\x0bssh-ed25519\0\0\0\x40"
 _SETTINGS: dict[str, Any] = {
     **ssh_protocol.ALGORITHMS,
@@ -45,7 +45,7 @@ Source = tuple[str, str]  # the name of a listening socket, as customers' ranges
 
 
 class _HostKey(asyncssh.SSHKeyPair):
-    """The node's key, with which only the agent can sign."""
+    """The node's key as an SSH host key. The agent makes the signatures."""
 
     def __init__(self, public_key: bytes, sign: Callable[[bytes], bytes]) -> None:
         super().__init__(_ED25519, _ED25519, [_ED25519], [_ED25519], ssh_protocol.key_data(public_key), None)
@@ -56,7 +56,7 @@ class _HostKey(asyncssh.SSHKeyPair):
 
 
 class Listener:
-    """Accepts connections, and keeps the number of those down that have not logged in."""
+    """Accepts connections, and limits the number of those that have not logged in."""
 
     def __init__(self, public_key: bytes, questions: socket.socket, events: socket.socket) -> None:
         self._questions, self._events = questions, events
@@ -64,7 +64,7 @@ class Listener:
         self._options = asyncssh.SSHServerConnectionOptions(server_host_keys=[host_key], **_SETTINGS)
         self._accepting: dict[str, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        self.strangers: dict[socket.socket, Source] = {}  # the oldest first
+        self.anonymous: dict[socket.socket, Source] = {}  # the oldest first
         self.logins: dict[int, asyncssh.SSHServerConnection] = {}
 
     def ask(self, question: messages.Question) -> tuple[messages.Answer, list[int]]:
@@ -81,8 +81,8 @@ class Listener:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    def hear(self) -> None:
-        """Take an event."""
+    def handle_event(self) -> None:
+        """Receive and apply one event from the agent."""
         event, descriptors = messages.receive(self._events, messages.Event)
         if event is None:
             os._exit(0)  # the agent has ended
@@ -103,20 +103,20 @@ class Listener:
             try:
                 client, (address, *_) = await asyncio.get_running_loop().sock_accept(server)
             except OSError:
-                await asyncio.sleep(_ACCEPT_PAUSE)
+                await asyncio.sleep(_ACCEPT_BACKOFF)
             else:
                 self._admit(client, (name, _range_of(address)))
                 self.start(self._serve(client))
-                await asyncio.sleep(0)  # a flood must not hold up those who are logged in
+                await asyncio.sleep(0)  # a flood must not starve clients that are logged in
 
     def _admit(self, client: socket.socket, source: Source) -> None:
-        """Make room for a connection. The oldest one of the source that has too many, or the most, has to go."""
-        self.strangers[client] = source
-        counts = Counter(self.strangers.values())
-        if counts[source] > MAX_STRANGERS_PER_SOURCE or len(self.strangers) > MAX_STRANGERS:
-            greediest = counts.most_common(1)[0][0]
-            oldest = next(each for each, its in self.strangers.items() if its == greediest)
-            del self.strangers[oldest]
+        """Admit a connection. Over a limit, drop the oldest connection of the source that has the most."""
+        self.anonymous[client] = source
+        counts = Counter(self.anonymous.values())
+        if counts[source] > _MAX_ANONYMOUS_PER_SOURCE or len(self.anonymous) > _MAX_ANONYMOUS:
+            busiest = counts.most_common(1)[0][0]
+            oldest = next(each for each, its in self.anonymous.items() if its == busiest)
+            del self.anonymous[oldest]
             with suppress(OSError):
                 oldest.shutdown(socket.SHUT_RDWR)
 
@@ -128,7 +128,7 @@ class Listener:
                 connection = await asyncssh.run_server(client, options=self._options, **factories)
                 await connection.wait_closed()
         finally:
-            self.strangers.pop(client, None)
+            self.anonymous.pop(client, None)
             server.log_out()
 
 
@@ -146,7 +146,7 @@ class _Server(asyncssh.SSHServer):
         return True
 
     async def validate_public_key(self, username: str, key: asyncssh.SSHKey) -> bool:
-        """Take any key for now, so that nobody learns which one counts. The agent verifies what it then signs."""
+        """Accept any key for now, so that nobody can probe for the right one. The agent verifies the signature."""
         if not self._has_looked_up:
             self._has_looked_up = True
             for descriptor in self._listener.ask(messages.LookUp(username))[1]:
@@ -163,7 +163,7 @@ class _Server(asyncssh.SSHServer):
             self._connection.disconnect(asyncssh.DISC_TOO_MANY_CONNECTIONS, answer.message)
         if answer.number:
             self._login, self._listener.logins[answer.number] = answer.number, self._connection
-            self._listener.strangers.pop(self._client, None)
+            self._listener.anonymous.pop(self._client, None)
         return bool(self._login)
 
     def auth_completed(self) -> None:
@@ -205,25 +205,25 @@ class _Server(asyncssh.SSHServer):
                 )
             if not descriptors:
                 raise asyncssh.ChannelOpenError(asyncssh.OPEN_CONNECT_FAILED, answer.message if answer else "")
-            far, sockets = stack.enter_context(socket.socket(fileno=descriptors[0])), stack.pop_all()
+            remote, sockets = stack.enter_context(socket.socket(fileno=descriptors[0])), stack.pop_all()
 
         async def serve(reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]) -> None:
             with sockets:
-                await channels.serve_connection(far, self._congested, reader, writer)
+                await channels.serve_connection(remote, self._congested, reader, writer)
 
         return SSHTCPStreamSession(lambda reader, writer: self._start(serve(reader, writer)))
 
 
 def _range_of(address: str) -> str:
-    """Return what counts as one source: an IPv4 address, or the IPv6 addresses of a site."""
+    """Return the source that the limits apply to: an IPv4 address, or an IPv6 /48."""
     found = ip_address(address.partition("%")[0])
     if isinstance(found, IPv6Address):
         return str(found.ipv4_mapped or ip_network((found, 48), strict=False))
     return address
 
 
-async def _rehearse() -> None:
-    """Log in to itself once. Python and its libraries load some parts at their first use, which is too late."""
+async def _warm_up() -> None:
+    """Log in to itself once, to trigger lazy imports. After `confine`, they would fail."""
     key, (one, other) = asyncssh.generate_private_key("ssh-ed25519"), socket.socketpair()
     known = asyncssh.import_authorized_keys(key.export_public_key().decode())
     as_client: dict[str, Any] = {"known_hosts": None, "agent_path": None, "gss_host": None, "x509_trusted_certs": None}
@@ -237,11 +237,11 @@ async def _rehearse() -> None:
 
 async def _listen(public_key: str, *descriptors: str) -> None:
     questions, events = (socket.socket(fileno=int(each)) for each in descriptors)
-    asyncio.get_running_loop().add_reader(events, Listener(bytes.fromhex(public_key), questions, events).hear)
+    asyncio.get_running_loop().add_reader(events, Listener(bytes.fromhex(public_key), questions, events).handle_event)
     await asyncio.Event().wait()
 
 
 if __name__ == "__main__":
-    asyncio.run(_rehearse())  # which leaves no thread behind
+    asyncio.run(_warm_up())  # which leaves no thread behind
     confine()
     asyncio.run(_listen(*sys.argv[1:]))

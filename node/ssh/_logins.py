@@ -1,4 +1,4 @@
-"""What the agent does for the listener. It verifies each login itself, and binds all further work to it."""
+"""The agent's handlers for the listener's questions. The agent verifies each login, and ties all work to one."""
 
 import itertools
 import logging
@@ -22,8 +22,8 @@ from ._work import Work
 logger = logging.getLogger(__name__)
 
 LIMITS = {"connections": 32, "tools": 16, "forwarded connections": 128}
-"""What one customer can have at once on a node."""
-_KEY_INTERVAL = 60.0  # seconds between two questions to the server about the key of somebody who stays logged in
+"""The limits for each customer on a node."""
+_KEY_INTERVAL = 60.0  # seconds between key lookups for a customer who stays logged in
 
 
 @dataclass(slots=True)
@@ -65,11 +65,11 @@ class Logins:
             return _failure(error), []
 
     def end_outdated(self) -> list[messages.Revoke]:
-        """End the logins whose workload has gone, or whose key no longer counts."""
+        """End the logins whose workload is deleted, or whose key was rotated."""
         ended = []
         for number, login in list(self._logins.items()):
-            with suppress(Unavailable):  # the file is busy; the next look decides
-                if reason := self._objection(login):
+            with suppress(Unavailable):  # the database is locked; the next call decides
+                if reason := self._reason_to_revoke(login):
                     self._end(number)
                     ended.append(messages.Revoke(number, reason))
             if time.monotonic() - login.checked > _KEY_INTERVAL:
@@ -82,7 +82,7 @@ class Logins:
             self._end(number)
 
     def _sign(self, digest: bytes) -> bytes:
-        """Sign a hash, but never a text: results and logins of the node are texts, and a hash hardly ever is one."""
+        """Sign a hash, but never valid UTF-8. The node's results and logins are UTF-8, and a hash hardly ever is."""
         try:
             digest.decode()
         except UnicodeDecodeError:
@@ -105,7 +105,7 @@ class Logins:
         if not (owner and is_request and rules.verifies(bytes.fromhex(owner[1]), proof.data, proof.signature)):
             raise PermissionDenied("this is not the customer")
         login = _Login(Tools(self._inside, self._keys, proof.user, owner[0]), owner[1])
-        if reason := self._objection(login):
+        if reason := self._reason_to_revoke(login):
             raise PermissionDenied(reason)
         with self._lock:
             _check_limit("connections", sum(each.tools.origin.tid == owner[0].tid for each in self._logins.values()))
@@ -113,7 +113,7 @@ class Logins:
         logger.info("threebot %s has logged in to workload %s", owner[0].tid, proof.user)
         return number
 
-    def _objection(self, login: _Login) -> str:
+    def _reason_to_revoke(self, login: _Login) -> str:
         gwid, origin = login.tools.gwid, login.tools.origin
         owner = self._keys.owner_of(gwid)
         if not (owner and owner[0] == origin and self._inside.task_of(gwid, origin)):
@@ -129,7 +129,7 @@ class Logins:
 
     def _start(self, number: int, name: str, make: Callable[[], Work], do: Callable[[Tools, Work], None]) -> list[int]:
         with self._lock:
-            if (login := self._logins.get(number)) is None or self._objection(login):
+            if (login := self._logins.get(number)) is None or self._reason_to_revoke(login):
                 raise PermissionDenied("the login has ended")
             tid = login.tools.origin.tid
             _check_limit(name, sum(each[1:] == (tid, name) for each in self._work.values()))

@@ -1,7 +1,7 @@
-"""All that the listener and the agent say to each other. The agent believes none of it, and takes no descriptors.
+"""The protocol between the listener and the agent. The agent trusts none of it, and accepts no file descriptors.
 
-The listener asks on one socket, and gets an `Answer` at once. What takes longer gets a socket of its own, the *line*:
-the outcome arrives there, and the work ends when either side closes it. On another socket, the agent sends events.
+The listener sends questions on one socket, and gets an `Answer` at once. Longer work gets its own socket, the *line*:
+the outcome arrives there, and the work ends when either side closes it. The agent sends events on a second socket.
 """
 
 import socket
@@ -29,13 +29,13 @@ class Sign(_Message, frozen=True):
 
 
 class LookUp(_Message, frozen=True):
-    """Asks to look for a new key of a workload's customer. The line closes when that is done."""
+    """Asks for a lookup of the customer's key rotations. The line closes when it is done."""
 
     user: Gwid
 
 
 class LogIn(_Message, frozen=True):
-    """Hands over what a client has signed in order to log in. The answer has the number of the login."""
+    """Passes on a client's signed authentication request. The answer has the number of the login."""
 
     user: Gwid
     data: Annotated[bytes, msgspec.Meta(max_length=1000)]
@@ -75,7 +75,7 @@ class Answer(_Message, frozen=True):
 
 
 class Listen(_Message, frozen=True):
-    """Comes with a listening socket, which replaces any other of this name. Without one, that is closed."""
+    """Carries a listening socket, which replaces any other of this name. Without a socket, it closes that one."""
 
     name: str
 

@@ -1,4 +1,4 @@
-"""The sockets at which the node takes SSH: one for the machine, and one in each customer network."""
+"""The node's listening sockets for SSH: one on the host, and one in each customer network."""
 
 import os
 import re
@@ -27,7 +27,7 @@ class Ports:
     def __init__(self, port: int) -> None:
         self.port, self.problem, self.changed = 0, "", os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
         self._sockets: dict[str, socket.socket] = {}  # by the name of their namespace; empty for the machine
-        self._places: dict[str, tuple[Namespace, str]] = {}  # with their addresses
+        self._addresses: dict[str, tuple[Namespace, str]] = {}  # with their addresses
         self._retired, self._lock = list[socket.socket](), threading.Lock()
         try:
             if port:
@@ -36,20 +36,20 @@ class Ports:
             self.problem = f"{_why_not(port, error)}, so customers have no shell and cannot copy data; {_ADVICE}"
 
     def listen(self, netns: Namespace) -> None:
-        """Take SSH at the node's address in a network. Idempotent."""
+        """Listen at the node's address in a network. Idempotent."""
         with self._lock:
-            known = self._places.get(netns.name)
+            known = self._addresses.get(netns.name)
             if not self.port or (known and known[0] is netns and known[1] == netns.gateway):
                 return
             self._retire(netns.name)
             family = socket.AF_INET6 if ":" in netns.gateway else socket.AF_INET
-            with enter_netns(netns.path):  # the listener can still hold the socket before this one
+            with enter_netns(netns.path):  # the listener can still hold the previous socket
                 address = netns.gateway, ssh_protocol.NETWORK_PORT
                 server = socket.create_server(address, family=family, backlog=_BACKLOG, reuse_port=True)
-            self._sockets[netns.name], self._places[netns.name] = marked(server), (netns, netns.gateway)
+            self._sockets[netns.name], self._addresses[netns.name] = marked(server), (netns, netns.gateway)
 
     def close(self, netns_name: str) -> None:
-        """Take no more connections in a network."""
+        """Stop listening in a network."""
         with self._lock:
             if netns_name:
                 self._retire(netns_name)
@@ -72,13 +72,13 @@ class Ports:
         self.current()
 
     def _retire(self, name: str) -> None:
-        self._places.pop(name, None)
+        self._addresses.pop(name, None)
         self._retired += [self._sockets.pop(name)] if name in self._sockets else []
         os.eventfd_write(self.changed, 1)
 
 
 def marked(each: socket.socket) -> socket.socket:
-    """Return a socket for the listener. The firewall keeps it, and those that it accepts, from connecting anew."""
+    """Set a socket's fwmark. The firewall then keeps it, and sockets accepted from it, from opening connections."""
     each.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, SSH_MARK)
     return each
 
@@ -109,7 +109,7 @@ def _why_not(port: int, error: OSError) -> str:
 
 
 def check_port(port: int) -> Check:
-    """Check that the port for SSH is free, or that a node has it."""
+    """Check that the SSH port is free, or held by a node."""
     reachable = "firewalls have to let customers reach it, unless this node is behind NAT"
     if f"fwmark:{SSH_MARK:#x}" in _holder(port):
         return Check("ssh", State.ok, f"a node takes SSH at TCP port {port}; {reachable}")

@@ -1,4 +1,4 @@
-"""Takes from the listener all that it does not need, before it reads a byte of anybody."""
+"""Drops the listener's privileges before it reads any untrusted input."""
 
 import ctypes
 import os
@@ -11,7 +11,7 @@ from .._process import LIBC
 from .._workload import FIRST_UID
 
 USER = FIRST_UID - 1
-"""Nobody else has this id: not `nobody`, whom services share, and no container."""
+"""A UID for the listener alone. `nobody` would be shared with other services."""
 
 _CLONE_NEWNET = 0x40000000
 _PR_SET_PDEATHSIG, _PR_SET_NO_NEW_PRIVS = 1, 38
@@ -19,11 +19,11 @@ _LIMITS = {resource.RLIMIT_DATA: 2**30, resource.RLIMIT_NPROC: 256, resource.RLI
 
 
 def confine() -> None:
-    """Leave this process no user, no files, and no network but the sockets that it is given. It can import no more."""
+    """Move this process to an empty netns and an empty chroot, and drop root. It cannot import modules afterwards."""
     Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
-    for name, most in _LIMITS.items():
-        if not 0 <= resource.getrlimit(name)[1] < most:
-            resource.setrlimit(name, (most, most))
+    for name, limit in _LIMITS.items():
+        if not 0 <= resource.getrlimit(name)[1] < limit:
+            resource.setrlimit(name, (limit, limit))
     _check(LIBC.unshare(_CLONE_NEWNET))
     os.chdir(empty := mkdtemp(dir="/run"))
     Path(empty).rmdir()  # nobody can create anything in it now

@@ -1,4 +1,4 @@
-"""The agent's side of SSH. It starts the listener when somebody connects, and so again after that has died."""
+"""The agent's side of SSH. It starts the listener at the first connection, and again after it has died."""
 
 import logging
 import os
@@ -25,10 +25,10 @@ from ._ports import Ports
 
 logger = logging.getLogger(__name__)
 
-_CHECK_INTERVAL = 0.5  # seconds between two looks for logins that have to end
-_RESTART_PAUSE = 1.0  # seconds
+_CHECK_INTERVAL = 0.5  # seconds between checks for logins to revoke
+_RESTART_BACKOFF = 1.0  # seconds
 _SEND_TIMEOUT = 60.0  # seconds after which a listener that takes no messages is replaced
-_MAX_LINES, _MAX_LINE = 200, 500  # what one listener can write into the node's log
+_MAX_LOG_LINES, _MAX_LOG_LINE_LENGTH = 200, 500  # limits what one listener can write to the node's log
 
 
 class SshServer:
@@ -39,13 +39,13 @@ class SshServer:
         self._closed, self._thread = threading.Event(), threading.Thread(target=self._serve, name="ssh", daemon=True)
 
     def start(self) -> None:
-        """Begin to answer, once the agent knows its workloads. Idempotent."""
+        """Start serving. Call it once the agent knows its workloads. Idempotent."""
         if self._ports.port and self._thread.ident is None:
             self._keys = self._open_keys()
             self._thread.start()
 
     def close(self) -> None:
-        """End the listener, and all that customers run through it."""
+        """Stop the listener, and all commands that customers run through it."""
         self._closed.set()
         os.eventfd_write(self._ports.changed, 1)
         if self._thread.is_alive():
@@ -64,10 +64,10 @@ class SshServer:
                         ending = f"has failed: {in_words(error)}"
                     if not self._closed.is_set():
                         logger.warning("the listener for SSH %s; the next connection starts it again", ending)
-                    self._closed.wait(_RESTART_PAUSE)
+                    self._closed.wait(_RESTART_BACKOFF)
 
     def _run_listener(self) -> int:
-        """Start a listener, and look after it until it ends. Return its exit status."""
+        """Start a listener, serve it until it exits, and return its exit status."""
         logins = Logins(self._key, self._inside, self._keys)
         with ExitStack() as stack:
             questions, their_questions, events, their_events = map(
@@ -85,25 +85,25 @@ class SshServer:
             stack.callback(answering.join)
             stack.callback(questions.shutdown, socket.SHUT_RDWR)
             with suppress(ConnectionError):  # it has died
-                self._keep_informed(events, logins, answering)
+                self._send_events(events, logins, answering)
         return listener.returncode
 
-    def _keep_informed(self, events: socket.socket, logins: Logins, answering: threading.Thread) -> None:
+    def _send_events(self, events: socket.socket, logins: Logins, answering: threading.Thread) -> None:
         """Tell the listener where to listen, and which logins have ended."""
         events.settimeout(_SEND_TIMEOUT)
-        told = dict[str, socket.socket]()
+        sent = dict[str, socket.socket]()
         while (sockets := self._ports.current()) and answering.is_alive() and not self._closed.is_set():
-            for name in told.keys() | sockets.keys():
-                if told.get(name) is not sockets.get(name):
+            for name in sent.keys() | sockets.keys():
+                if sent.get(name) is not sockets.get(name):
                     messages.send(events, messages.Listen(name), [sockets[name].fileno()] if name in sockets else [])
-            told = sockets
+            sent = sockets
             for ended in logins.end_outdated():
                 messages.send(events, ended)
             _ready([self._ports.changed], _CHECK_INTERVAL)
 
 
 def _spawn(key: signing.Key, *descriptors: int) -> subprocess.Popen[bytes]:
-    """Start the listener. It gets no terminal, and of the environment, which can have secrets, only Python's part."""
+    """Start the listener, without a terminal. It gets only Python's variables, as others can contain secrets."""
     return subprocess.Popen(  # noqa: S603 - no shell
         [sys.executable, "-P", "-m", f"{__package__}._listener", key.public_key, *map(str, descriptors)],
         stdin=subprocess.DEVNULL,
@@ -123,7 +123,7 @@ def _answer(questions: socket.socket, logins: Logins) -> None:
                 if (question := messages.receive_question(questions)) is None:
                     return
                 answer, descriptors = logins.answer(question)
-            except (msgspec.DecodeError, UnicodeError):  # it passes on what strangers send, such as the name of a user
+            except (msgspec.DecodeError, UnicodeError):  # it passes on untrusted input, such as user names
                 answer, descriptors = messages.Answer(kind="input", message="the node does not take this request"), []
             try:
                 messages.send(questions, answer, descriptors)
@@ -134,8 +134,8 @@ def _answer(questions: socket.socket, logins: Logins) -> None:
 
 def _log(output: IO[bytes]) -> None:
     with output:
-        for number, line in enumerate(iter(partial(output.readline, _MAX_LINE), b"")):
-            if number < _MAX_LINES:
+        for number, line in enumerate(iter(partial(output.readline, _MAX_LOG_LINE_LENGTH), b"")):
+            if number < _MAX_LOG_LINES:
                 logger.warning("the listener for SSH says: %s", printable(line.decode(errors="replace").rstrip()))
 
 

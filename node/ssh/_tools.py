@@ -1,4 +1,4 @@
-"""The tools, as root runs them for a customer who is logged in. Each runs in a thread of its own."""
+"""The tools that the agent runs as root for a logged-in customer. Each runs in its own thread."""
 
 import os
 import socket
@@ -12,12 +12,12 @@ import msgspec
 from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ...rules import node_address
-from .._arguments import normal_path
+from .._container_arguments import normal_path
 from .._logs import FOLLOW_INTERVAL, follow
 from .._process import enter_netns
 from .._tasks import Task
 from .._trust_store import Origin
-from .._volumes import open_folder
+from .._volume_populate import open_folder
 from .._workload import UIDS_PER_CUSTOMER, Record
 from ._inside import Inside, process_of, require_running, runs
 from ._keeper import NOT_FROZEN, Job
@@ -28,12 +28,12 @@ from ._usage import usage_of
 from ._work import Work
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
-_PACK = ("tar", "--create", "--file=-", "--numeric-owner", "--warning=no-file-ignored", "--anchored")
-_OF_THE_KERNEL = ("--exclude=./proc", "--exclude=./sys", "--exclude=./dev")
+_TAR_CREATE = ("tar", "--create", "--file=-", "--numeric-owner", "--warning=no-file-ignored", "--anchored")
+_EXCLUDE_KERNEL_PATHS = ("--exclude=./proc", "--exclude=./sys", "--exclude=./dev")
 _FILES_CHANGED = 1  # the exit status of tar if files changed while it read them
 _NO_PROGRAM = (126, 127)  # the exit statuses of podman
 _CONNECT_TIMEOUT = 10.0  # seconds
-_RESTART_INTERVAL = 0.1  # seconds between two looks at a container that restarts
+_RESTART_INTERVAL = 0.1  # seconds between polls of a restarting container
 _LOOPBACK = ("127.0.0.1", "::1")
 
 
@@ -47,19 +47,19 @@ class Tools:
     origin: Origin
 
     def run(self, work: Work, text: str) -> None:
-        """Do what a request says, and report the exit status. No text at all asks for a shell."""
+        """Run the JSON request in ``text``, and report the exit status. An empty request opens a shell."""
         try:
             request = msgspec.json.decode(text, type=protocol.Request) if text else protocol.Exec()
         except msgspec.DecodeError as error:
             raise InputError(f"the node does not understand the request: {error}") from error
         task, status = self._task(), 0
         if task.workload.kind not in ("container", *["zdb"] * isinstance(request, protocol.Logs)):
-            raise InputError(f"{self.gwid} is a {task.workload.kind}, and no container")
+            raise InputError(f"{self.gwid} is a {task.workload.kind}, not a container")
         if work.terminal and not isinstance(request, protocol.Exec):
             raise InputError("only commands can have a terminal")
         match request:
             case protocol.Exec():
-                status = self._exec(work, task, [*map(_text_of, request.argv)] or [*_SHELL], request.user)
+                status = self._exec(work, task, [*map(_decode, request.argv)] or [*_SHELL], request.user)
             case protocol.Logs():
                 self._logs(work, request)
             case protocol.Restart():
@@ -73,11 +73,15 @@ class Tools:
         work.report(Answer(status))
 
     def connect(self, work: Work, host: str, port: int) -> None:
-        """Hand over a connection to a port of the container or, as a network, to the SSH port of another node in it."""
+        """Open a TCP connection for the listener: to a container's port or, for a network, to another node's SSH."""
         task = self._task()
-        with self._jump(task, host, port) if task.workload.kind == "network" else _reach(task, host, port) as far:
-            far.setblocking(False)  # noqa: FBT003 - its only argument
-            work.report(Answer(), marked(far).fileno())
+        with (
+            self._jump(task, host, port)
+            if task.workload.kind == "network"
+            else _connect_to_container(task, host, port) as peer
+        ):
+            peer.setblocking(False)  # noqa: FBT003 - its only argument
+            work.report(Answer(), marked(peer).fileno())
             with suppress(Unavailable):  # it counts as long as it is open
                 work.wait(None)
 
@@ -87,7 +91,7 @@ class Tools:
         raise NotFound(f"{self.gwid} is not on this node any more")
 
     def _exec(self, work: Work, task: Task, argv: list[str], user: str, *, reads: bool = True) -> int:
-        if not self._keys.is_open(self.gwid, self.origin):
+        if not self._keys.allows_exec(self.gwid, self.origin):
             reason = f"others sign the changes of {self.gwid}, so exec and import need their consent"
             raise PermissionDenied(f"{reason}: sign a revision with `interactive: yes` for this container")
         require_running(task)
@@ -121,10 +125,10 @@ class Tools:
             raise Conflict(f"{self.gwid} did not come back: {message or 'it is being changed or deleted'}")
 
     def _export(self, work: Work, task: Task, path: str, *, pauses: bool) -> None:
-        """Pack a folder with the machine's tar, which needs nothing of the image, and works while that is frozen."""
+        """Archive a folder with the host's tar, which needs nothing from the image and works on a paused container."""
         workload = task.workload
         with self._folder(task, path) as (folder, is_root, watch):
-            argv = [*_PACK, *(_OF_THE_KERNEL if is_root else ()), "."]
+            argv = [*_TAR_CREATE, *(_EXCLUDE_KERNEL_PATHS if is_root else ()), "."]
             frozen = workload.name if pauses and runs(task) else ""
             job = Job(0, argv, folder, f"0 {workload.uid_base} {UIDS_PER_CUSTOMER}", frozen)
             status = work.run(job, self._inside.podman_of(workload).env, watch, reads=False)
@@ -135,9 +139,9 @@ class Tools:
 
     @contextmanager
     def _folder(self, task: Task, path: str) -> Iterator[tuple[int, bool, Callable[[], None]]]:
-        """Open a folder of a container. Also yield whether it is the root, and what raises if it has to be closed."""
+        """Open a container's folder. Yield its descriptor, whether it is /, and a check that raises to abort."""
 
-        def watch() -> None:  # an open folder would keep a volume from growing, or from going
+        def watch() -> None:  # an open folder would block the volume's resize or deletion
             if not is_there() or ((now := self._task()).paused_for and now.state == "pending"):
                 raise Conflict(f"{self.gwid} was stopped during the export")
 
@@ -146,7 +150,7 @@ class Tools:
                 process, is_there = stack.enter_context(process_of(task))
                 root, inner = process / "root", path
             else:
-                root, inner = self._lasting(task, path)
+                root, inner = self._persistent_source(task, path)
                 is_there = root.exists
             try:
                 folder = stack.enter_context(open_folder(root, inner))
@@ -156,9 +160,9 @@ class Tools:
                 raise InputError(f"{path} in {self.gwid} cannot be exported: {error.strerror}") from error
             yield folder, runs(task) and os.path.samestat(os.fstat(folder), root.stat()), watch
 
-    def _lasting(self, task: Task, path: str) -> tuple[Path, str]:
-        """Return the volume that has a folder of a container that does not run, and the path of the folder in it."""
-        folders = self._inside.lasting_folders(task.workload)
+    def _persistent_source(self, task: Task, path: str) -> tuple[Path, str]:
+        """For a stopped container, return the volume that contains a path, and the path within that volume."""
+        folders = self._inside.persistent_folders(task.workload)
         for each in map(str, (PurePosixPath(path), *PurePosixPath(path).parents)):
             if each in folders:
                 return folders[each], str(PurePosixPath(path).relative_to(each))
@@ -166,7 +170,7 @@ class Tools:
         raise Conflict(f"{self.gwid} does not run, so only its volumes can be exported: {listed}")
 
     def _import(self, work: Work, task: Task, path: str) -> None:
-        """Unpack with the tar of the image. Inside of the container, no archive can lead to a file of the machine."""
+        """Unpack with the image's own tar. It runs in the container, so no archive can reach a file of the host."""
         status = 0
         try:
             with process_of(task) as (process, _), open_folder(process / "root", path):
@@ -195,8 +199,8 @@ class Tools:
             raise Unavailable(f"the node does not answer in the network: {error.strerror or error}") from error
 
 
-def _reach(task: Task, host: str, port: int) -> socket.socket:
-    """Connect to a port of a container, from inside of it: at its localhost, or else at one of its addresses."""
+def _connect_to_container(task: Task, host: str, port: int) -> socket.socket:
+    """Connect to a container's port from inside its netns: on localhost, or else at one of its addresses."""
     workload = task.workload
     if workload.kind != "container" or host not in ("localhost", *_LOOPBACK):
         raise PermissionDenied(f"a login as {workload.gwid} only leads to the ports of this container, as localhost")
@@ -212,13 +216,13 @@ def _connected(netns_path: str, address: str, port: int, source: str = "") -> so
         return socket.create_connection((address, port), _CONNECT_TIMEOUT, (source, 0) if source else None)
 
 
-def _text_of(word: bytes) -> str:
-    if b"\0" in word:
+def _decode(argument: bytes) -> str:
+    if b"\0" in argument:
         raise InputError("no argument and no path can have a zero byte")
-    return os.fsdecode(word)
+    return os.fsdecode(argument)
 
 
 def _folder_in(path: bytes) -> str:
     if not path.startswith(b"/"):
         raise InputError("the folder needs its whole path in the container, such as /data")
-    return normal_path(_text_of(path))
+    return normal_path(_decode(path))

@@ -1,4 +1,4 @@
-"""What a container uses, from its control groups (version 1 or 2) and its disks."""
+"""Measures what a container uses, from its cgroups (v1 or v2) and its disks."""
 
 import os
 import time
@@ -10,24 +10,24 @@ from ...rules import container_resources
 from .._tasks import Task
 from ._inside import runs
 
-_GROUPS = Path("/sys/fs/cgroup")
-_SAMPLE = 0.5  # seconds over which the use of the cores is measured
+_CGROUPS = Path("/sys/fs/cgroup")
+_SAMPLE_TIME = 0.5  # seconds over which the use of the cores is measured
 
 
 def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], object]) -> protocol.UsageReport:
     """Measure a container, which can have ended. ``volumes`` are by mount point."""
-    room, cores, memory = container_resources(task.workload.spec["capacity"]), 0.0, 0
+    resources, cores, memory = container_resources(task.workload.spec["capacity"]), 0.0, 0
     if is_running := runs(task):
         lines = (line.split(":", 2) for line in Path(f"/proc/{task.pid}/cgroup").read_text("utf-8").splitlines())
-        groups = {name: _GROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
-        begun, before = time.monotonic(), _processor_seconds(groups)
-        wait(_SAMPLE)
-        cores, memory = (_processor_seconds(groups) - before) / (time.monotonic() - begun), _memory(groups)
+        groups = {name: _CGROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
+        started, before = time.monotonic(), _processor_seconds(groups)
+        wait(_SAMPLE_TIME)
+        cores, memory = (_processor_seconds(groups) - before) / (time.monotonic() - started), _memory(groups)
     disks = {"/": task.workload.folder / "disk", **volumes}
     return protocol.UsageReport(
         is_running,
-        protocol.Amount(round(cores, 3), room.cpu),
-        protocol.Amount(memory, room.memory * 2**20),
+        protocol.Amount(round(cores, 3), resources.cpu),
+        protocol.Amount(memory, resources.memory * 2**20),
         {mountpoint: _disk(path) for mountpoint, path in disks.items() if path.is_mount()},
     )
 
@@ -35,7 +35,7 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
 def _processor_seconds(groups: Mapping[str, Path]) -> float:
     if "cpuacct" in groups:
         return int((groups["cpuacct"] / "cpuacct.usage").read_bytes()) / 1e9
-    return _figure(groups[""] / "cpu.stat", "usage_usec") / 1e6
+    return _stat_value(groups[""] / "cpu.stat", "usage_usec") / 1e6
 
 
 def _memory(groups: Mapping[str, Path]) -> int:
@@ -44,10 +44,10 @@ def _memory(groups: Mapping[str, Path]) -> int:
         group, file, cache = groups["memory"], "memory.usage_in_bytes", "total_inactive_file"
     else:
         group, file, cache = groups[""], "memory.current", "inactive_file"
-    return max(int((group / file).read_bytes()) - _figure(group / "memory.stat", cache), 0)
+    return max(int((group / file).read_bytes()) - _stat_value(group / "memory.stat", cache), 0)
 
 
-def _figure(file: Path, name: str) -> int:
+def _stat_value(file: Path, name: str) -> int:
     return int(dict(map(str.split, file.read_text("ascii").splitlines()))[name])
 
 

@@ -1,4 +1,4 @@
-"""One thing that the agent does for a customer: its streams, its line to the listener, and its command."""
+"""One tool or forwarded connection on the agent's side: its streams, its line to the listener, and its command."""
 
 import json
 import os
@@ -43,7 +43,7 @@ class Work:
         self._streams.append(own)
 
     def end(self) -> None:
-        """End it from another thread, as if the customer had gone."""
+        """End it from another thread, as if the customer had disconnected."""
         with suppress(OSError):
             self._line.shutdown(socket.SHUT_RDWR)
 
@@ -57,7 +57,7 @@ class Work:
             _messages.send(self._line, outcome, descriptors)
 
     def wait(self, seconds: float | None, descriptor: int | None = None, event: int = select.POLLIN) -> bool:
-        """Wait for some seconds or a descriptor, and return whether that is ready. Raises if the work has ended."""
+        """Sleep, or wait for a descriptor and return whether it is ready. Raise `Unavailable` if the work has ended."""
         poll = select.poll()
         poll.register(self._line, select.POLLIN)
         if descriptor is not None:

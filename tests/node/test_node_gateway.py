@@ -334,7 +334,7 @@ def test_caddy_follows_the_options_of_the_node_and_doctor_says_what_is_in_the_wa
 
     del node.options[node.options.index("--gateway-domain") :]
     lab.restart()
-    lab.says(reservation, "no gateway any more")
+    lab.says(reservation, "no longer a gateway")
     assert (node.caddy(), lab.doctor(), lab.grid.status(reservation)["2"]) == (None, {}, "ok")
     assert lab.grid.world.manager.nodes_find(gateways=True).nodes == []
     assert "unreachable" not in node.ip("route")

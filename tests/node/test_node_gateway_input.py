@@ -6,8 +6,8 @@ import pytest
 from workloadmanager.cli._node_gateway import gateway_options
 from workloadmanager.errors import InputError
 from workloadmanager.node import GatewayOptions
-from workloadmanager.node._claims import Claims
 from workloadmanager.node._gateway import Gateway
+from workloadmanager.node._gateway_claims import Claims
 from workloadmanager.node._workload import LocalWorkload
 from workloadmanager.rules import Route
 

@@ -265,7 +265,7 @@ def test_an_older_text_is_not_taken_again(server, start, app, issued):
         server.offers(**text)
         assert "is not newer" in refusal(start(), at_revision(workload, text["number"]))
         again = with_fields(at_revision(workload, text["number"]), created=workload.created + 1)
-        assert "an earlier order" in refusal(start(), again)
+        assert "an earlier reservation" in refusal(start(), again)
 
 
 @pytest.mark.parametrize("later", [0, 1])
@@ -304,7 +304,7 @@ def test_a_first_text_counts_for_one_reservation(new_world, server, trust, app):
     server.offers(**first)
     for user in (new_world.alice, new_world.mallory):  # the server can enter her key for any user
         server.lies["reservation_keys"] = lambda true: with_fields(true, keys=[new_world.alice.key.public_key])
-        assert "an earlier order" in refusal(trust, with_fields(carrier, user=str(user.tid)))
+        assert "an earlier reservation" in refusal(trust, with_fields(carrier, user=str(user.tid)))
 
 
 def test_another_first_text_does_not_get_the_volumes_of_a_reservation(new_world, server, trust, app):
@@ -312,7 +312,7 @@ def test_another_first_text_does_not_get_the_volumes_of_a_reservation(new_world,
     workload, text = server.polled(app.id, 3), text_of(app)["json"].replace("db:1", "never-paid:1")
     server.offers(json=text, signature=sign(new_world.alice.key, "customer", json=text, form="plain"))
     assert "is not newer" in refusal(trust, at_revision(workload, 1))
-    assert "an earlier order" in refusal(trust, with_fields(workload, created=workload.created + 1))
+    assert "an earlier reservation" in refusal(trust, with_fields(workload, created=workload.created + 1))
     for number in (2, 3):  # after a restore, the id is that of a new order, which brings its own volume
         assert trust.verify(with_fields(server.polled(app.id, number), created=workload.created + 1))
 

@@ -1,7 +1,7 @@
-"""The life of a container on this node, from the pull of its image until it is deleted.
+"""Starts, watches, stops and deletes containers. Begin with `ContainerLifecycle.run_container`.
 
-Each function here is the work of one `Task`, and can begin at any point: with nothing, after a crash of the agent, or
-after a restart of the machine.
+The methods run in the thread of a `Task`. They are idempotent, and can resume from any state: a new container, a
+crashed agent, or a rebooted machine.
 """
 
 import os
@@ -13,55 +13,59 @@ from functools import partial
 from pathlib import Path
 
 from ..rules import WorkloadOptions, unseal_options
-from ._arguments import write_hosts
-from ._containers import Containers, remove_container, remove_secrets
-from ._dependencies import Dependencies
-from ._disks import mount_disk, remove_folder
+from ._container_arguments import write_hosts
+from ._container_dependencies import Dependencies
+from ._container_legacy import LegacyContainers
+from ._container_podman import Containers, remove_container, remove_secrets
+from ._container_probes import healthcheck_of
+from ._container_versions import Versions
+from ._container_watcher import Unhealthy, Watcher, describe_end, is_shutting_down, report_of
 from ._images import Images, image_name
-from ._inherited import Inherited
 from ._logs import Logs
+from ._loop_disks import mount_disk, remove_folder
 from ._networks import NetworkManager
 from ._podman import ContainerState, Podman, PodmanHangs
-from ._probes import healthcheck_of
-from ._tasks import Task, Turns
-from ._versions import Versions
-from ._watcher import Unhealthy, Watcher, describe_end, is_shutting_down, report_of
+from ._tasks import KeyedSemaphore, Task
 from ._workload import Image, LocalWorkload, Record
-from ._zdb import is_configured, start_zdb, zdb_facts
+from ._zdb import is_configured, start_zdb, zdb_result_data
 
-_STARTS_PER_CUSTOMER, _STOPS_PER_CUSTOMER, _CHECKS_PER_CUSTOMER = 2, 8, 4  # at once, so that others get their turn
+_STARTS_PER_CUSTOMER, _STOPS_PER_CUSTOMER, _CHECKS_PER_CUSTOMER = (
+    2,
+    8,
+    4,
+)  # concurrent, so that no customer starves the others
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 
 
 @dataclass(slots=True)
-class Supervisor:
+class ContainerLifecycle:
     """Runs and removes containers and 0-db."""
 
     containers: Containers
     farmers_podman: Podman
     images: Images
-    inherited: Inherited
+    legacy: LegacyContainers
     versions: Versions
     networks: NetworkManager
     dependencies: Dependencies
     logs: Logs
     unseal: Callable[[str], str]
     root_size: int  # bytes
-    _starts: Turns = field(default_factory=partial(Turns, _STARTS_PER_CUSTOMER))
-    _stops: Turns = field(default_factory=partial(Turns, _STOPS_PER_CUSTOMER))
-    _checks: Turns = field(default_factory=partial(Turns, _CHECKS_PER_CUSTOMER))
+    _starts: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STARTS_PER_CUSTOMER))
+    _stops: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STOPS_PER_CUSTOMER))
+    _checks: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _CHECKS_PER_CUSTOMER))
 
     def run_container(self, task: Task) -> None:
-        """Start a container unless it runs, and watch it. Raise why it ended, unless it is a job that is done.
+        """Start a container unless it runs, and watch it. Raise why it exited, unless it is a job that succeeded.
 
-        Another version of it is replaced. That serves a change, the way back, and both after a crash.
+        Any other version of the container is replaced. So this also applies a revision, and rolls one back.
         """
         workload = task.workload
         record, found = self._look_up(task)
         state = found if found.since == workload.since else ContainerState()
-        task.facts = report_of(workload, record)
-        if not state.is_running and self._is_over(workload, record, state):
+        task.result_data = report_of(workload, record)
+        if not state.is_running and self._is_finished_job(workload, record, state):
             if found is not state:
                 self._remove(workload, record, found)
             return self._finish_job(task, record)
@@ -71,24 +75,24 @@ class Supervisor:
             with self._starts.take(workload.customer, task):
                 addresses = self.networks.attach(workload, namespaces, state.pid)
         else:
-            state, addresses = self._start(task, record, found, options)
+            state, addresses = self._start_container(task, record, found, options)
         task.has_started, task.pid = True, state.pid
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
-        with self._process(state) as pidfd:
+        with self._pidfd(state) as pidfd:
             watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks)
             try:
                 watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
             except Unhealthy as error:
-                raise RuntimeError(self._with_output(str(error), workload, record)) from error
+                raise RuntimeError(self._with_last_logs(str(error), workload, record)) from error
         state = self._state_after_end(workload, record)
-        if self._is_over(workload, record, state):
+        if self._is_finished_job(workload, record, state):
             return self._finish_job(task, record)
         raise RuntimeError(self._why_it_ended(workload, record, state))
 
     def run_zdb(self, task: Task, image_name: str) -> None:
-        """Start a 0-db unless it runs, and raise why it ended."""
+        """Start a 0-db unless it runs, wait until it exits, and raise why."""
         workload = task.workload
         record, state = self._look_up(task)
         netns = self.dependencies.any_network(task)
@@ -102,8 +106,8 @@ class Supervisor:
             workload.save_record(record)
             start_zdb(self.containers, workload, image, netns, log_file, self.unseal)
             state = self.containers.podman.state(workload.name)
-        with self._process(state) as pidfd:
-            task.facts = zdb_facts(workload, netns)
+        with self._pidfd(state) as pidfd:
+            task.result_data = zdb_result_data(workload, netns)
             task.set("ok")
             if pidfd is not None:
                 task.sleep(None, pidfd=pidfd)
@@ -112,7 +116,7 @@ class Supervisor:
     def stop(self, task: Task) -> None:
         """Stop a container, and remove it from podman. Its disk stays."""
         workload = task.workload
-        self.inherited.adopt(workload)
+        self.legacy.adopt(workload)
         records = workload.records()
         for record in {each.is_inherited: each for each in records.values()}.values():  # one for each podman
             if not record.is_inherited:
@@ -121,21 +125,21 @@ class Supervisor:
                 self._remove(workload, record, self.podman_of(record).state(workload.name))
                 remove_secrets(self.podman_of(record), workload.name)
                 if len(records) > 1 and not record.is_inherited:
-                    self.containers.end_rehearsal(workload)
+                    self.containers.end_preflight(workload)
 
     def write_hosts(self, workload: LocalWorkload) -> None:
-        """Give a container the names that its workload has now."""
+        """Update a container's /etc/hosts from its workload."""
         write_hosts(workload, unseal_options(workload.options, self.unseal, workload.spec), workload.folder / "disk")
 
     def delete(self, task: Task) -> None:
-        """Stop a container, and delete its root file system, its logs, and its image if no other one uses that."""
+        """Stop a container, and delete its root file system, its logs, and its image unless others use it."""
         workload = task.workload
         self.stop(task)
         self.networks.remove_public_address(workload.name)
         self.logs.remove(workload.gwid)
         remove_folder(workload.folder)
         self.images.release(workload)
-        self.inherited.clean_up()
+        self.legacy.clean_up()
 
     def _look_up(self, task: Task) -> tuple[Record, ContainerState]:
         workload = task.workload
@@ -145,18 +149,18 @@ class Supervisor:
                 self.images.hold_storage(workload)
             return record, self.podman_of(record).state(workload.name)
 
-    def _start(
+    def _start_container(
         self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions
     ) -> tuple[ContainerState, dict[str, str]]:
-        """Create a container anew and start it. Return its state, and its addresses.
+        """Pull the image, create the container, attach its networks and start it. Return its state and addresses.
 
-        A new one is created while those that it depends on start, as under Compose.
+        As under Compose, a new container is created while its dependencies are still starting.
         """
         workload, had_image, is_new = task.workload, record.image is not None, not (old.status or record.is_prepared)
         self.images.hold_storage(workload)
         image = self.images.provide(task, workload, record, image_name(workload), options.registry_login)
-        task.facts = report_of(workload, record)
-        if old.since <= workload.since:  # the way back waits for nobody
+        task.result_data = report_of(workload, record)
+        if old.since <= workload.since:  # a rollback does not wait for dependencies
             self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
         task.set("pending")
         namespaces, volumes = self.dependencies.networks(task), self.dependencies.volumes(task)
@@ -166,7 +170,7 @@ class Supervisor:
             if record.is_inherited:
                 self.versions.convert(workload, record, disk, has_same_image=had_image)
             if not record.is_prepared or old.since != workload.since:
-                self.versions.make_way(task, disk)
+                self.versions.prepare_disk(task, disk)
             record.keeps_folders = record.keeps_folders or not record.is_prepared
             log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
             with _program_errors():
@@ -191,12 +195,12 @@ class Supervisor:
         if record.is_inherited:
             remove_secrets(self.farmers_podman, workload.name)
 
-    def _is_over(self, workload: LocalWorkload, record: Record, state: ContainerState) -> bool:
-        """Return whether a container is a job that does not run again, and write down how it ended."""
+    def _is_finished_job(self, workload: LocalWorkload, record: Record, state: ContainerState) -> bool:
+        """Return whether a container is a job that must not run again, and record how it ended."""
         policy = workload.options.restart
         if record.is_done or record.failure or policy == "always" or state.exit_code is None:
             return record.is_done or bool(record.failure)
-        # A shutdown stops all programs, and a server then ends with code 0, too.
+        # A shutdown stops all programs, and a server then exits with code 0, too.
         is_interrupted = record.boot_id != _BOOT_ID.read_text(encoding="ascii") or is_shutting_down()
         if state.exit_code == 0 and (policy == "no" or not is_interrupted):
             record.is_done = True
@@ -209,21 +213,22 @@ class Supervisor:
 
     @staticmethod
     def _finish_job(task: Task, record: Record) -> None:
-        task.facts, task.has_started = report_of(task.workload, record), True
+        task.result_data, task.has_started = report_of(task.workload, record), True
         if record.failure:
             raise RuntimeError(record.failure)
 
     def _why_it_ended(self, workload: LocalWorkload, record: Record, state: ContainerState) -> str:
-        return self._with_output(describe_end(workload, state), workload, record)
+        return self._with_last_logs(describe_end(workload, state), workload, record)
 
-    def _with_output(self, reason: str, workload: LocalWorkload, record: Record) -> str:
+    def _with_last_logs(self, reason: str, workload: LocalWorkload, record: Record) -> str:
+        """Append the last log lines to a reason. The dashboard splits results at this wording: do not change it."""
         lines = self.logs.last_lines(workload.gwid, record.log_offset)
         return f"{reason}; its last output: {lines}" if lines else reason
 
     def _state_after_end(self, workload: LocalWorkload, record: Record) -> ContainerState:
         podman = self.podman_of(record)
         if (state := podman.state(workload.name)).is_running:  # conmon has not told podman yet
-            podman.slowly("wait", "--interval", "50ms", workload.name)
+            podman.run_unthrottled("wait", "--interval", "50ms", workload.name)
             return podman.state(workload.name)
         return state
 
@@ -232,8 +237,8 @@ class Supervisor:
 
     @staticmethod
     @contextmanager
-    def _process(state: ContainerState) -> Iterator[int | None]:
-        """Yield a descriptor that becomes readable when the program of a container ends; None if it has ended."""
+    def _pidfd(state: ContainerState) -> Iterator[int | None]:
+        """Yield a pidfd of a container's program, or None if it has already exited."""
         try:
             pidfd = os.pidfd_open(state.pid)
         except OSError:

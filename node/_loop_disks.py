@@ -1,4 +1,4 @@
-"""File systems of a fixed size in files: for volumes, for the roots of containers, and for images."""
+"""Loop-mounted ext4 file systems of a fixed size: for volumes, root file systems of containers, and images."""
 
 import os
 import re
@@ -10,21 +10,21 @@ from ._process import run
 
 GIB = 2**30
 _UNITS = {"": 1, "K": 2**10, "M": 2**20, "G": GIB, "T": 2**40}
-_SELINUX_LABEL = "context=system_u:object_r:container_file_t:s0"  # user ids keep customers apart, not labels
+_SELINUX_LABEL = "context=system_u:object_r:container_file_t:s0"  # UIDs isolate customers, not labels
 
 
-def bytes_in(size: str) -> int:
-    """Return the bytes in a size such as ``2G``."""
+def parse_size(size: str) -> int:
+    """Return the number of bytes in a size such as ``2G``."""
     found = re.fullmatch(r"([0-9.]+) ?([KMGT]?)(?:I?B)?", size.upper())
     if found is None:
         raise ValueError(f"{size!r} is not a size such as 2G")
     return int(float(found[1]) * _UNITS[found[2]])
 
 
-def make_passable(folder: Path) -> Path:
-    """Create a folder that the users of containers can pass through, whatever the umask is."""
+def make_traversable(folder: Path) -> Path:
+    """Create a folder that the users of containers can traverse, whatever the umask is."""
     if not folder.parent.exists():
-        make_passable(folder.parent)
+        make_traversable(folder.parent)
     folder.mkdir(exist_ok=True, mode=0o711)
     if (mode := folder.stat().st_mode) & 0o011 != 0o011:
         folder.chmod(mode | 0o011)
@@ -32,7 +32,7 @@ def make_passable(folder: Path) -> Path:
 
 
 def mount_file(file: Path, mountpoint: Path, size: int, *mkfs_options: object, owner: int = 0) -> None:
-    """Mount the ext4 file system in a file. A missing one is created, with all its room, which then cannot run out."""
+    """Mount the ext4 file system in a file. A missing file is created fully allocated, so its space is guaranteed."""
     if not file.exists():
         fresh = file.with_suffix(".new")
         try:
@@ -48,44 +48,44 @@ def mount_file(file: Path, mountpoint: Path, size: int, *mkfs_options: object, o
         mountpoint.mkdir(exist_ok=True)
         label = [_SELINUX_LABEL] * Path("/sys/fs/selinux/enforce").exists()
         run("mount", "-o", ",".join(["loop", "nodev", "noinit_itable", *label]), file, mountpoint)
-    _keep_room(file, mountpoint)
+    _keep_allocated(file, mountpoint)
 
 
-def _keep_room(file: Path, mountpoint: Path) -> None:
-    """Keep ``fstrim`` from punching holes into the file, and fill those that it has."""
+def _keep_allocated(file: Path, mountpoint: Path) -> None:
+    """Keep ``fstrim`` from punching holes into the file, and reallocate existing holes."""
     device = mountpoint.stat().st_dev
     with suppress(OSError):  # /sys is read-only in some containers
         Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/queue/discard_max_bytes").write_text("0", "ascii")
     status = file.stat()
     if status.st_blocks * 512 < status.st_size:
-        with suppress(RuntimeError):  # the disk works without its room, as long as the machine has some
+        with suppress(RuntimeError):  # a sparse file works too, as long as the host has free space
             run("fallocate", "--length", status.st_size, file)
 
 
 def grow_file(file: Path, size: int) -> None:
     """Grow a file system that is not mounted."""
     run("fallocate", "--length", size, file)
-    with suppress(RuntimeError):  # its status is 1 after it has repaired something
+    with suppress(RuntimeError):  # e2fsck exits with 1 after a repair
         run("e2fsck", "-f", "-p", file, timeout=3600)
     run("resize2fs", file, timeout=3600)
 
 
 def mount_disk(folder: Path, size: int, owner: int) -> Path:
-    """Mount the disk of a workload, and return where. Only its owner can enter the folder."""
+    """Mount the disk of a workload, and return the mount point. Only the UID ``owner`` can enter ``folder``."""
     folder.mkdir(exist_ok=True)
     folder.chmod(0o700)
     os.chown(folder, owner, owner)
     disk = folder / "disk"
     mount_file(folder / "disk.img", disk, size, owner=owner)
     if (disk / "lost+found").is_dir() and not (disk / "lost+found").is_symlink():
-        with suppress(OSError):  # it has files that were saved after a power failure
+        with suppress(OSError):  # it has files that e2fsck recovered
             (disk / "lost+found").rmdir()  # databases refuse a folder that is not empty
             disk.chmod(0o777)  # for the programs of this customer that do not run as root
     return disk
 
 
 def remove_folder(folder: Path, *, lazy: bool = False) -> None:
-    """Unmount all that is mounted in a folder, and delete it with its files. Idempotent."""
+    """Unmount everything below a folder, and delete it recursively. Idempotent."""
     for mountpoint in _mounts_in(folder):
         unmount(mountpoint, lazy=lazy)
     with suppress(FileNotFoundError):

@@ -1,7 +1,7 @@
-"""Fills an empty volume with the files that the image has at its mount point, as Docker does.
+"""Populates an empty volume with the files that the image has at its mount point, as Docker does.
 
-The node does this as root, while the customer controls both sides: the image can have links that lead out of it, and
-another container can have the volume mounted. So no path is followed; folders are opened once, and used by descriptor.
+The node does this as root while the customer controls both sides: the image can have symlinks that lead out of it, and
+another container can have the volume mounted. So each folder is opened once, and then used only by file descriptor.
 """
 
 import ctypes
@@ -15,15 +15,15 @@ from pathlib import Path, PurePosixPath
 from ..private_files import sync
 from ._process import LIBC, run
 
-_OPENAT2 = 437  # the number of this system call, on all processors
+_OPENAT2 = 437  # the number of this system call, on all architectures
 _RESOLVE_IN_ROOT, _RESOLVE_NO_MAGICLINKS = 0x10, 0x02
-_STAGE = ".workloadmanager-copy"  # belongs to root of the machine, so no container can enter it
+_STAGING = ".workloadmanager-copy"  # belongs to host root, so no container can enter it
 COPY_TIMEOUT = 3600.0  # seconds
 
 
 @contextmanager
 def open_folder(root: Path, path: str) -> Iterator[int]:
-    """Open a folder as if ``root`` were ``/``, so that no link leads out of it."""
+    """Open a folder as if ``root`` were ``/``, so that no symlink leads out of it. Yield its file descriptor."""
     how = (ctypes.c_uint64 * 3)(os.O_DIRECTORY | os.O_CLOEXEC, 0, _RESOLVE_IN_ROOT | _RESOLVE_NO_MAGICLINKS)
     start = os.open(root, os.O_PATH | os.O_CLOEXEC)
     folder: int = LIBC.syscall(_OPENAT2, start, os.fsencode(path), how, ctypes.c_size_t(ctypes.sizeof(how)))
@@ -47,12 +47,12 @@ def make_folder(root: Path, path: str, owner: int) -> None:
 
 
 def is_empty(volume: Path) -> bool:
-    """Return whether a volume has no files, or only a part of those of an image after a crash."""
+    """Return whether a volume still has to be populated: it has no files, or a crash interrupted the copy."""
     with os.scandir(volume) as entries:
-        return _is_copied(volume).exists() or all(entry.name == _STAGE for entry in entries)
+        return _copied_marker(volume).exists() or all(entry.name == _STAGING for entry in entries)
 
 
-def fill_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
+def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
     """Give an empty volume the files, the owner and the mode of a folder in the root file system of a container.
 
     If the folder is missing, or is empty and belongs to the user ``keeps_open_for``, all users can write to the volume.
@@ -76,29 +76,29 @@ def fill_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: in
 
 
 def _copy(source: int, volume: Path) -> None:
-    """Copy into a folder that containers cannot enter, and then move the files up. It can go on after a crash."""
-    (volume / _STAGE).mkdir(mode=0o700, exist_ok=True)
-    stage = os.open(volume / _STAGE, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    """Copy into a staging folder that containers cannot enter, then move the files up. Resumes after a crash."""
+    (volume / _STAGING).mkdir(mode=0o700, exist_ok=True)
+    stage = os.open(volume / _STAGING, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
         if os.stat(stage).st_uid != 0:  # noqa: PTH116 - a descriptor
-            raise RuntimeError(f"its volume cannot be filled, as it has a folder {_STAGE}")
+            raise RuntimeError(f"its volume cannot be filled, as it has a folder {_STAGING}")
         files = Path(f"/proc/{os.getpid()}/fd/{stage}/files")
-        if not _is_copied(volume).exists():
+        if not _copied_marker(volume).exists():
             run("rm", "-rf", files, timeout=COPY_TIMEOUT)
             run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", files, timeout=COPY_TIMEOUT)
             run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
-            _is_copied(volume).touch()
+            _copied_marker(volume).touch()
             sync(volume.parent)
         for entry in list(files.iterdir()) if files.exists() else ():
             entry.rename(volume / entry.name)
         run("rm", "-rf", files)
-        (volume / _STAGE).rmdir()
+        (volume / _STAGING).rmdir()
         run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
-        _is_copied(volume).unlink()
+        _copied_marker(volume).unlink()
     finally:
         os.close(stage)
 
 
-def _is_copied(volume: Path) -> Path:
-    """Return the file that exists while a complete copy is moved into place."""
+def _copied_marker(volume: Path) -> Path:
+    """Return the marker file that exists while a complete copy is moved into place."""
     return volume.with_name("copied")

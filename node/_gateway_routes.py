@@ -1,10 +1,10 @@
-"""The way from Caddy to a published container.
+"""Routes a gateway's ingress from Caddy to a published container.
 
 ::
 
     Caddy ── file NAME/ADDRESS:PORT ── ADDRESS, the egress address of a network ── nftables: PORT ── container
 
-The files are below ``/run``, as networks get other addresses after a restart of the machine.
+The files are below ``/run``, because egress addresses change with a reboot.
 """
 
 import logging
@@ -17,10 +17,10 @@ from string import Template
 from typing import NamedTuple
 
 from ..errors import in_words
-from ._claims import Claim
-from ._disks import make_passable
 from ._firewall import HOST_GATEWAY
+from ._gateway_claims import Claim
 from ._lan import nft_list
+from ._loop_disks import make_traversable
 from ._networks import EGRESS_POOL, Namespace, NetworkManager
 from ._process import enter_netns, ip, run
 
@@ -52,7 +52,7 @@ class _Table(NamedTuple):
 
 
 class Routes:
-    """Keeps files and rules in line with the claims. Call it from one thread at a time."""
+    """Keeps the files and the nftables rules in sync with the claims. Call it from one thread at a time."""
 
     def __init__(self, folder: Path, networks: NetworkManager) -> None:
         self._folder, self._networks = folder, networks
@@ -60,23 +60,23 @@ class Routes:
 
     def open(self) -> None:
         ip(f"route replace {_UNUSED}")
-        make_passable(self._folder).chmod(0o711)
+        make_traversable(self._folder).chmod(0o711)
 
     def close(self) -> None:
-        """Remove what a gateway has left, if this node was one."""
+        """Remove the route and the files, if this node was a gateway."""
         if self._folder.exists():
             with suppress(RuntimeError):  # it is not there
                 ip(f"route delete {_UNUSED}")
             shutil.rmtree(self._folder)
 
     def address_of(self, claim: Claim) -> str:
-        """Return the address at which the port of a claim leads to its container; empty if there is none yet."""
+        """Return the egress address at which a claim's port is forwarded to its container, or "" if it is not yet."""
         netns = self._networks.find(claim.customer, claim.network)
         table = self._tables.get(netns.name) if netns else None
         return table.netns.egress if table and table.netns is netns and claim.port in table.targets else ""
 
     def sync(self, claims: Iterable[Claim], winners: Mapping[str, Claim], closed: Collection[int]) -> None:
-        """Write the rules of all claims, and then the files of those that get the visitors."""
+        """Write the nftables rules of all claims, and then the files of the ``winners``."""
         self._sync_tables(claims, closed)
         for folder in self._folder.iterdir():
             if folder.name not in winners:
@@ -116,7 +116,7 @@ class Routes:
 
     @staticmethod
     def _point(folder: Path, address: str, port: int) -> None:
-        """Give a name its one file. Without an address, the file stays that an earlier agent made for the port."""
+        """Create or rename a name's only file. Without an address, an earlier agent's file for the same port stays."""
         present, wanted = next(folder.glob("*"), None), folder / f"{address or _NOWHERE}:{port}"
         if present is None:
             folder.mkdir(exist_ok=True)

@@ -14,7 +14,7 @@ from ..private_files import replace_private_file
 from ..schema import brief
 
 _VERSION = 1
-_NEVER = 2**40  # a time that does not come, in seconds since 1970
+_NEVER = 2**40  # a Unix time in the far future
 
 
 class Entry(msgspec.Struct):
@@ -27,7 +27,7 @@ class Entry(msgspec.Struct):
     result: dict[str, Any] | None = None  # the signed result to report; None for a deletion or after the report
     data_json: str = ""  # of its last result
     failure: str = ""  # why it failed
-    has_run: bool = False  # whether `workload` has ever run, so that a change can go back to it
+    has_run: bool = False  # whether `workload` has ever run, so that a revision can roll back to it
     is_verified: bool = True  # False for a workload that was refused at its arrival: it must not be deployed
     wanted: dict[str, Any] | None = None  # the version to which it is changing
     step: Literal["", "waits", "changes", "returns"] = ""  # of a change; nothing is reported meanwhile

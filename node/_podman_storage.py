@@ -1,4 +1,4 @@
-"""The node's own podman storage. The farmer's images, logins, settings and ``system prune`` do not reach it.
+"""The node's own podman storage. It is separate from the farmer's images, logins, settings and ``system prune``.
 
 In the node's folder::
 
@@ -23,14 +23,14 @@ import tomlkit
 
 from ..errors import InputError, Unavailable
 from ..private_files import replace_private_file
-from ._disks import GIB, grow_file, make_passable, mount_file, remove_folder
+from ._loop_disks import GIB, grow_file, make_traversable, mount_file, remove_folder
 from ._podman import Podman
 from ._process import run, short_hash
 
 logger = logging.getLogger(__name__)
 
 MACHINE_SHARE = 0.1  # of the disk, which the machine keeps for itself
-_IMAGE_SHARE, _MIN_IMAGE_SPACE, _MAX_IMAGE_SPACE = 0.2, 2**26, 20 * GIB  # the default of the rest for images
+_IMAGE_SHARE, _MIN_IMAGE_SPACE, _MAX_IMAGE_SPACE = 0.2, 2**26, 20 * GIB  # the default size, from the usable disk
 _SYNC_TIMEOUT = 600.0  # seconds
 _BYTES_PER_INODE = 8192  # images have many small files
 _INHERITED_VARIABLES = ("PATH", "CONTAINERS_REGISTRIES_CONF", "SSL_CERT_FILE", "SSL_CERT_DIR")
@@ -38,12 +38,12 @@ _INHERITED_SETTINGS = {
     "engine": ("runtime", "runtimes", "conmon_path", "helper_binaries_dir", "cgroup_manager"),
     "containers": ("default_ulimits", "seccomp_profile", "apparmor_profile", "init_path"),
 }
-"""The settings that say how containers can run on this machine. Others, such as ``volumes``, are for the farmer's."""
+"""The settings that describe the host. Others, such as ``volumes``, apply only to the farmer's own containers."""
 _CAPABILITIES = (
     *("AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "NET_RAW"),
     *("SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"),
 )
-"""What Docker gives to root of a container. They count only in the container's user namespace."""
+"""Docker's default capabilities. They apply only in the container's user namespace."""
 
 
 class Storage:
@@ -67,31 +67,31 @@ class Storage:
             if self._is_open:
                 return
             if not self.exists:
-                self._remove_files()  # of a crash, or of a podman that came too late
-            make_passable(self._home)
+                self._remove_files()  # left by a crash, or by a podman that ran after `remove`
+            make_traversable(self._home)
             self._resize()
             mount_file(self._file, self._mountpoint, self._size, "-i", _BYTES_PER_INODE)
             remove_folder(self.downloads)
             for folder in (self._mountpoint, self._mountpoint / "tmp", self._runtime.parent, self._runtime):
-                make_passable(folder)
+                make_traversable(folder)
             self.downloads.mkdir(mode=0o700)
             self._configure()
             self._is_open = True
 
     def remove(self) -> None:
-        """Delete the storage with all images, and give its room back to the machine. Idempotent."""
+        """Delete the storage with all images, which frees its disk space. Idempotent."""
         with self._lock:
             self._is_open = False
             self._file.unlink(missing_ok=True)
             self._remove_files()
 
     def free_share(self) -> float:
-        """Return which share of its bytes or of its inodes is free, whichever is less."""
+        """Return the free fraction of its bytes or of its inodes, whichever is smaller."""
         status = os.statvfs(self._mountpoint)
         return min(status.f_bavail / status.f_blocks, status.f_favail / status.f_files)
 
     def sync(self) -> None:
-        """Wait until all is on the disk. podman does not, so a power cut could leave an image with empty files."""
+        """Flush the storage to disk. podman does not, so a power cut could leave an image with empty files."""
         run("sync", "--file-system", self._mountpoint, timeout=_SYNC_TIMEOUT)
 
     def index(self, kind: str) -> list[dict[str, Any]]:
@@ -146,7 +146,7 @@ def _environment(home: Path) -> dict[str, str]:
 
 
 def machine_settings() -> dict[str, dict[str, Any]]:
-    """Return what the node takes from the machine's containers.conf. podman 4.3 cannot add a file to those."""
+    """Return the inherited settings of the host's containers.conf. podman 4.3 cannot layer a file on top of it."""
     paths = [Path(folder, "containers/containers.conf") for folder in ("/usr/share", "/etc")]
     paths += sorted(Path("/etc/containers/containers.conf.d").glob("*.conf"))
     if chosen := os.environ.get("CONTAINERS_CONF"):
@@ -163,14 +163,14 @@ def machine_settings() -> dict[str, dict[str, Any]]:
 
 
 def usable_disk(node_folder: Path) -> int:
-    """Return the bytes that the node can use for images, roots and volumes, with those that it has taken."""
+    """Return the bytes that the node can use for images, roots and volumes, including those already allocated."""
     total, _, free = disk_usage(node_folder)
     files = (*node_folder.glob("workloads/*/disk.img"), *node_folder.glob("podman/images.img"))
     return max(int(free + sum(each.stat().st_blocks * 512 for each in files) - total * MACHINE_SHARE), 0)
 
 
 def default_image_space(node_folder: Path) -> int:
-    """Return the bytes for images if the farmer sets none: what they have now, or else a share of the disk."""
+    """Return the default size of the image storage in bytes: its current size, or else a share of the disk."""
     for file in node_folder.glob("podman/images.img"):
         return file.stat().st_size
     mebibytes = int(min(usable_disk(node_folder) * _IMAGE_SHARE, disk_usage(node_folder).free / 2)) >> 20

@@ -1,4 +1,4 @@
-"""Watches a container that was started, and says whether it works."""
+"""Watches a started container until it exits, and sets its status from health checks and HTTP probes."""
 
 import math
 import subprocess
@@ -10,20 +10,20 @@ from pathlib import Path
 import msgspec
 
 from ..rules import ContainerReport, Healthcheck
-from ._kept import unmounted_volumes
+from ._container_probes import NOT_HTTP, answers_http, listening_ports, run_healthcheck
 from ._networks import Namespace
 from ._podman import ContainerState, Podman
-from ._probes import NOT_HTTP, answers_http, listening_ports, run_healthcheck
 from ._process import spawn
-from ._tasks import Task, Trial, Turns, seconds_until
+from ._tasks import KeyedSemaphore, Task, Trial, seconds_until
+from ._volume_anonymous import unmounted_volumes
 from ._workload import Image, LocalWorkload, Record
 
 _SETTLE_TIME = 3.0  # seconds that a program without a health check has to run, unless it answers HTTP
-_EARLY_SEARCH = 0.1  # seconds between two looks for HTTP in that time
-_HEALTHY_WITHIN = 6  # a new version has this many times the seconds of its trial to pass its health check
-_FIRST_CHECK = 0.25  # seconds after the start
+_EARLY_PROBE_INTERVAL = 0.1  # seconds between HTTP probes in that time
+_HEALTH_TIMEOUT_FACTOR = 6  # a new version has this multiple of its trial time to pass its health check
+_FIRST_CHECK_DELAY = 0.25  # seconds after the start
 _MIN_INTERVAL, _MIN_HEALTHY_INTERVAL = 0.5, 30.0  # seconds between health checks: each costs the node a podman command
-_PORT_SEARCH, _BLIND_PORT_SEARCH = 600.0, 30.0  # seconds for which HTTP is looked for; the latter without EXPOSE
+_PROBE_TIMEOUT, _UNEXPOSED_PROBE_TIMEOUT = 600.0, 30.0  # seconds of HTTP probing, with and without EXPOSE
 _MAX_LISTED, _MAX_LISTED_LENGTH = 32, 200  # of an image's ports and volumes in a result
 _KILLED = 137  # the exit code of a program that got SIGKILL
 
@@ -67,14 +67,14 @@ def is_shutting_down() -> bool:
 
 @dataclass(slots=True)
 class Watcher:
-    """Keeps the state and the facts of a task true while its container runs."""
+    """Keeps the status and the result data of a task up to date while its container runs."""
 
     _task: Task
     _record: Record
     _podman: Podman
     _pid: int
     _addresses: Mapping[str, str]
-    _turns: Turns  # for health checks
+    _check_slots: KeyedSemaphore  # for health checks
     _started: float = field(default_factory=time.monotonic)
     _speaks_http: dict[int, bool] = field(default_factory=dict)  # by port
     _trial: Trial | None = None  # until it has passed
@@ -86,25 +86,25 @@ class Watcher:
         self._trial = trial = self._task.trial
         self._task.set("pending", "waiting for its health check to pass" if check else "starting")
         settle_time = trial.seconds if trial else _SETTLE_TIME
-        next_check, next_search = self._started + (_FIRST_CHECK if check else settle_time), math.inf
+        next_check, next_probe = self._started + (_FIRST_CHECK_DELAY if check else settle_time), math.inf
         if trial and trial.has_to_end:
             self._task.set("pending", "waiting for it to complete")
             next_check = math.inf
         elif not check and not trial and self._task.workload.options.restart == "always":
             next_check = self._wait_for_http(pidfd, netns, until=next_check)
         while pidfd is not None:
-            due = min(next_check, next_search)
+            due = min(next_check, next_probe)
             if self._task.sleep(None if due == math.inf else seconds_until(due), pidfd=pidfd):
                 return
-            if due == next_search:
-                next_search = self._search_http(netns)
+            if due == next_probe:
+                next_probe = self._probe_http(netns)
                 continue
             problem = self._run(check) if check else ""
             if self._task.sleep(0, pidfd=pidfd):
                 return
             if not problem and not self._was_healthy:
-                next_search = self._search_http(netns)
-            next_check = time.monotonic() + self._judge(check, problem)
+                next_probe = self._probe_http(netns)
+            next_check = time.monotonic() + self._record_check(check, problem)
 
     @property
     def _age(self) -> float:
@@ -113,24 +113,24 @@ class Watcher:
     def _wait_for_http(self, pidfd: int | None, netns: Namespace | None, *, until: float) -> float:
         """Return the time at which the program has answered HTTP, or else ``until``."""
         while pidfd is not None and netns and time.monotonic() < until:
-            if self._task.sleep(_EARLY_SEARCH, pidfd=pidfd):
+            if self._task.sleep(_EARLY_PROBE_INTERVAL, pidfd=pidfd):
                 break
-            self._search_http(netns)
+            self._probe_http(netns)
             if any(self._speaks_http.values()):
                 return time.monotonic()
         return until
 
     def _run(self, check: Healthcheck) -> str:
-        with self._turns.take(self._task.workload.customer, self._task):
+        with self._check_slots.take(self._task.workload.customer, self._task):
             return run_healthcheck(self._podman, self._task, self._pid, check)
 
-    def _judge(self, check: Healthcheck | None, problem: str) -> float:
-        """Set the state of the task after a health check, and return the seconds until the next one.
+    def _record_check(self, check: Healthcheck | None, problem: str) -> float:
+        """Set the task's state after a health check, and return the seconds until the next one.
 
         As under Docker, a container is not restarted if its health check fails.
         """
-        if self._trial and (pause := self._judge_trial(self._trial, check, problem)):
-            return pause
+        if self._trial and (delay := self._advance_trial(self._trial, check, problem)):
+            return delay
         if not problem or not check:
             self._was_healthy, self._failures = True, 0
             self._task.set("ok")
@@ -138,17 +138,17 @@ class Watcher:
         self._failures += 1
         if self._was_healthy:
             is_unhealthy, interval = self._failures >= check.retries, check.interval
-        else:  # it is asked more often than it says, but gets all its time
+        else:  # it is checked more often than its interval says, but gets its full time
             is_unhealthy = self._age > check.start_period + check.retries * check.interval
             interval = min(check.start_interval, check.interval)
         if is_unhealthy:
             self._task.set("failed", f"its health check fails: {problem}")
         return max(interval, _MIN_INTERVAL, min(self._failures / 10, _MIN_HEALTHY_INTERVAL))
 
-    def _judge_trial(self, trial: Trial, check: Healthcheck | None, problem: str) -> float:
-        """Return the seconds until the next look at a new version, or 0 if it has passed."""
+    def _advance_trial(self, trial: Trial, check: Healthcheck | None, problem: str) -> float:
+        """Return the seconds until the next check of a new version, or 0 if it has passed its trial."""
         if problem and check:
-            if self._age > (limit := max(_HEALTHY_WITHIN * trial.seconds, check.start_period + trial.seconds)):
+            if self._age > (limit := max(_HEALTH_TIMEOUT_FACTOR * trial.seconds, check.start_period + trial.seconds)):
                 raise Unhealthy(f"its health check did not pass in {limit:g} seconds: {problem}")
             return max(min(check.start_interval, check.interval, trial.seconds), _MIN_INTERVAL)
         if (left := trial.seconds - self._age) > 0:
@@ -157,16 +157,16 @@ class Watcher:
         self._trial = None
         return 0
 
-    def _search_http(self, netns: Namespace | None) -> float:
-        """Find the ports that answer HTTP, and return when to look again."""
+    def _probe_http(self, netns: Namespace | None) -> float:
+        """Find the ports that answer HTTP, and return when to probe again, by `time.monotonic`."""
         workload = self._task.workload
         for port in set(listening_ports(self._pid)) - self._speaks_http.keys() if netns else ():
             address = workload.spec["network_connection"][0]["ipaddress"]
             if netns and (answer := answers_http(netns.path, address, port)) is not None:
                 self._speaks_http[port] = answer
         http_ports = tuple(sorted(port for port, speaks in self._speaks_http.items() if speaks))
-        self._task.facts = {**report_of(workload, self._record, http_ports), **self._addresses}
+        self._task.result_data = {**report_of(workload, self._record, http_ports), **self._addresses}
         exposed = [each.removesuffix("/tcp") for each in self._record.image.ports] if self._record.image else []
-        is_open = {int(each) for each in exposed if each.isdecimal()} - NOT_HTTP - self._speaks_http.keys()
-        limit = _PORT_SEARCH if is_open else 0 if exposed or self._speaks_http else _BLIND_PORT_SEARCH
+        unanswered = {int(each) for each in exposed if each.isdecimal()} - NOT_HTTP - self._speaks_http.keys()
+        limit = _PROBE_TIMEOUT if unanswered else 0 if exposed or self._speaks_http else _UNEXPOSED_PROBE_TIMEOUT
         return time.monotonic() + max(self._age / 2, 1) if self._age < limit else math.inf

@@ -1,4 +1,4 @@
-"""The Caddy of a gateway: one unprivileged process for all names, which outlives the agent."""
+"""Runs a gateway's Caddy: one unprivileged process for all names, which outlives the agent."""
 
 import errno
 import json
@@ -19,7 +19,7 @@ import msgspec
 
 from ..errors import Unavailable
 from ..private_files import replace_private_file
-from ._disks import make_passable
+from ._loop_disks import make_traversable
 from ._process import run, short_hash
 
 LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"
@@ -29,15 +29,15 @@ FREE_PORTS = (
     "stop it (for Debian's own Caddy: systemctl disable --now caddy), or name a second address with --gateway-listen"
 )
 
-_UID = 2**30 - 1  # of no user of the machine, and below those of customers
-_ASK_PORTS = range(2020, 2120)  # at one of them, Caddy asks itself whether a name may get a certificate
+_UID = 2**30 - 1  # unused on the host, and below the UIDs of customers
+_ASK_PORTS = range(2020, 2120)  # for Caddy's `ask` endpoint, which allows certificates on demand
 _START_TIMEOUT, _STOP_TIMEOUT = 30.0, 10.0  # seconds
-_TUNING = {"GOGC": "400", "GOMEMLIMIT": "512MiB"}
-"""Caddy's heap is small, so by default it spends much of its time collecting what each request leaves."""
-_INHERITED = ("SSL_CERT_FILE", "SSL_CERT_DIR")
+_GO_TUNING = {"GOGC": "400", "GOMEMLIMIT": "512MiB"}
+"""Caddy's heap is small, so with Go's defaults it spends much of its time on garbage collection."""
+_INHERITED_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
 
-# A reload would close all WebSockets, so this knows no names: each request looks for the file NAME/ADDRESS:PORT.
-# The name of that file is dialled as it is, which saves each request a regular expression and a nested route.
+# A reload would close all WebSockets, so the configuration has no names: each request looks up NAME/ADDRESS:PORT.
+# That file name is dialled as it is, which saves a regular expression and a nested route per request.
 _CADDYFILE = Template(r"""
 {
     admin off
@@ -125,9 +125,9 @@ import /proc/self/cwd/sites/*.caddy
 class GatewayOptions(msgspec.Struct, frozen=True):
     """The farmer's choices for a gateway. They go into Caddy's configuration as they are."""
 
-    domain: str  # below which it publishes names
-    listen: str = ""  # the IPv4 address at which it takes visitors; by default all addresses
-    acme: str = LETS_ENCRYPT  # the directory of the certificate authority
+    domain: str  # names are published below it
+    listen: str = ""  # the IPv4 address to listen at; by default all addresses
+    acme: str = LETS_ENCRYPT  # the ACME directory of the certificate authority
     name_price: str = ""  # of a name for 30 days, in the currency of the farm
 
 
@@ -136,18 +136,18 @@ class Setup(NamedTuple):
 
     options: GatewayOptions
     ask_port: int
-    digest: str  # of all that needs a restart when it changes
+    digest: str  # of all settings whose change needs a restart
 
 
 def read_setup(folder: Path) -> Setup | None:
-    """Return the setup in the folder of a gateway; None if the node is no gateway."""
+    """Return the setup in a gateway's folder, or None if the node is not a gateway."""
     with suppress(FileNotFoundError, ValueError):
         return msgspec.json.decode((folder / "setup.json").read_bytes(), type=Setup)
     return None
 
 
 def find_caddy(folder: Path) -> int | None:
-    """Return the process id of the gateway's Caddy. After a restart of the machine, its file names another process."""
+    """Return the PID of the gateway's Caddy if it runs. After a reboot, the PID file can name another process."""
     with suppress(OSError, ValueError):
         pid = int((folder / "caddy.pid").read_text("ascii"))
         if os.fsencode(folder / "caddy.json") in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0"):
@@ -156,7 +156,7 @@ def find_caddy(folder: Path) -> int | None:
 
 
 def adapt(folder: Path, options: GatewayOptions, names: Path, ask_port: int) -> str:
-    """Return Caddy's configuration as JSON, with the farmer's own sites. Raise `RuntimeError` for a mistake in them."""
+    """Return Caddy's JSON configuration, with the farmer's own sites. Raise `RuntimeError` if they are invalid."""
     bind = options.listen and f"default_bind {options.listen}"
     text = _CADDYFILE.substitute(bind=bind, listen=options.listen, acme=options.acme, names=names, ask=ask_port)
     try:
@@ -192,27 +192,27 @@ def accepts(address: str, port: int) -> bool:
 
 
 class Caddy:
-    """Starts, finds and ends the Caddy of a gateway's folder. Call `configure`, `revive` and `stop` from one thread."""
+    """Starts, finds and stops a gateway's Caddy. Call `configure`, `ensure_running` and `stop` from one thread."""
 
     def __init__(self, folder: Path, names: Path) -> None:
         self._folder, self._names, self._home = folder, names, folder / "caddy"
-        self._child: subprocess.Popen[bytes] | None = None  # unless an earlier agent has started it
+        self._child: subprocess.Popen[bytes] | None = None  # None if an earlier agent started it
         self.hosts: frozenset[str] = frozenset()  # of the farmer's own sites; they can have wildcards
 
     def configure(self, options: GatewayOptions) -> None:
-        """Let Caddy run with these options. One that does so already is left alone; one with others is restarted.
+        """Make Caddy run with these options. It is restarted only if its configuration changes.
 
         Raises:
-            Unavailable: it cannot run. If the reason is a mistake in the farmer's sites, the one that runs goes on.
+            Unavailable: Caddy cannot run. If the farmer's sites are invalid, a running Caddy is left alone.
         """
         if not (program := which("caddy")):
             raise _refusal("caddy is not installed", INSTALL)
         if options.listen and not is_own_address(options.listen):
             raise _refusal(f"{options.listen} is no address of this machine", "correct --gateway-listen")
-        make_passable(self._folder)
+        make_traversable(self._folder)
         (self._folder / "sites").mkdir(exist_ok=True)
         sites = [(path.name, path.read_bytes()) for path in sorted(self._folder.glob("sites/*.caddy"))]
-        settings = _CADDYFILE.template, options.listen, options.acme, self._names, sites, _inherited()
+        settings = _CADDYFILE.template, options.listen, options.acme, self._names, sites, _environment()
         digest, setup = short_hash(*settings, Path(program).stat().st_mtime), read_setup(self._folder)
         if setup and setup.digest == digest and find_caddy(self._folder):
             setup = setup._replace(options=options)
@@ -221,9 +221,9 @@ class Caddy:
             self._replace_configuration(setup)
         replace_private_file(self._folder / "setup.json", msgspec.json.encode(setup))
         self.hosts = frozenset(_hosts_in(json.loads((self._folder / "caddy.json").read_bytes())))
-        self.revive()
+        self.ensure_running()
 
-    def revive(self) -> None:
+    def ensure_running(self) -> None:
         """Start Caddy unless it runs. Raise `Unavailable` if it cannot."""
         if find_caddy(self._folder) or not (setup := read_setup(self._folder)):
             return
@@ -242,14 +242,14 @@ class Caddy:
             time.sleep(0.05)
 
     def wait(self, seconds: float) -> None:
-        """Return after some seconds, or as soon as Caddy has ended."""
+        """Sleep for some seconds, or until Caddy exits."""
         if pid := find_caddy(self._folder):
             _has_ended(pid, seconds)
         else:
             time.sleep(seconds)
 
     def stop(self) -> None:
-        """End Caddy, if it runs. Certificates stay."""
+        """Stop Caddy if it runs. Its certificates are kept."""
         if (pid := find_caddy(self._folder)) and not _has_ended(pid, _STOP_TIMEOUT, signal.SIGTERM):
             _has_ended(pid, _STOP_TIMEOUT, signal.SIGKILL)
         for name in ("caddy.pid", "setup.json"):
@@ -272,15 +272,15 @@ class Caddy:
         os.chown(self._home, _UID, _UID)
 
     def _spawn(self) -> subprocess.Popen[bytes]:
-        # The process notes its own id, so no crash of the agent leaves a Caddy that the next one does not find.
-        noting = ("sh", "-c", 'echo $$ > "$0" && exec "$@"', self._folder / "caddy.pid")
+        # The process writes its own PID file, so the next agent finds it even if this one crashes now.
+        write_pid = ("sh", "-c", 'echo $$ > "$0" && exec "$@"', self._folder / "caddy.pid")
         user = ("setpriv", f"--reuid={_UID}", f"--regid={_UID}", "--clear-groups", "--no-new-privs")
-        rights = (f"--{kind}=-all,+net_bind_service" for kind in ("inh-caps", "ambient-caps", "bounding-set"))
-        command = (*noting, *user, *rights, "caddy", "run", "--config", self._folder / "caddy.json")
+        capabilities = (f"--{kind}=-all,+net_bind_service" for kind in ("inh-caps", "ambient-caps", "bounding-set"))
+        command = (*write_pid, *user, *capabilities, "caddy", "run", "--config", self._folder / "caddy.json")
         with (self._folder / "start.log").open("wb") as log:
             return subprocess.Popen(  # noqa: S603
                 list(map(str, command)),
-                env=_inherited() | {"HOME": str(self._home), "PATH": os.environ.get("PATH", os.defpath)},
+                env=_environment() | {"HOME": str(self._home), "PATH": os.environ.get("PATH", os.defpath)},
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -289,13 +289,13 @@ class Caddy:
             )
 
 
-def _inherited() -> dict[str, str]:
-    """Return the variables that Caddy gets. The others can have the node's secrets."""
-    return _TUNING | {name: os.environ[name] for name in _INHERITED if name in os.environ}
+def _environment() -> dict[str, str]:
+    """Return Caddy's environment. Other variables of the agent can contain secrets."""
+    return _GO_TUNING | {name: os.environ[name] for name in _INHERITED_VARIABLES if name in os.environ}
 
 
 def _has_ended(pid: int, timeout: float, number: int = 0) -> bool:
-    """Send a signal, if one is given, and return whether the process ends in time."""
+    """Send the signal ``number``, if any, and return whether the process exits within the timeout."""
     with suppress(ProcessLookupError), open(os.pidfd_open(pid), "rb", buffering=0) as pidfd:  # noqa: PTH123
         signal.pidfd_send_signal(pidfd.fileno(), number)
         poll = select.poll()

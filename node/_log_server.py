@@ -1,6 +1,6 @@
 """The node's HTTP server in each customer network. It serves logs, as at ``http://10.20.1.1/7-2/log``.
 
-It has no login: whoever is in a network can read the logs of its containers, and nobody else.
+It has no login: every member of a network, and nobody else, can read the logs of that network's containers.
 """
 
 import asyncio
@@ -17,8 +17,8 @@ from ._networks import Namespace
 from ._process import enter_netns
 
 _PORT = 80
-_MAX_READERS = 32  # at a time, in each network; twice as many are told so, and further ones are cut off
-_BACKLOG = 16  # asyncio accepts this many connections in each of the turns that it needs to cut one off
+_MAX_READERS = 32  # per network; up to twice as many get 503, and further connections are reset
+_BACKLOG = 16  # asyncio accepts this many connections per loop iteration, before any can be reset
 _REQUEST_TIMEOUT = 10.0  # seconds
 _REQUEST = re.compile(r"GET /([0-9]+-[0-9]+)/log(?:\?(\S*))? HTTP/1")
 _HEAD = (
@@ -28,8 +28,8 @@ _HEAD = (
 _UNKNOWN = b"This network has no container with these logs. Ask for /7-2/log, with ?lines=100 or ?follow.\n"
 
 
-class Api:
-    """Listens in each network at the node's own address there. Thread-safe."""
+class LogServer:
+    """Listens at the node's address in each customer network. Thread-safe."""
 
     def __init__(self, logs: Logs) -> None:
         self._logs, self._lock = logs, threading.Lock()
@@ -38,23 +38,23 @@ class Api:
         threading.Thread(target=self._loop.run_forever, name="api", daemon=True).start()
 
     def listen(self, netns: Namespace) -> None:
-        """Answer in a network. Idempotent."""
+        """Start serving in a network. Idempotent."""
         with self._lock:
             if (known := self._servers.get(netns.name)) and known[0] is netns and known[1] == netns.gateway:
                 return
             self._close(netns.name)
             with enter_netns(netns.path):
                 family = socket.AF_INET6 if ":" in netns.gateway else socket.AF_INET
-                # A program that is just starting can still hold the listener before this one.
+                # A child process between fork and exec can still hold the previous socket.
                 listener = socket.create_server((netns.gateway, _PORT), family=family, reuse_port=True)
-            listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)  # notices computers that went to sleep
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)  # detects clients that went to sleep
             answer = partial(_answer, self._logs.folder_of(netns.name), set())
             start = asyncio.start_server(answer, sock=listener, limit=8192, backlog=_BACKLOG)
             server = asyncio.run_coroutine_threadsafe(start, self._loop).result()
             self._servers[netns.name] = netns, netns.gateway, server
 
     def close(self, netns_name: str) -> None:
-        """Accept no more connections in a network."""
+        """Stop accepting connections in a network."""
         with self._lock:
             self._close(netns_name)
 
@@ -70,7 +70,7 @@ async def _stop(server: asyncio.Server) -> None:
 async def _answer(
     folder: Path, clients: set[asyncio.StreamWriter], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
-    if len(clients) >= 2 * _MAX_READERS:  # each one takes a file descriptor, also while it says nothing
+    if len(clients) >= 2 * _MAX_READERS:  # even an idle client takes a file descriptor
         writer.transport.abort()
         return
     clients.add(writer)
@@ -93,11 +93,11 @@ async def _answer(
 
 
 async def _send(path: Path, lines: int, follower: asyncio.StreamReader | None, writer: asyncio.StreamWriter) -> None:
-    """Send the logs in a file, or only the last lines, and what comes later until the follower leaves."""
+    """Send a log file, or its last ``lines``. With a ``follower``, keep sending new lines until it disconnects."""
     with closing(follow(path, lines)) as pieces:
-        piece = await asyncio.to_thread(next, pieces)  # looking for the last lines takes a moment
+        piece = await asyncio.to_thread(next, pieces)  # seeking the last lines reads the whole file
         while piece or not (follower is None or follower.at_eof() or writer.is_closing()):
             writer.write(piece)
             await writer.drain()
-            await asyncio.sleep(0 if piece else FOLLOW_INTERVAL)  # a fast reader must not hold up the other networks
+            await asyncio.sleep(0 if piece else FOLLOW_INTERVAL)  # a fast reader must not starve the other networks
             piece = next(pieces)

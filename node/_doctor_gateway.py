@@ -1,4 +1,4 @@
-"""What a machine needs to be a gateway: Caddy, two ports and a DNS record."""
+"""The checks of ``node doctor`` for a gateway: Caddy, ports 80 and 443, and the wildcard DNS record."""
 
 import os
 import re
@@ -8,7 +8,7 @@ from secrets import token_hex
 from shutil import which
 
 from ..host import Check, State
-from ._caddy import (
+from ._gateway_caddy import (
     FREE_PORTS,
     INSTALL,
     PORTS,
@@ -19,17 +19,17 @@ from ._caddy import (
     port_problem,
     read_setup,
 )
+from ._gateway_dns import NoAnswer, look_up
 from ._process import run
-from ._proof import NoAnswer, look_up
 
 OK, WARNING, WRONG = State
 
-_OLDEST_CADDY = (2, 6)
+_MIN_CADDY_VERSION = (2, 6)
 
 
 def examine_gateway(node_folder: Path, options: GatewayOptions | None = None) -> Iterator[Check]:
-    """Check a gateway with some options; by default with those that the node last ran with, if it is one."""
-    if os.geteuid():  # the check of rights says so
+    """Check a gateway's options, by default those that the node last ran with. Yield nothing for other nodes."""
+    if os.geteuid():  # `examine` reports that
         return
     folder = node_folder.resolve() / "gateway"
     setup = read_setup(folder)
@@ -46,7 +46,7 @@ def examine_gateway(node_folder: Path, options: GatewayOptions | None = None) ->
 
 
 def _dns(options: GatewayOptions) -> Check:
-    """Check that all names below the domain lead to this machine."""
+    """Check that the wildcard record of the domain points to this machine."""
     record, here = f"*.{options.domain}", options.listen or "this machine"
     advice = f"add an A record for {record} with the public address of {here}"
     try:
@@ -64,12 +64,12 @@ def _dns(options: GatewayOptions) -> Check:
 def _caddy() -> Check:
     if not which("caddy"):
         return Check("caddy", WRONG, "not installed: caddy", INSTALL)
-    advice = f"install {'.'.join(map(str, _OLDEST_CADDY))} or newer, which Debian 12 has"
+    advice = f"install {'.'.join(map(str, _MIN_CADDY_VERSION))} or newer, which Debian 12 has"
     try:
         found = re.search(r"([0-9]+)\.([0-9]+)\S*", run("caddy", "version"))
     except RuntimeError as error:
         return Check("caddy", WRONG, f"caddy does not tell its version: {error}", advice)
-    if found and (int(found[1]), int(found[2])) < _OLDEST_CADDY:
+    if found and (int(found[1]), int(found[2])) < _MIN_CADDY_VERSION:
         return Check("caddy", WRONG, f"caddy has version {found[0]}", advice)
     return Check("caddy", OK, f"caddy has version {found[0]}" if found else "caddy is installed")
 
@@ -83,7 +83,7 @@ def _sites(folder: Path, options: GatewayOptions) -> Check:
 
 
 def _ports(listen: str, own: str | None) -> Check:
-    """``own`` is where the gateway's Caddy listens, if it runs."""
+    """Check that ports 80 and 443 are available. ``own`` is the address of the gateway's Caddy, if that runs."""
     if listen and not is_own_address(listen):
         return Check("ports", WRONG, f"{listen} is no address of this machine", "correct --gateway-listen")
     if own is not None and (own == listen or not (own and listen)):

@@ -6,13 +6,13 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from ._arguments import normal_path
+from ._container_arguments import normal_path
 from ._networks import Namespace, NetworkManager
 from ._tasks import Task, Tasks
 
 T = TypeVar("T")
 
-_ARRIVAL_TIMEOUT = 10.0  # seconds in which the agent hands over all workloads of a poll, or of its journal
+_ARRIVAL_TIMEOUT = 10.0  # seconds for the agent to pass on all workloads of a poll, or of its journal
 _WAITING = {
     "service_started": "waiting for {} to start",
     "service_healthy": "waiting for {} to become healthy",
@@ -22,7 +22,7 @@ _WAITING = {
 
 @dataclass(frozen=True, slots=True)
 class Dependencies:
-    """Each method waits in the thread of a task. Networks and volumes can be of another reservation of the customer."""
+    """Each method blocks the task's thread. Networks and volumes can belong to another reservation of the customer."""
 
     _tasks: Tasks
     _networks: NetworkManager
@@ -36,7 +36,7 @@ class Dependencies:
         ]
 
     def any_network(self, task: Task) -> Namespace:
-        """Return a network of the customer for a 0-db: that of the same reservation, if there is one."""
+        """Return one of the customer's networks for a 0-db, preferably that of the same reservation."""
         workload = task.workload
 
         def find() -> Namespace | None:
@@ -48,7 +48,7 @@ class Dependencies:
         return self._wait_for(task, find, "a 0-db needs a network of its customer on this node: order one, too")
 
     def volumes(self, task: Task) -> dict[str, Path]:
-        """Return where the volumes of a container are mounted on this machine, by their mount points in it."""
+        """Return the host paths of a container's volumes, keyed by mount point."""
         found = {}
         for mount in task.workload.spec["volumes"]:
             find = partial(self._volume, task.workload.customer, mount["volume_id"])
@@ -56,10 +56,10 @@ class Dependencies:
         return found
 
     def wait_for_containers(self, task: Task, *, has_run: bool, to_exist: bool = False) -> None:
-        """Wait for the containers of ``depends_on``, however long that takes: those that failed are tried again.
+        """Wait for the containers of ``depends_on``. There is no timeout, because failed ones are retried.
 
-        A version that has run does not wait for a container that a later revision has removed or renamed. With
-        ``to_exist``, they only have to be created: of two images, that of the dependency fills an empty volume.
+        A version that has run does not wait for a container that a later revision removed or renamed. With
+        ``to_exist``, they only have to be created, so that the dependency's image populates a shared empty volume.
         """
         names = {name for listed in task.workload.spec.get("hosts", {}).values() for name in listed}
         for name, condition in task.workload.options.depends_on.items():
@@ -92,7 +92,7 @@ class Dependencies:
         return None
 
     def _sibling(self, task: Task, name: str) -> Task | None:
-        """Return the task of the container that has a name in the same reservation."""
+        """Return the task of the container with this name in the same reservation."""
         own = task.workload.customer, task.workload.reservation_id
         siblings = (each for each in self._tasks if (each.workload.customer, each.workload.reservation_id) == own)
         return next((each for each in siblings if each.workload.options.name == name and not each.deletes), None)

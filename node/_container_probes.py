@@ -1,4 +1,4 @@
-"""Asks a running container whether it works: its health check, and on which ports it answers HTTP."""
+"""Probes a running container: runs its health check, and finds the ports that answer HTTP."""
 
 import os
 import select
@@ -21,8 +21,8 @@ from ._process import enter_netns, spawn
 from ._tasks import Task, seconds_until
 
 _DEFAULTS = Healthcheck(interval=30, timeout=30, start_interval=1, retries=3)
-_EXEC_ALLOWANCE = 5.0  # seconds that podman may need before the command starts
-_KEPT_OUTPUT, _MAX_OUTPUT = 400, 2**24  # bytes
+_EXEC_GRACE_PERIOD = 5.0  # seconds that podman may need before the command starts
+_QUOTED_OUTPUT, _MAX_OUTPUT = 400, 2**24  # bytes
 _CANCEL_INTERVAL = 0.2  # seconds
 _HTTP_TIMEOUT = 2.0  # seconds
 _MAX_PORTS = 8
@@ -30,19 +30,19 @@ NOT_HTTP = frozenset((21, 22, 25, 53, 443, 465, 587, 993, 1883, 3306, 5432, 5672
 """Ports of other protocols, whose servers would log an error for a request."""
 
 
-def healthcheck_of(ordered: Healthcheck | None, of_image: Healthcheck) -> Healthcheck | None:
-    """Return the health check that counts, with all its fields; None if there is none."""
-    sources = (ordered or of_image, of_image, _DEFAULTS)
+def healthcheck_of(requested: Healthcheck | None, of_image: Healthcheck) -> Healthcheck | None:
+    """Merge the customer's health check, the image's and the defaults. Return None if there is no check."""
+    sources = (requested or of_image, of_image, _DEFAULTS)
     fields = {name: [getattr(each, name) for each in sources] for name in Healthcheck.__struct_fields__}
     check = msgspec.structs.replace(_DEFAULTS, **{name: next(filter(None, found), 0) for name, found in fields.items()})
     return check if check.test and check.test[0] in ("CMD", "CMD-SHELL") and check.test[1:] else None
 
 
 def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) -> str:
-    """Run a health check in the container of a task, whose first process is ``pid``. Return why it fails, or ""."""
+    """Run a health check in a task's container, whose init process is ``pid``. Return why it fails, or ""."""
     argv = check.test[1:] if check.test[0] == "CMD" else ("/bin/sh", "-c", check.test[1])
     marker = f"WORKLOADMANAGER_HEALTHCHECK={token_hex(8)}"
-    deadline, output, size = time.monotonic() + check.timeout + _EXEC_ALLOWANCE, b"", 0
+    deadline, output, size = time.monotonic() + check.timeout + _EXEC_GRACE_PERIOD, b"", 0
     command = ("podman", "exec", "--env", marker, task.workload.name, *argv)
     with spawn(command, env=podman.env, stderr=subprocess.STDOUT) as process:
         assert process.stdout  # noqa: S101 - for the type checker
@@ -55,8 +55,8 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
                     continue
                 if not (piece := os.read(process.stdout.fileno(), 65_536)):
                     with suppress(subprocess.TimeoutExpired):
-                        return _verdict(process.wait(max(seconds_until(deadline), 0)), output)
-                output, size = (output + piece)[-_KEPT_OUTPUT:], size + len(piece)
+                        return _failure_of(process.wait(max(seconds_until(deadline), 0)), output)
+                output, size = (output + piece)[-_QUOTED_OUTPUT:], size + len(piece)
         finally:
             if process.poll() is None:
                 _kill_marked(pid, marker)
@@ -64,13 +64,13 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
     return f"it did not end within {check.timeout:g} seconds"
 
 
-def _verdict(status: int, output: bytes) -> str:
+def _failure_of(status: int, output: bytes) -> str:
     text = output.decode(errors="replace").strip()
     return f"it ended with code {status}{f': {text}' * bool(text)}" if status else ""
 
 
 def _kill_marked(pid: int, marker: str) -> None:
-    """Kill the processes in a container that have a variable. Killing ``podman exec`` leaves them running."""
+    """Kill a container's processes with ``marker`` in their environment. Killing ``podman exec`` would not."""
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
             is_inside = (process / "ns/pid").samefile(f"/proc/{pid}/ns/pid")
@@ -79,7 +79,7 @@ def _kill_marked(pid: int, marker: str) -> None:
 
 
 def listening_ports(pid: int) -> list[int]:
-    """Return the first TCP ports that could speak HTTP, on which a container listens for its network."""
+    """Return the lowest TCP ports on which a container listens, except on loopback and those in `NOT_HTTP`."""
     return sorted(set(_listening(pid)) - NOT_HTTP)[:_MAX_PORTS]
 
 
@@ -91,14 +91,14 @@ def _listening(pid: int) -> Iterator[int]:
                 if state != "0A":  # sockets that listen come first
                     break
                 address, _, port = local.partition(":")
-                words = [int(address[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(address), 8)]
-                found = ip_address(b"".join(words))
+                groups = [int(address[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(address), 8)]
+                found = ip_address(b"".join(groups))
                 if not ((found.ipv4_mapped if isinstance(found, IPv6Address) else None) or found).is_loopback:
                     yield int(port, 16)
 
 
 def answers_http(netns_path: str, address: str, port: int) -> bool | None:
-    """Return whether a container answers HTTP on a port, as seen from its network; None if it says nothing yet."""
+    """Return whether a container answers HTTP on a port, from inside its network; None if there is no answer yet."""
     try:
         with enter_netns(netns_path):
             connection = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)

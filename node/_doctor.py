@@ -1,4 +1,4 @@
-"""What a machine needs to be a node, how to get what it lacks, and what it can offer."""
+"""The checks of ``node doctor``: whether this machine can be a node, and how to fix what it lacks."""
 
 import ctypes
 import os
@@ -14,11 +14,10 @@ from tempfile import mkdtemp
 
 from packaging.version import Version
 
-from ..errors import InputError
 from ..host import Check, State
-from ._disks import GIB, bytes_in
-from ._self_test import start_a_container
-from ._storage import MACHINE_SHARE, default_image_space, machine_settings, usable_disk
+from ._doctor_container import run_test_container
+from ._loop_disks import GIB
+from ._podman_storage import MACHINE_SHARE, machine_settings
 from ._workload import FIRST_UID
 from .ssh import check_port
 
@@ -34,14 +33,12 @@ PACKAGES = {
     "setpriv": "util-linux",
     "mkfs.ext4": "e2fsprogs",
 }
-"""The programs that a node runs, each with the package of Debian that has it."""
+"""The programs that a node runs, each with its Debian package."""
 HELPERS = "usr/libexec/podman"
 """Where podman looks for programs that are not on the PATH."""
-OLDEST_PODMAN = "4.3"
-OWN_MEMORY = 1  # GiB that the machine keeps for itself
-SMALL_DISK = 3 * GIB  # below this, no root of 2 GiB fits beside the images and the reserve
-CHECK_TIMEOUT = 20.0  # seconds that a program may take
-UNSYNCHRONISED = 5  # what adjtimex returns then
+MIN_PODMAN_VERSION = "4.3"
+CHECK_TIMEOUT = 20.0  # seconds for each program that a check runs
+UNSYNCHRONISED = 5  # TIME_ERROR, from adjtimex
 
 KERNEL = {
     "dev/loop-control": ("the kernel cannot mount disks that are in files", "modprobe loop"),
@@ -51,28 +48,28 @@ KERNEL = {
         "if this is a container, run the node outside, or make /proc/sys writable",
     ),
 }
-"""Files that have to be writable, each with what does not work without it, and how to get it."""
+"""Files that have to be writable, each with the problem and the advice if it is not."""
 FIREWALLS = {
     "table inet firewalld ": "firewall-cmd --permanent --zone=trusted --add-interface=wmh+ && firewall-cmd --reload",
     "chain ufw-": "ufw route allow in on wmh+ && ufw route allow out on wmh+",
     "chain FORWARD ": "iptables -I FORWARD -i wmh+ -j ACCEPT && iptables -I FORWARD -o wmh+ -j ACCEPT",
     "": "let the chain with the policy drop accept iifname wmh* and oifname wmh*, as in /etc/nftables.conf",
 }
-"""How to let a firewall forward the traffic of containers, by what its table of rules contains."""
+"""How to let a firewall forward the traffic of containers, by a marker in its nftables table."""
 
 
 def problems(*, as_root: str, system: Path = Path("/")) -> list[Check]:
-    """Return what keeps this machine from being a node. This takes less than 0.2 s.
+    """Return the failed checks that keep this machine from being a node. This takes less than 0.2 s.
 
     Arguments:
-        as_root: the command that does the same as root.
+        as_root: the current command with sudo, as advice for other users.
         system: the root folder of the machine.
     """
     return [check for check in _quick_checks(as_root, system) if check.state == WRONG]
 
 
 def examine(folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: int = 0) -> Iterator[Check]:
-    """Check what `problems` does and more, such as the node's folder. This starts a container, and removes it."""
+    """Run all checks, including the slow ones that `problems` skips. This starts and removes a test container."""
     found = list(_quick_checks(as_root, system))
     yield from found
     if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
@@ -98,22 +95,22 @@ def _quick_checks(as_root: str, system: Path) -> Iterator[Check]:
     yield _limits(system / "sys/fs/cgroup")
 
 
-def _run(*words: str) -> str:
-    """Run a program, and return its output. An error has the last line that it wrote."""
+def _run(*argv: str) -> str:
+    """Run a program, and return its stdout. If it fails, raise `RuntimeError` with the last line of its stderr."""
     try:
-        done = subprocess.run(words, capture_output=True, text=True, errors="replace", timeout=CHECK_TIMEOUT)  # noqa: S603
+        done = subprocess.run(argv, capture_output=True, text=True, errors="replace", timeout=CHECK_TIMEOUT)  # noqa: S603
     except subprocess.TimeoutExpired:
-        raise RuntimeError(f"{words[0]} does not answer") from None
+        raise RuntimeError(f"{argv[0]} does not answer") from None
     except OSError as error:
-        raise RuntimeError(f"{words[0]} cannot run: {error.strerror}") from error
+        raise RuntimeError(f"{argv[0]} cannot run: {error.strerror}") from error
     if done.returncode:
         last = done.stderr.strip().rpartition("\n")[2]
-        raise RuntimeError(last.removeprefix("Error: ") or f"{words[0]} ends with status {done.returncode}")
+        raise RuntimeError(last.removeprefix("Error: ") or f"{argv[0]} ends with status {done.returncode}")
     return done.stdout
 
 
 def _kernel_has_wireguard(system: Path) -> bool:
-    """Return whether WireGuard is in the kernel, or in a module that it loads when it is needed."""
+    """Return whether the kernel has WireGuard, built in or as a module."""
     modules = system / "lib/modules" / os.uname().release
     if (system / "sys/module/wireguard").exists():
         return True
@@ -138,27 +135,27 @@ def _programs(needed: Sequence[str], helpers: Path) -> Iterator[Check]:
 
 
 def _podman() -> Check:
-    advice = f"install {OLDEST_PODMAN} or newer, which Debian 12 has"
+    advice = f"install {MIN_PODMAN_VERSION} or newer, which Debian 12 has"
     try:
         version = _run("podman", "--version").split()[-1]
-        state = OK if Version(version) >= Version(OLDEST_PODMAN) else WRONG
+        state = OK if Version(version) >= Version(MIN_PODMAN_VERSION) else WRONG
     except (RuntimeError, ValueError, IndexError) as error:
         return Check("podman", WRONG, f"podman does not tell its version: {error}", advice)
     return Check("podman", state, f"podman has version {version}", "" if state == OK else advice)
 
 
-def _limits(groups: Path) -> Check:
-    """Check that the kernel can limit what a container uses: with version 2 of cgroups, or with version 1."""
-    listed = groups / "cgroup.controllers"
-    there = listed.read_text("utf-8").split() if listed.exists() else [path.name for path in groups.glob("*")]
-    if absent := [name for name in ("memory", "cpu", "pids") if name not in there]:
+def _limits(cgroups: Path) -> Check:
+    """Check that the cgroup controllers for memory, CPU and PIDs exist, in cgroup v2 or v1."""
+    listed = cgroups / "cgroup.controllers"
+    controllers = listed.read_text("utf-8").split() if listed.exists() else [path.name for path in cgroups.glob("*")]
+    if absent := [name for name in ("memory", "cpu", "pids") if name not in controllers]:
         advice = "start the kernel with cgroup_enable=memory, or run the node outside of a container"
         return Check("limits", WRONG, f"the kernel cannot limit {', '.join(absent)} of containers", advice)
     return Check("limits", OK, "the kernel can limit memory, cores and processes of containers")
 
 
 def _users(system: Path) -> Iterator[Check]:
-    """Check that no other containers get the user ids that those of customers have."""
+    """Check that no range in /etc/subuid or /etc/subgid overlaps the UIDs of customers."""
     for name in ("etc/subuid", "etc/subgid"):
         with suppress(OSError):
             text = (system / name).read_text("utf-8", "replace")
@@ -169,8 +166,8 @@ def _users(system: Path) -> Iterator[Check]:
 
 
 def _space(folder: Path) -> Check:
-    place = next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
-    total, _, free = disk_usage(place)
+    existing = next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
+    total, _, free = disk_usage(existing)
     sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
     if free < total * MACHINE_SHARE:
         advice = "free some space, or name a folder on another disk with --folder"
@@ -187,7 +184,7 @@ def _folder(folder: Path) -> Iterator[Check]:
 
 def _container(folder: Path) -> Check:
     try:
-        start_a_container(folder)
+        run_test_container(folder)
     except (RuntimeError, OSError) as error:
         advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
         if re.search(r'[",]|[^ -~]', str(folder)):
@@ -197,9 +194,12 @@ def _container(folder: Path) -> Check:
 
 
 def check_containers_once(folder: Path) -> list[Check]:
-    """Return why the node in a folder cannot start containers. It tries once for each podman, kernel and setting."""
+    """Return why the node in a folder cannot start containers.
+
+    A success is cached in the file ``tested`` until podman, the kernel or ``containers.conf`` changes.
+    """
     stamp, setup = folder / "tested", f"{_podman().sentence}\n{os.uname().release}\n"
-    with suppress(RuntimeError):  # the test says what is wrong with them
+    with suppress(RuntimeError):  # the test container reports invalid settings
         setup += f"{machine_settings()}\n"
     if stamp.exists() and stamp.read_text(encoding="utf-8") == setup:
         return []
@@ -211,7 +211,7 @@ def check_containers_once(folder: Path) -> list[Check]:
 
 
 def _firewall() -> Check:
-    """Look for rules that drop what the machine forwards, unless they mention the interfaces of customers."""
+    """Check for nftables tables that drop forwarded traffic and do not mention the node's interfaces."""
     try:
         tables = re.split("^(?=table )", _run("nft", "list", "ruleset"), flags=re.MULTILINE)
     except RuntimeError as error:
@@ -219,43 +219,13 @@ def _firewall() -> Check:
     for table in tables:
         drops = "table inet firewalld " in table or re.search("hook forward [^\n]*policy drop", table)
         if drops and '"wmh*"' not in table:
-            advice = next(command for mark, command in FIREWALLS.items() if mark in table)
+            advice = next(command for marker, command in FIREWALLS.items() if marker in table)
             return Check("firewall", WARNING, "the firewall keeps containers from the internet", advice)
     return Check("firewall", OK, "the firewall forwards the traffic of containers")
 
 
 def _clock() -> Check:
-    """Ask the kernel whether a program such as systemd-timesyncd or chrony sets its clock."""
+    """Check that the kernel's clock is synchronised, as by systemd-timesyncd or chrony."""
     if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) != UNSYNCHRONISED:
         return Check("clock", OK, "the clock is synchronised")
     return Check("clock", WARNING, "the clock is not synchronised", "apt-get install systemd-timesyncd")
-
-
-def capacity_of(folder: Path, image_space: str = "") -> dict[str, int]:
-    """Return the virtual cores, and the GiB of memory and disk, that a node with this folder can offer.
-
-    ``image_space`` is as in `Options`. The disk is for volumes and for the roots of containers.
-    """
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // GIB - OWN_MEMORY
-    images = bytes_in(image_space) if image_space else default_image_space(folder)
-    if images > (usable := usable_disk(folder)) and image_space:
-        raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
-    disk, kind = (usable - images) // GIB, "hru" if _is_hard_disk(folder) else "sru"
-    return {"cru": os.cpu_count() or 1, "mru": max(memory, 0), "hru": 0, "sru": 0, kind: max(disk, 0)}
-
-
-def default_root_size(folder: Path) -> str:
-    """Return the size of roots if the farmer sets none. A very small disk gets smaller ones."""
-    total = disk_usage(folder).total
-    return "2G" if total >= SMALL_DISK else f"{total // 16 >> 20}M"
-
-
-def _is_hard_disk(folder: Path) -> bool:
-    """Return whether a folder is on a hard disk. Other disks, and those that do not tell it, count as solid-state."""
-    number = folder.stat().st_dev
-    place = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
-    for disk in (place, place.parent):  # a partition is in the folder of its disk
-        kind = disk / "queue/rotational"
-        if kind.exists():
-            return kind.read_text(encoding="ascii").strip() == "1"
-    return False

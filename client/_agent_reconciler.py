@@ -1,4 +1,4 @@
-"""All workloads of a node agent: what a poll means for each, and which has to wait for which."""
+"""Reconciles a node's workloads with each poll: verifies them, applies revisions in dependency order, and deletes."""
 
 import json
 from collections.abc import Callable, Collection, Mapping
@@ -7,82 +7,82 @@ from typing import Any
 from ..errors import Overloaded, Unavailable, in_words
 from ..rules import parse_gwid
 from ..schema import to_dict
-from ._agent_life import Life, Phase
-from ._agent_parts import Functions, InProgress, Workload, revision_of, text_of
+from ._agent_journal import Entry
 from ._agent_reports import Reports, logger
-from ._journal import Entry
+from ._agent_types import Callbacks, InProgress, Workload, error_message, revision_of
+from ._agent_workload import Phase, TrackedWorkload
 
-_OLDER = "the node has had a later version than the server has now, and takes no older one; sign a new revision"
+_OLDER_VERSION = "the node has had a later version than the server has now, and takes no older one; sign a new revision"
 
 
-class Lives:
+class Reconciler:
     """The workloads that a node has, or has been asked for."""
 
-    def __init__(self, functions: Functions, reports: Reports) -> None:
-        self._functions, self._reports, self._journal = functions, reports, reports.journal
-        self._lives = {gwid: self._life(entry) for gwid, entry in self._journal.workloads.items()}
+    def __init__(self, callbacks: Callbacks, reports: Reports) -> None:
+        self._callbacks, self._reports, self._journal = callbacks, reports, reports.journal
+        self._tracked = {gwid: self._track(entry) for gwid, entry in self._journal.workloads.items()}
         self._leaving: set[str] = set()  # the workloads that the server wants to be deleted or replaced
         self._verified: dict[str, tuple[Workload, Workload]] = {}  # as last polled, and as its customer signed it
         self._refused: set[str] = set()  # the workloads whose latest version did not verify
 
     @property
     def has_refusals(self) -> bool:
-        """Whether a workload did not verify, which its farmer may be able to mend."""
+        """Whether a workload failed verification. The farmer can fix that, as with ``node trust``."""
         return bool(self._refused)
 
-    def look_after(self) -> None:
-        """Go on with changes, and start again what does not run."""
-        for gwid, life in list(self._lives.items()):
+    def advance_all(self) -> None:
+        """Continue revisions, and restart the workloads that are down."""
+        for gwid, tracked in list(self._tracked.items()):
             if gwid not in self._leaving and gwid in self._journal.workloads:
-                life.advance()
+                tracked.advance()
 
-    def work(self, workloads: list[Workload], queued: Collection[str]) -> None:
-        """Do a round with the answer to a poll. For the ids in ``queued``, the server lacks a result."""
+    def reconcile(self, workloads: list[Workload], queued: Collection[str]) -> None:
+        """Run one round with the workloads of a poll. The server still lacks a result for the ids in ``queued``."""
         listed = {each.workload_id for each in workloads}
-        self._leaving = {each.workload_id for each in workloads if each.to_delete or self._takes_over(each)}
-        for gwid in [gwid for gwid in self._lives if gwid not in self._journal.workloads and gwid not in listed]:
+        self._leaving = {each.workload_id for each in workloads if each.to_delete or self._reuses_id(each)}
+        for gwid in [gwid for gwid in self._tracked if gwid not in self._journal.workloads and gwid not in listed]:
             self._forget(gwid)
-        staying = [each for each in workloads if self._make_way(each) and not each.to_delete]
-        self._hear(staying, queued)
-        self.look_after()
+        staying = [each for each in workloads if self._free_id(each) and not each.to_delete]
+        self._apply_poll(staying, queued)
+        self.advance_all()
         for gwid in [gwid for gwid in self._journal.workloads if gwid not in listed]:
             self._reports.send(gwid)
-        for workload in sorted(workloads, key=_turn_of):
+        for workload in sorted(workloads, key=_processing_rank):
             gwid = workload.workload_id
-            if self._takes_over(workload):
+            if self._reuses_id(workload):
                 continue
             if workload.to_delete:
                 self._delete(workload)
-            elif gwid in self._lives and gwid not in self._journal.workloads:
-                self._lives[gwid].advance()
+            elif gwid in self._tracked and gwid not in self._journal.workloads:
+                self._tracked[gwid].advance()
             self._reports.send(gwid)
 
-    def _life(self, entry: Entry) -> Life:
-        return Life(entry, self._functions, self._reports, self._gate)
+    def _track(self, entry: Entry) -> TrackedWorkload:
+        return TrackedWorkload(entry, self._callbacks, self._reports, self._gate)
 
     def _forget(self, gwid: str) -> None:
-        self._lives.pop(gwid, None)
+        self._tracked.pop(gwid, None)
         self._verified.pop(gwid, None)
         self._refused.discard(gwid)
 
-    def _takes_over(self, workload: Workload) -> bool:
-        """Return whether a workload has the id of an earlier one, as it can after a backup was restored."""
-        entry, order = self._journal.workloads.get(workload.workload_id), (workload.user, workload.created)
-        return entry is not None and (entry.workload["user"], entry.workload["created"]) != order
+    def _reuses_id(self, workload: Workload) -> bool:
+        """Return whether a workload has the id of an earlier one, as after a server was restored from a backup."""
+        entry, origin = self._journal.workloads.get(workload.workload_id), (workload.user, workload.created)
+        return entry is not None and (entry.workload["user"], entry.workload["created"]) != origin
 
-    def _make_way(self, workload: Workload) -> bool:
-        """Hand over an earlier workload with the same id, if there is one. Return whether the id is free of it."""
+    def _free_id(self, workload: Workload) -> bool:
+        """Call ``replace`` for an earlier workload with the same id, if any. Return whether the id is free."""
         gwid = workload.workload_id
-        if self._takes_over(workload):
-            if not self._try("replaced", self._functions.replace, self._lives[gwid].workload):
+        if self._reuses_id(workload):
+            if not self._try("replaced", self._callbacks.replace, self._tracked[gwid].workload):
                 return False
-            logger.warning("workload %s belongs to another order now; the earlier one is replaced", gwid)
+            logger.warning("workload %s belongs to another reservation now; the earlier one is replaced", gwid)
             del self._journal.workloads[gwid]
             self._forget(gwid)
         return True
 
-    def _hear(self, workloads: list[Workload], queued: Collection[str]) -> None:
-        """Take what is new in a poll. The workloads of a revision get into the journal together, or not at all."""
+    def _apply_poll(self, workloads: list[Workload], queued: Collection[str]) -> None:
+        """Verify and record the workloads of a poll. Those of one revision enter the journal atomically."""
         verdicts: list[tuple[Workload, Workload | str]] = []
         postponed = set()
         for workload in workloads:
@@ -108,79 +108,79 @@ class Lives:
         if isinstance(self._reports.error, Unavailable):
             raise self._reports.error
         try:
-            self._verified[gwid] = workload, self._functions.verify(workload)
+            self._verified[gwid] = workload, self._callbacks.verify(workload)
         except (Unavailable, Overloaded):
             raise
         except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
-            return text_of(error)
+            return error_message(error)
         self._refused.discard(gwid)
         return self._verified[gwid][1]
 
     def _take(self, workload: Workload) -> None:
-        """Take a verified workload that is new or has a new version, or else the names that it has now."""
+        """Record a verified workload that is new or has a new version. Otherwise only update its host names."""
         gwid, since = workload.workload_id, revision_of(workload.content)
         entry = self._journal.workloads.get(gwid)
         if entry is None:
-            if gwid not in self._lives or self._lives[gwid].entry.workload != to_dict(workload):
-                self._lives[gwid] = self._life(Entry(to_dict(workload), "failed", newest=since, asked=since))
+            if gwid not in self._tracked or self._tracked[gwid].entry.workload != to_dict(workload):
+                self._tracked[gwid] = self._track(Entry(to_dict(workload), "failed", newest=since, asked=since))
                 self._reports.settled.discard(gwid)
         elif entry.state == "deleted":
             return
-        elif not entry.is_verified or (self._functions.change and since > entry.newest):
-            self._lives[gwid].take(workload)
-            self._lives[gwid].follow(workload.content.get("hosts"))
-        elif self._functions.change and since == entry.newest:
-            self._lives[gwid].follow(workload.content.get("hosts"))
+        elif not entry.is_verified or (self._callbacks.change and since > entry.newest):
+            self._tracked[gwid].take(workload)
+            self._tracked[gwid].update_hosts(workload.content.get("hosts"))
+        elif self._callbacks.change and since == entry.newest:
+            self._tracked[gwid].update_hosts(workload.content.get("hosts"))
 
     def _answer(self, polled: Workload, refusal: str, *, is_queued: bool) -> None:
-        """Tell the server of a version that is not taken, and of a result that it has lost."""
+        """Report a version that is refused, and resend a result that the server has lost."""
         gwid, since = polled.workload_id, revision_of(polled.content)
         entry = self._journal.workloads.get(gwid)
         if entry is None and refusal:
-            self._lives[gwid] = self._life(Entry(to_dict(polled), "failed"))
-        elif entry is None or entry.state == "deleted" or (entry.is_verified and self._functions.change is None):
+            self._tracked[gwid] = self._track(Entry(to_dict(polled), "failed"))
+        elif entry is None or entry.state == "deleted" or (entry.is_verified and self._callbacks.change is None):
             return
-        life = self._lives[gwid]
+        tracked = self._tracked[gwid]
         if refusal and (entry is None or not entry.is_verified or since > entry.newest):
             self._refused.add(gwid)
-            life.refuse(since, refusal)
-        elif life.entry.step:
+            tracked.refuse(since, refusal)
+        elif tracked.entry.step:
             return
-        elif since != life.entry.asked:
-            life.answer(since, "" if since == revision_of(life.entry.workload["content"]) else _OLDER)
-        elif is_queued and not life.entry.pending and gwid not in self._reports.settled:
+        elif since != tracked.entry.asked:
+            tracked.answer(since, "" if since == revision_of(tracked.entry.workload["content"]) else _OLDER_VERSION)
+        elif is_queued and not tracked.entry.pending and gwid not in self._reports.settled:
             self._reports.settled.add(gwid)
-            self._reports.repeat(life.entry)
+            self._reports.repeat(tracked.entry)
 
     def _delete(self, workload: Workload) -> None:
         gwid = workload.workload_id
         entry = self._journal.workloads.get(gwid)
         if entry is not None and entry.state == "deleted":  # the report was refused before
             entry.pending = True
-        elif self._try("deleted", self._functions.delete, workload):
+        elif self._try("deleted", self._callbacks.delete, workload):
             logger.info("workload %s is deleted", gwid)
             self._forget(gwid)
-            self._lives[gwid] = life = self._life(Entry(to_dict(workload), "deleted"))
+            self._tracked[gwid] = tracked = self._track(Entry(to_dict(workload), "deleted"))
             self._reports.round.deleted.append(gwid)
-            self._reports.record(life.entry, "deleted")
+            self._reports.record(tracked.entry, "deleted")
 
     def _try(self, what: str, function: Callable[[Workload], object], workload: Workload) -> bool:
-        """Return whether a function is done with a workload. Otherwise, it is called again in the next round."""
+        """Call a callback, and return whether it finished. Otherwise it is retried in the next round."""
         try:
             function(workload)
         except InProgress as progress:
-            self._reports.tell(workload.workload_id, str(progress))
+            self._reports.send_progress(workload.workload_id, str(progress))
         except Exception as error:  # noqa: BLE001 - as above
             gwid = workload.workload_id
-            logger.warning("workload %s could not be %s, and is tried again: %s", gwid, what, in_words(error))
+            logger.warning("workload %s could not be %s, and is retried: %s", gwid, what, in_words(error))
         else:
             return True
         return False
 
     def _gate(self, workload: Workload, has_run: bool) -> None:  # noqa: FBT001 - see `Gate`
-        """Hold a new version back until the containers of its ``depends_on`` are through with their own changes."""
+        """Hold a new version back until the containers of its ``depends_on`` have finished their own changes."""
         needs, reservation_id = _options(workload.content).get("depends_on", {}), reservation_of(workload.workload_id)
-        for other in self._lives.values() if needs else ():
+        for other in self._tracked.values() if needs else ():
             name = _options(other.latest["content"]).get("name")
             if name not in needs or reservation_of(other.gwid) != reservation_id or other.gwid in self._leaving:
                 continue
@@ -197,6 +197,7 @@ class Lives:
 
 
 def reservation_of(gwid: str) -> int:
+    """Return the reservation id in a global workload id."""
     return parse_gwid(gwid).reservation_id
 
 
@@ -209,6 +210,6 @@ def _is_done(entry: Entry) -> bool:
     return isinstance(data, dict) and bool(data.get("done"))
 
 
-def _turn_of(workload: Workload) -> int:
-    """Return when it is the turn of a workload in a round. What uses networks and disks is deleted before them."""
+def _processing_rank(workload: Workload) -> int:
+    """Return a workload's rank in a round: deployments, then deletions, with networks and volumes last."""
     return 0 if not workload.to_delete else 2 if str(workload.type) in ("network", "volume") else 1

@@ -1,4 +1,4 @@
-"""What a node agent and the program that uses it hand each other."""
+"""The types that a node agent shares with its callbacks, and helpers for them."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -6,7 +6,7 @@ from typing import Any, Protocol, cast
 
 from ..schema import brief
 
-MAX_MESSAGE = 1000  # characters in the message of a result
+MAX_MESSAGE_LENGTH = 1000  # characters in the message of a result
 
 
 class Workload(Protocol):
@@ -40,8 +40,8 @@ class Round:
 
 
 @dataclass(frozen=True, slots=True)
-class Functions:
-    """The functions that an agent was given (``docs/client.md``)."""
+class Callbacks:
+    """The callbacks that an agent was given (``docs/client.md``)."""
 
     deploy: Callable[[Workload], object]
     delete: Callable[[Workload], object]
@@ -67,12 +67,12 @@ def workload_from(data: Mapping[str, Any]) -> Workload:
     return cast("Workload", REGISTRY.get("tfgrid.workloads.reservation.workload.1").convert(data))
 
 
-def one_line(text: str, most: int = MAX_MESSAGE) -> str:
-    return brief(" ".join(text.split()), most)
+def one_line(text: str, max_length: int = MAX_MESSAGE_LENGTH) -> str:
+    return brief(" ".join(text.split()), max_length)
 
 
-def text_of(error: Exception) -> str:
-    """Return the text of an error in one line, or its type if it has none."""
+def error_message(error: Exception) -> str:
+    """Return the message of an error on one line, or its type if it has none."""
     try:
         text = one_line(str(error))
     except Exception:  # noqa: BLE001 - the __str__ of a foreign error can fail

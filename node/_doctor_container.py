@@ -1,28 +1,28 @@
-"""Starts a container exactly as the node does, to see that this machine can."""
+"""The test container of ``node doctor``. It is started exactly like a customer's, to prove that this machine can."""
 
 import tarfile
 from pathlib import Path
 
 from ..rules import WorkloadOptions
-from ._containers import Containers, remove_container
-from ._disks import make_passable, mount_disk, remove_folder
+from ._container_podman import Containers, remove_container
+from ._loop_disks import make_traversable, mount_disk, remove_folder
+from ._podman_storage import Storage
 from ._process import short_hash
-from ._storage import Storage
 from ._workload import Image, LocalWorkload, Record
 
 _IMAGE_SPACE, _ROOT_SIZE = 2**25, 2**24  # bytes
 _CUSTOMER = "32766"
 
 
-def start_a_container(folder: Path) -> None:
-    """Start a container in a storage of its own, and remove all of it. Raise `RuntimeError` or `OSError` if that fails.
+def run_test_container(folder: Path) -> None:
+    """Start a container in a temporary storage, and remove both. Raise `RuntimeError` or `OSError` on failure.
 
-    Its image is empty: podman's own init is its program. The start also checks that the size of its root is limited.
+    Its image is empty, and its program is podman's init. The start also checks the size limit of its root file system.
     """
     spec = {"entrypoint": "", "environment": {}, "secret_environment": {}, "network_connection": []}
     spec |= {"capacity": {"cpu": 1, "memory": 64}}
     workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", folder / "container")
-    storage = Storage(make_passable(folder), _IMAGE_SPACE)
+    storage = Storage(make_traversable(folder), _IMAGE_SPACE)
     containers, podman = Containers(storage.podman, str), storage.podman
     try:
         storage.open()

@@ -1,4 +1,4 @@
-"""What ``podman create`` gets for a container: its limits, its program, its environment and its files."""
+"""Builds the arguments of ``podman create``: limits, program, environment and mounted files."""
 
 import json
 import os
@@ -20,7 +20,7 @@ _DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _SYSCTLS = ("net.ipv4.ip_unprivileged_port_start=0", f"net.ipv4.ping_group_range=0 {UIDS_PER_CUSTOMER - 1}")
 """As under Docker, any user can bind port 80 and ping."""
 _HOSTS = "/etc/hosts"
-_WRITING_HOSTS = threading.Lock()  # a start must not write the names of a moment ago over the present ones
+_HOSTS_LOCK = threading.Lock()  # a start must not overwrite a newer /etc/hosts with an older one
 
 
 def normal_path(path: str) -> str:
@@ -28,12 +28,12 @@ def normal_path(path: str) -> str:
 
 
 def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
-    """Yield the arguments that limit what a container can use, and what it can do."""
-    room = container_resources(workload.spec["capacity"])
-    # It may use its whole cores while the machine has time. When that is short, the shares count.
-    shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or room.cpu)
-    yield from ("--cpus", room.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)
-    yield from ("--memory", f"{room.memory}m", "--memory-swap", f"{room.memory}m")
+    """Yield the arguments for a container's cgroup limits, user namespace and sysctls."""
+    resources = container_resources(workload.spec["capacity"])
+    # It may use whole cores while the machine is idle. Under contention, the CPU shares decide.
+    shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or resources.cpu)
+    yield from ("--cpus", resources.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)
+    yield from ("--memory", f"{resources.memory}m", "--memory-swap", f"{resources.memory}m")
     yield from isolation_arguments(workload)
     for sysctl in _SYSCTLS:
         yield from ("--sysctl", sysctl)
@@ -45,7 +45,7 @@ def isolation_arguments(workload: LocalWorkload) -> tuple[str, ...]:
 
 
 def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> Iterator[object]:
-    """Yield the arguments that say what runs, and how."""
+    """Yield the arguments for a container's program, user, working folder and tmpfs mounts."""
     yield from ("--hostname", workload.hostname, "--entrypoint", json.dumps(_argv(workload, options, image)))
     yield from ("--init",) if options.init else ()
     for flag, value in (("--user", options.user), ("--workdir", options.working_dir), ("--shm-size", options.shm_size)):
@@ -59,7 +59,7 @@ def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: 
 
 
 def tmpfs_owners(options: WorkloadOptions) -> Iterator[tuple[str, int, int]]:
-    """Yield the path, user and group of each tmpfs that names an owner, which podman does not take."""
+    """Yield the path, UID and GID of each tmpfs with an owner. podman has no such mount options."""
     for text in options.tmpfs:
         path, _, listed = text.partition(":")
         if ids := {name: int(value) for name, value in re.findall(r"\b([ug]id)=([0-9]+)", listed)}:
@@ -68,13 +68,13 @@ def tmpfs_owners(options: WorkloadOptions) -> Iterator[tuple[str, int, int]]:
 
 def mount_arguments(mounts: Mapping[str, Path]) -> Iterator[object]:
     for target, source in mounts.items():
-        if ":" in target or "," in target:  # podman would read options behind them
+        if ":" in target or "," in target:  # podman would parse the rest as mount options
             raise RuntimeError(f"{target} cannot be a mount point on this node: it contains a colon or a comma")
         yield from ("--volume", f"{source}:{target}")
 
 
 def _argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> list[str]:
-    """Return the program with its arguments. As under Docker, an entry point also clears the command of the image."""
+    """Return the container's argv. As under Docker, overriding the entry point also clears the image's command."""
     try:
         entrypoint = shlex.split(workload.spec["entrypoint"]) or options.entrypoint
     except ValueError as error:
@@ -87,23 +87,23 @@ def _argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> li
 
 
 def environment_of(workload: LocalWorkload, image: Image, secrets: Mapping[str, str]) -> dict[str, str]:
-    """Return all variables of a container. An entry of the image without a value is left out: podman would fill it."""
+    """Return a container's environment. Image variables without a value are dropped: podman would inherit them."""
     of_image = {name: value for name, equals, value in (each.partition("=") for each in image.env) if name and equals}
     return {"PATH": _DEFAULT_PATH, **of_image, **workload.spec["environment"], **secrets}
 
 
 def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> dict[str, Path]:
-    """Write the small files of a container to its disk, and return them by their paths in it.
+    """Write the files that are bind-mounted into a container to its disk. Return the sources by mount point.
 
-    podman would keep some in /run, where a container could make them grow without a limit.
+    podman would keep some of them in the host's /run, where a container could grow them without limit.
     """
-    texts = {
+    contents = {
         _HOSTS: _hosts(workload),
         "/etc/hostname": f"{workload.hostname}\n",
         "/etc/resolv.conf": f"nameserver {HOST_GATEWAY}\n",
         "/run/.containerenv": "",
     }
-    files = {path: File(text.encode()) for path, text in texts.items()}
+    files = {path: File(text.encode()) for path, text in contents.items()}
     files |= {normal_path(path): file for path, file in options.files.items()}
     sources = {}
     for number, (path, file) in enumerate(files.items()):
@@ -118,14 +118,14 @@ def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -
 
 
 def write_hosts(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> None:
-    """Give a container the present names of its neighbours, also while it runs, unless the file is one of its own."""
-    with _WRITING_HOSTS:
+    """Update a container's /etc/hosts, also while it runs, unless the customer supplies that file."""
+    with _HOSTS_LOCK:
         if (source := disk / "file-0").exists() and _HOSTS not in map(normal_path, options.files):
             _write(source, _hosts(workload).encode())
 
 
 def _write(path: Path, content: bytes) -> None:
-    """Write in place, as a container keeps the file that was mounted. It is never empty meanwhile."""
+    """Overwrite a file in place, because a bind mount keeps the inode. The file is never empty meanwhile."""
     path.touch()
     if path.stat().st_size != len(content) or path.read_bytes() != content:
         with path.open("r+b") as file:

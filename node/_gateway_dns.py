@@ -1,4 +1,4 @@
-"""Asks DNS whose an own domain is (``docs/gateways.md``)."""
+"""Finds out from DNS which customer owns a custom domain (``docs/gateways.md``)."""
 
 import re
 import socket
@@ -10,36 +10,36 @@ _NO_RECORD = (socket.EAI_NONAME, socket.EAI_NODATA)
 
 
 class NoAnswer(RuntimeError):
-    """DNS has said neither yes nor no."""
+    """The DNS lookup failed, so it is unknown whether the name exists."""
 
 
-class WorkloadRef(NamedTuple):
-    """What DNS has for a name."""
+class DnsRecords(NamedTuple):
+    """The CNAME chain and the A records of a name."""
 
     names: list[str]  # the name, and the targets of its CNAMEs in their order
     addresses: list[str]  # IPv4
 
 
 class Proof(NamedTuple):
-    """What DNS says of an own domain."""
+    """What DNS says about a custom domain."""
 
     customer: str  # the threebot id of its owner; empty if it names none
     leads_here: bool  # whether the name has an address of the gateway
 
 
-def look_up(name: str) -> WorkloadRef:
-    """Ask the machine's resolver; both lists are empty if the name leads to no address. This can take many seconds."""
+def look_up(name: str) -> DnsRecords:
+    """Resolve a name with the host's resolver. Both lists are empty if it has no address. This can take seconds."""
     try:
         canonical, aliases, addresses = socket.gethostbyname_ex(f"{name}.")
     except OSError as error:
         if isinstance(error, socket.gaierror) and error.errno in _NO_RECORD:
-            return WorkloadRef([], [])
+            return DnsRecords([], [])
         raise NoAnswer(f"DNS gives no answer for {name}") from error
-    return WorkloadRef([each.lower().removesuffix(".") for each in (*aliases, canonical)], addresses)
+    return DnsRecords([each.lower().removesuffix(".") for each in (*aliases, canonical)], addresses)
 
 
 def find_proof(name: str, domain: str) -> Proof:
-    """Return the one customer that a name's CNAME names, or else that of ``_owner.``. Raise `NoAnswer` if unsure."""
+    """Return the customer named by the CNAME of ``name``, or else of ``_owner.name``. Raise `NoAnswer` if unsure."""
     own = look_up(name)
     if customer := _customer_in(own, domain):
         return Proof(customer, leads_here=True)
@@ -51,6 +51,6 @@ def find_proof(name: str, domain: str) -> Proof:
     return Proof("", leads_here=False)
 
 
-def _customer_in(found: WorkloadRef, domain: str) -> str:
+def _customer_in(found: DnsRecords, domain: str) -> str:
     matches = (re.fullmatch(rf"{RESERVED_PREFIX}([1-9][0-9]*)\.{re.escape(domain)}", each) for each in found.names)
     return next((match[1] for match in matches if match), "")

@@ -1,4 +1,4 @@
-"""Which workload of a gateway has which name. A file keeps that, so no restart undoes a decision."""
+"""Records which workload holds which name on a gateway. The claims are in a file, so they survive restarts."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -12,23 +12,23 @@ from msgspec.structs import replace
 from ..errors import Unavailable
 from ..private_files import replace_private_file
 from ..rules import Route, is_below
-from ._disks import make_passable
+from ._loop_disks import make_traversable
 from ._workload import LocalWorkload
 
 _FIRST_PORT, _END_PORT = 10_000, 65_536
 
 Key = tuple[str, str]
-"""`LocalWorkload.name` of a network, which no other order has even after a backup was restored, and a host name."""
+"""The `LocalWorkload.name` of a network, which stays unique after a server is restored, and a host name."""
 
 
 class Claim(msgspec.Struct, frozen=True):
-    """A name that a network wants to publish."""
+    """A network's claim to a host name."""
 
     workload: str
     customer: str
     network: str
     route: Route
-    port: int  # at the network's egress address; no other claim has it, so a stale route leads to nobody else
+    port: int  # at the network's egress address; unique, so a stale route reaches no other customer
     state: Literal["waiting", "granted", "lost"] = "waiting"
 
     @property
@@ -60,11 +60,11 @@ class Claims:
         return self._claims.get(key)
 
     def winners(self) -> dict[str, Claim]:
-        """Return the claim that gets the visitors of each name: the latest one that is granted."""
+        """Return the claim that receives the traffic of each name: the latest granted one."""
         return {each.route.name: each for each in self if each.state == "granted"}
 
     def would_replace(self, key: Key) -> bool:
-        """Return whether granting a claim takes the visitors from an earlier order of its customer."""
+        """Return whether granting a claim takes the name from an earlier reservation of the same customer."""
         claims = self._claims
         claim, winner = claims.get(key), self.winners().get(key[1])
         if claim is None or winner is None or winner.customer != claim.customer:
@@ -72,35 +72,35 @@ class Claims:
         return next((each for each in claims if each in (key, winner.key)), key) != key
 
     def set_routes(self, workload: LocalWorkload, routes: Iterable[Route]) -> None:
-        """Let a network claim exactly these names. Those that it had keep their place and their state."""
+        """Replace the claims of a network. Names that it already had keep their position and their state."""
         wanted, ports = {(workload.name, each.name): each for each in routes}, self._free_ports()
         claims = {key: each for key, each in self._claims.items() if key[0] != workload.name or key in wanted}
         for key, route in wanted.items():
             if key not in claims:
                 claims[key] = Claim(workload.name, workload.customer, workload.spec["name"], route, next(ports))
-            elif claims[key].route != route:  # Caddy has idle connections to the old port, and so to the old target
+            elif claims[key].route != route:  # a new port, as Caddy keeps idle connections to the old target
                 claims[key] = replace(claims[key], route=route, port=next(ports))
-        # The server gives a name below the domain to one customer at a time, so the latest one has it.
+        # The server gives a name below the domain to one customer at a time, so the latest claim wins.
         owners = {each.route.name: each.customer for each in claims.values() if each.state != "lost"}
         self._save(claims, {name: owner for name, owner in owners.items() if is_below(name, self._domain)})
 
     def grant(self, claim: Claim) -> None:
-        """Let a claim have its name, which all other customers lose."""
+        """Grant a claim. All other customers lose the name."""
         self._save({**self._claims, claim.key: replace(claim, state="granted")}, {claim.route.name: claim.customer})
 
     def set_owner(self, name: str, customer: str) -> None:
-        """Take an own domain from all customers but the one that DNS names, if any. Only so can a lost claim return."""
+        """Give a custom domain to the customer that DNS names, if any. Only this can revive a lost claim."""
         lost = (each for each in self if (each.route.name, each.customer, each.state) == (name, customer, "lost"))
         self._save(self._claims | {each.key: replace(each, state="waiting") for each in lost}, {name: customer})
 
     def _free_ports(self) -> Iterator[int]:
-        """Yield ports in turn: by the time one comes again, Caddy and the kernel have forgotten its connections."""
+        """Yield unused ports round-robin, so that Caddy and conntrack forget a port before it is reused."""
         used = {each.port for each in self}
         for port in chain(range(self._last_port + 1, _END_PORT), range(_FIRST_PORT, self._last_port + 1)):
             if port not in used:
                 self._last_port = port
                 yield port
-        raise RuntimeError("the gateway has no room for more names")
+        raise RuntimeError("the gateway has no free port for more names")
 
     def _save(self, claims: Mapping[Key, Claim], owners: Mapping[str, str]) -> None:
         def settled(claim: Claim) -> Claim:
@@ -108,6 +108,6 @@ class Claims:
 
         claims = {key: settled(each) for key, each in claims.items()}
         if claims != self._claims:
-            make_passable(self._file.parent)
+            make_traversable(self._file.parent)
             replace_private_file(self._file, msgspec.json.encode(_Content(tuple(claims.values()), self._last_port)))
             self._claims = claims

@@ -1,4 +1,4 @@
-"""The client of a node's HTTP server, which answers inside each customer network (``docs/nodes.md``)."""
+"""Reads logs from a node's HTTP server, which answers inside each customer network (``docs/tools.md``)."""
 
 from collections.abc import Iterator
 from contextlib import closing
@@ -11,7 +11,7 @@ _READ_BYTES = 65536
 
 
 def read_logs(address: str, gwid: str, *, lines: int = 0, follow: bool = False, port: int = 80) -> Iterator[bytes]:
-    """Yield the logs of a workload as they come: all, or the last ``lines``. To ``follow`` them never ends by itself.
+    """Yield the logs of a workload: all, or the last ``lines``. With ``follow``, keep yielding new ones.
 
     ``address`` is that of its node in the customer's network.
 

@@ -1,0 +1,42 @@
+"""The capacity that this machine can offer: cores, memory and disk."""
+
+import os
+from pathlib import Path
+from shutil import disk_usage
+
+from ..errors import InputError
+from ._loop_disks import GIB, parse_size
+from ._podman_storage import default_image_space, usable_disk
+
+_RESERVED_MEMORY = 1  # GiB that the machine keeps for itself
+_SMALL_DISK = 3 * GIB  # below this, a root file system of 2 GiB does not fit beside the images and the reserve
+
+
+def capacity_of(folder: Path, image_space: str = "") -> dict[str, int]:
+    """Return the virtual cores, and the GiB of memory and disk, that a node with this folder can offer.
+
+    ``image_space`` is as in `Options`. The disk is for volumes and for the roots of containers.
+    """
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // GIB - _RESERVED_MEMORY
+    images = parse_size(image_space) if image_space else default_image_space(folder)
+    if images > (usable := usable_disk(folder)) and image_space:
+        raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
+    disk, kind = (usable - images) // GIB, "hru" if _is_hard_disk(folder) else "sru"
+    return {"cru": os.cpu_count() or 1, "mru": max(memory, 0), "hru": 0, "sru": 0, kind: max(disk, 0)}
+
+
+def default_root_size(folder: Path) -> str:
+    """Return the default size of a container's root file system. It is smaller on a very small disk."""
+    total = disk_usage(folder).total
+    return "2G" if total >= _SMALL_DISK else f"{total // 16 >> 20}M"
+
+
+def _is_hard_disk(folder: Path) -> bool:
+    """Return whether a folder is on a rotational disk. A disk of unknown type counts as an SSD."""
+    number = folder.stat().st_dev
+    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
+    for disk in (device, device.parent):  # a partition is in the folder of its disk
+        kind = disk / "queue/rotational"
+        if kind.exists():
+            return kind.read_text(encoding="ascii").strip() == "1"
+    return False

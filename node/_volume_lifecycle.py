@@ -1,0 +1,147 @@
+"""Mounts and grows volumes, and stops the containers that mount them when that is needed.
+
+The marker file ``growing`` beside a volume tells the next agent to finish an interrupted resize.
+"""
+
+import os
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from ._container_dependencies import missing_volume
+from ._container_lifecycle import ContainerLifecycle
+from ._loop_disks import GIB, mount_disk, mount_file, unmount
+from ._process import run
+from ._tasks import Task, Tasks
+from ._workload import LocalWorkload
+
+_RESIZE_TIMEOUT = 3600.0  # seconds for e2fsck or resize2fs
+_RELEASE_TIMEOUT = 10.0  # seconds for the kernel to detach the loop device after the unmount
+
+
+@dataclass(frozen=True, slots=True)
+class VolumeLifecycle:
+    """`run` is the work of a task. `pause_users` and `end_users` start tasks, so only the agent's thread calls them."""
+
+    _tasks: Tasks
+    _lifecycle: ContainerLifecycle
+
+    def run(self, task: Task) -> None:
+        _mount_and_grow(task, self._wait_for_users)
+
+    def users_of(self, volume: LocalWorkload) -> list[Task]:
+        """Return the tasks of the containers that mount a volume, except finished jobs and deletions."""
+        own = [each for each in self._tasks if each.workload.customer == volume.customer and not each.deletes]
+        own = [each for each in own if not (each.is_finished and each.state == "ok")]
+        return [each for each in own if volume.gwid in (m["volume_id"] for m in each.workload.spec.get("volumes", ()))]
+
+    def pause_users(self, volume: Task) -> None:
+        """Stop the containers of a volume if its resize waits for that. They restart when the resize is over."""
+        if not volume.waits_for_users:
+            return
+        for user in self.users_of(volume.workload):
+            if user.paused_for is not volume:
+                trial = None if user.is_reported else user.trial
+                self._tasks.start(user.workload, self._pause, trial=trial, paused_for=volume)
+        volume.knows_users = True
+        self._tasks.notify()
+
+    def end_users(self, volume: LocalWorkload) -> None:
+        """Stop and fail the containers of a volume that is being deleted."""
+        for user in self.users_of(volume):
+            self._tasks.start(user.workload, partial(self._stop_and_fail, volume=volume.gwid))
+
+    def _wait_for_users(self, task: Task) -> None:
+        def have_stopped() -> bool:
+            return all(each.has_stopped or (each.paused_for and each.is_finished) for each in self.users_of(volume))
+
+        volume = task.workload
+        task.waits_for_users = True
+        task.set("pending", "stopping its containers, to grow")
+        try:
+            task.wait_until(lambda: task.knows_users and have_stopped())
+        finally:
+            task.waits_for_users = False
+        task.set("pending", "growing")
+
+    def _pause(self, task: Task) -> None:
+        self._lifecycle.stop(task)
+        task.has_stopped = True
+        task.set("pending", "waiting for its volume to grow")
+        task.wait_until(lambda: task.paused_for is None or task.paused_for.is_finished)
+        task.has_stopped = False
+        self._lifecycle.run_container(task)
+
+    def _stop_and_fail(self, task: Task, volume: str) -> None:
+        self._lifecycle.stop(task)
+        raise RuntimeError(missing_volume(volume))
+
+
+def _mount_and_grow(task: Task, stop_users: Callable[[Task], None]) -> None:
+    """Mount a volume, and grow it to its reserved size. If it cannot grow, it is mounted as it is."""
+    workload, size = task.workload, task.workload.spec["size"] * GIB
+    file, disk, marker = (workload.folder / name for name in ("disk.img", "disk", "growing"))
+    task.result_data = {"volume_id": workload.gwid}
+    try:
+        if marker.exists() or (workload.since and file.exists() and file.stat().st_size < size):
+            _allocate(file, marker, size)
+            if not (disk.is_mount() and _grow_mounted(disk)):
+                stop_users(task)
+                unmount(disk)
+                _grow_unmounted(file)
+            _mount_after_check(file, disk)
+            marker.unlink()
+    except RuntimeError as error:
+        raise RuntimeError(f"it cannot grow to {workload.spec['size']} GiB: {error}") from error
+    finally:
+        if marker.exists():
+            _mount_after_check(file, disk)
+        mount_disk(workload.folder, size, workload.uid_base)
+
+
+def _allocate(file: Path, marker: Path, size: int) -> None:
+    before, was_started = file.stat().st_size, marker.exists()
+    marker.touch()
+    run("sync", marker, marker.parent)
+    try:
+        run("fallocate", "--length", max(size, before), file)
+    except RuntimeError as error:
+        os.truncate(file, before)
+        if not was_started:
+            marker.unlink()
+        raise RuntimeError("the disk of its node has no space") from error
+
+
+def _grow_mounted(disk: Path) -> bool:
+    """Try an online resize, which needs ``CAP_SYS_RESOURCE``. Return whether it worked."""
+    device = run("findmnt", "--noheadings", "--output", "SOURCE", "--mountpoint", disk).split()[-1]
+    try:
+        run("losetup", "--set-capacity", device)
+        run("resize2fs", device, timeout=_RESIZE_TIMEOUT)
+    except RuntimeError:
+        return False
+    return True
+
+
+def _grow_unmounted(file: Path) -> None:
+    """Resize offline. Under ``flock``, the programs outlive a killed agent, and the next agent waits for them."""
+    deadline = time.monotonic() + _RELEASE_TIMEOUT
+    while run("losetup", "--associated", file).strip():
+        if time.monotonic() > deadline:
+            raise RuntimeError("it is still in use")
+        time.sleep(0.05)
+    with suppress(RuntimeError):  # e2fsck exits with 1 after a repair; resize2fs refuses a broken file system
+        run("flock", file, "e2fsck", "-f", "-y", file, timeout=_RESIZE_TIMEOUT)
+    run("flock", file, "resize2fs", file, timeout=_RESIZE_TIMEOUT)
+
+
+def _mount_after_check(file: Path, disk: Path) -> None:
+    """Mount a volume, and remove the ``lost+found`` of e2fsck, or `mount_disk` would treat the volume as new."""
+    if not disk.is_mount():
+        run("flock", file, "true", timeout=_RESIZE_TIMEOUT)
+    mount_file(file, disk, 0)
+    with suppress(OSError):
+        (disk / "lost+found").rmdir()
