@@ -1,4 +1,4 @@
-"""Numbers, sizes, dates, durations and addresses as people write them: ``10 GiB``, ``31 January 2027``, ``4h``."""
+"""Parses numbers, sizes, dates and durations as people write them: ``10 GiB``, ``31 January 2027``, ``4h``."""
 
 import re
 from calendar import month_name
@@ -10,6 +10,7 @@ from math import ceil
 from typing import TypeVar
 
 from .errors import InputError, printable
+from .words import DAY, HOUR
 
 T = TypeVar("T")
 
@@ -21,29 +22,28 @@ _SIZE = re.compile(r"([0-9]{1,15})(?:[.,]([0-9]{1,9}))?\s*((?:[kmgtp]i?)?[bo]?)"
 _LETTERS = "bkmgtp"
 _GROUP = 3  # the digits in a group of thousands
 
-_MINUTE, _HOUR, _A_DAY = 60, 3600, 86400
 _LENGTHS = {
     "s sec second": 1,
-    "m min minute": _MINUTE,
-    "h hr hour": _HOUR,
-    "d day": _A_DAY,
-    "w wk week": 7 * _A_DAY,
-    "mo month": 30 * _A_DAY,
-    "y yr year": 365 * _A_DAY,
+    "m min minute": 60,
+    "h hr hour": HOUR,
+    "d day": DAY,
+    "w wk week": 7 * DAY,
+    "mo month": 30 * DAY,
+    "y yr year": 365 * DAY,
 }
 _UNITS = {name: seconds for names, seconds in _LENGTHS.items() for name in names.split()}
 _UNITS |= {f"{name}s": seconds for name, seconds in _UNITS.items() if len(name) > 1}  # ms is no plural
 _PART = re.compile(r"([0-9]{1,10})\s*([a-z]+)(?:\s+and\b|\s*,)?\s*")
 _MONTHS = [name.lower() for name in month_name[1:]]
 _TIME = r"(?:(?:\s*,|\s+at|t)?\s*(?P<hour>[0-9]{1,2}):(?P<minute>[0-9]{2})(?::(?P<second>[0-9]{2}))?\s*(?:z|utc|gmt)?)?"
-_DAY = r"(?P<day>[0-9]{1,2})"
+_DAY_OF_MONTH = r"(?P<day>[0-9]{1,2})"
 _YEAR = r"(?P<year>[0-9]{4})"
 _NAMED = (
-    re.compile(rf"{_DAY}(?:st|nd|rd|th)?[\s.-]*(?P<month>[a-z]{{3,}})[\s.,-]*{_YEAR}{_TIME}"),
-    re.compile(rf"(?P<month>[a-z]{{3,}})\.?\s*{_DAY}(?:st|nd|rd|th)?[\s,]+{_YEAR}{_TIME}"),
+    re.compile(rf"{_DAY_OF_MONTH}(?:st|nd|rd|th)?[\s.-]*(?P<month>[a-z]{{3,}})[\s.,-]*{_YEAR}{_TIME}"),
+    re.compile(rf"(?P<month>[a-z]{{3,}})\.?\s*{_DAY_OF_MONTH}(?:st|nd|rd|th)?[\s,]+{_YEAR}{_TIME}"),
 )
-_YEAR_FIRST = re.compile(rf"{_YEAR}(?P<sign>[-/.])(?P<month>[0-9]{{1,2}})(?P=sign){_DAY}{_TIME}")
-_YEAR_LAST = re.compile(rf"{_DAY}(?P<sign>[-/.])(?P<month>[0-9]{{1,2}})(?P=sign){_YEAR}{_TIME}")
+_YEAR_FIRST = re.compile(rf"{_YEAR}(?P<sign>[-/.])(?P<month>[0-9]{{1,2}})(?P=sign){_DAY_OF_MONTH}{_TIME}")
+_YEAR_LAST = re.compile(rf"{_DAY_OF_MONTH}(?P<sign>[-/.])(?P<month>[0-9]{{1,2}})(?P=sign){_YEAR}{_TIME}")
 _TRUTHS = {"true": True, "yes": True, "y": True, "on": True, "false": False, "no": False, "n": False, "off": False}
 _CORES = re.compile(r"(?P<cores>[0-9]{0,6}[.,][0-9]{1,9}|[0-9]{1,6})|(?P<millicores>[0-9]{1,9})m")
 _INTERVAL = re.compile(r"([0-9]{1,10}(?:\.[0-9]{1,9})?)\s*([a-zµ]+)\s*")
@@ -67,12 +67,12 @@ def money_in(text: str, digits: int, *, path: str = "") -> tuple[Decimal, str]:
 
 
 def truth_in(text: str) -> bool | None:
-    """Return yes or no, in any of their spellings; None for other texts."""
+    """Parse a boolean in any of its spellings; None for other strings."""
     return _TRUTHS.get(text.strip().lower())
 
 
 def millicores_in(text: str, *, path: str = "") -> int:
-    """Return the thousandths of a number of cores, as ``2``, ``0.25`` or ``250m``."""
+    """Parse cores, as ``2``, ``0.25`` or ``250m``, into thousandths of a core."""
     shown, found = printable(text), _CORES.fullmatch(text.strip())
     if found is None:
         raise InputError(f'"{shown}" is not a number of cores; examples: 2, 0.25', path=path)
@@ -87,7 +87,7 @@ def millicores_in(text: str, *, path: str = "") -> int:
 
 
 def bytes_in(text: str) -> int:
-    """Return a size in bytes, as ``256m`` or ``1gb``. A number without a unit is in bytes, from 1 MiB on."""
+    """Parse a size, as ``256m`` or ``1gb``, into bytes. A number without a unit must be 0 or at least 1 MiB."""
     found = _SIZE.fullmatch(_GROUPS.sub("", text.strip()))
     if found is None:
         raise InputError(f'"{printable(text)}" is not a size; examples: 256m, 1GiB')
@@ -99,15 +99,15 @@ def bytes_in(text: str) -> int:
 
 def seconds_in(text: str) -> float:
     """Return the seconds of a short interval, as ``1m30s`` or ``500ms``. A number without a unit is in seconds."""
-    words = re.sub(r"^[0-9.]+$", r"\g<0>s", text.strip().lower())
-    parts = [(n, _SHORT_UNITS.get(unit)) for n, unit in _INTERVAL.findall(words)]
-    if not parts or _INTERVAL.sub("", words) or not all(length for _, length in parts):
+    lowered = re.sub(r"^[0-9.]+$", r"\g<0>s", text.strip().lower())
+    parts = [(n, _SHORT_UNITS.get(unit)) for n, unit in _INTERVAL.findall(lowered)]
+    if not parts or _INTERVAL.sub("", lowered) or not all(length for _, length in parts):
         raise InputError(f'"{printable(text)}" is not a duration; examples: 30s, 1m30s, 500ms')
     return round(sum(float(number) * (length or 0) for number, length in parts), 6)
 
 
 def number_in(text: str) -> int | None:
-    """Return a whole number, which may have separators of thousands; None for other texts. 1.500 is refused."""
+    """Parse an integer, which may have thousands separators; None for other strings. 1.500 is refused."""
     digits = _GROUPS.sub("", text)
     if _MILLIONS.fullmatch(digits):
         digits = re.sub("[.,]", "", digits)
@@ -149,18 +149,18 @@ def _bytes(unit: str) -> int:
 
 
 def duration_in(text: str) -> int | None:
-    """Return the seconds of a duration, as ``30 days`` or ``1 week 12 hours``; None for other texts.
+    """Parse a duration, as ``30 days`` or ``1 week 12 hours``, into seconds; None for other strings.
 
     A month has 30 days, and a year 365. An ambiguous ``6m`` is refused.
     """
-    words = text.strip().lower().removeprefix("in ")
+    lowered = text.strip().lower().removeprefix("in ")
     seconds = position = length = 0
-    while position < len(words):
-        part = _PART.match(words, position)
+    while position < len(lowered):
+        part = _PART.match(lowered, position)
         if part is None:
             return None
         count, unit = part.groups()
-        if unit == "m" and length != _HOUR:
+        if unit == "m" and length != HOUR:
             raise _ambiguous(text, f"{count} minutes", f"{count} months")
         length = _UNITS.get(unit, 0)
         if not length:
@@ -171,9 +171,9 @@ def duration_in(text: str) -> int | None:
 
 
 def moment_in(text: str) -> int | None:
-    """Return a date in UTC as seconds since 1970; None for other texts. Ambiguous dates are refused."""
-    words = " ".join(text.lower().split())
-    found = next(filter(None, (form.fullmatch(words) for form in (*_NAMED, _YEAR_FIRST, _YEAR_LAST))), None)
+    """Parse a date in UTC into Unix time; None for other strings. Ambiguous dates are refused."""
+    lowered = " ".join(text.lower().split())
+    found = next(filter(None, (form.fullmatch(lowered) for form in (*_NAMED, _YEAR_FIRST, _YEAR_LAST))), None)
     if found is None:
         return None
     year, day = int(found["year"]), int(found["day"])

@@ -1,4 +1,4 @@
-"""Reads text files in any Unicode encoding, with any line ends; and writes tables for spreadsheets."""
+"""Reads text files in any Unicode encoding and with any line endings, and writes CSV."""
 
 import io
 import re
@@ -34,7 +34,7 @@ def text_of(data: bytes, source: str) -> str:
 
 
 def unseen_near(text: str, line: int) -> str:
-    """Return a hint on a character that is easy to overlook, if one is near an error; or else an empty text."""
+    """Return a hint if a character that is easy to overlook is near an error; otherwise an empty string."""
     lines = text.split("\n")
     before = next((each for each in reversed(lines[: max(line - 1, 0)]) if each.strip()), "")  # where some errors are
     near = "".join(lines[line - 1 : line]) + before
@@ -42,9 +42,9 @@ def unseen_near(text: str, line: int) -> str:
 
 
 def csv_of(lines: Iterable[Iterable[str]], *, is_unicode: bool = True) -> str:
-    """Return lines of cells for spreadsheets. They run a text that begins with ``=``, so that gets an apostrophe.
+    """Return rows as CSV. A cell that a spreadsheet would run as a formula gets a leading apostrophe.
 
-    If it ``is_unicode`` and not ASCII, it begins with a byte-order mark. Without that, Excel reads Latin-1.
+    With ``is_unicode``, non-ASCII output begins with a byte-order mark. Without one, Excel reads it as Latin-1.
     """
     import csv
 

@@ -1,10 +1,10 @@
-"""Numbers, times, durations and sizes in words, for messages, pages and commands."""
+"""Formats numbers, times, durations and sizes for messages, pages and commands."""
 
 from datetime import UTC, datetime
 
 HOUR, DAY = 3600, 86400
 
-# To a farmer, these words never mean a user: anybody could join under one, and wait to be trusted by mistake.
+# In a farmer's rules, these never name a user. Otherwise anybody could register as `all`, and be trusted by accident.
 EVERYBODY = frozenset({"everybody", "everyone", "anybody", "anyone", "all", "*"})
 NOBODY = frozenset({"nobody", "no one", "no-one", "none", ""})
 
@@ -18,12 +18,12 @@ def count(number: float, noun: str, several: str = "") -> str:
 
 
 def moment(seconds: int) -> str:
-    """Return seconds since 1970 as ``2026-11-24 10:00:00 UTC``."""
+    """Format Unix time as ``2026-11-24 10:00:00 UTC``."""
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 def date(seconds: int) -> str:
-    """Return seconds since 1970 as ``2026-11-24 10:00 UTC``."""
+    """Format Unix time as ``2026-11-24 10:00 UTC``."""
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M UTC")
 
 
@@ -64,12 +64,12 @@ def time_left(seconds: int) -> str:
 def size(amount: int, unit: str) -> str:
     """Return an amount in the largest fitting unit, as ``1.5 TiB``."""
     units = ("MiB", "GiB", "TiB", "PiB")
-    place, left = units.index(unit) if unit else 0, float(amount)
-    while unit and left >= 1024 and place + 1 < len(units):
-        place, left = place + 1, left / 1024
-    return f"{round(left, 1):g} {units[place]}" if unit else str(amount)
+    index, left = units.index(unit) if unit else 0, float(amount)
+    while unit and left >= 1024 and index + 1 < len(units):
+        index, left = index + 1, left / 1024
+    return f"{round(left, 1):g} {units[index]}" if unit else str(amount)
 
 
-def as_sentence(words: str) -> str:
-    """Return words with a capital letter and a full stop."""
-    return f"{words[:1].upper()}{words[1:]}."
+def as_sentence(phrase: str) -> str:
+    """Return a phrase with a capital letter and a full stop."""
+    return f"{phrase[:1].upper()}{phrase[1:]}."

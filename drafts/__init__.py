@@ -1,29 +1,50 @@
-"""Drafts of reservations: from what a customer wants to what can be registered.
+"""Turns what a customer writes into a reservation that can be registered, or into its next revision.
 
-The command line makes them on the customer's computer, and the dashboard on the server.
+The command line does this on the customer's computer, and the dashboard on the server.
+
+Entry points
+    _up                 `up`: a Compose file or an order file to a new reservation, or to a revision
+    _register           `reservation register`: an order file, registered at most once
+    _from_requirements  `reservation new` and the order form: `Requirements` (_requirements) to a draft
+    _from_pasted        the dashboard: a pasted Compose file to a draft
+Reading
+    compose/            Compose files; its ``__init__`` says where each key is read
+    _order_file         order files, with _syntax (YAML, TOML, JSON), _options, _variables and _site_syntax
+    _compose_adapter    presents a Compose project as an order file, so that both share the steps below
+    _lookup             finds users, farms, nodes and workloads by name
+Steps
+    _placement          adds nodes (_nodes), a network (_network, _gateways) and public names (_sites)
+    _build              adds ids and addresses (_defaults), checks images (_images, _registry) and seals (_sealing)
+    _secret_digests     lets a later revision recognise the secrets that did not change
+Revisions
+    _revision_base      reads the running reservation
+    _revision_matching  pairs the workloads of a file with it; _revision_sites does so for public names
+    _revision_edits     changes it without a file, also its _devices; _revision_rollback goes back
+    _revision           writes the revision, and gets its plan and price from a dry run
 """
 
-from ._app import App, NewOrder, check_order_file
+from ._build import Sources
+from ._defaults import DATA, DATA_MODEL, PAYING, complete
 from ._devices import MAX_DEVICE_NAME, Device, devices_in
-from ._draft import Draft, draft_of
-from ._editing import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
-from ._file import DATA_MODEL, NAMED, OPTIONS, RESERVATION, own_registry
-from ._filling import DATA, PAYING, complete
+from ._from_pasted import ProjectDraft
+from ._from_requirements import Draft, draft_of
 from ._images import Logins, check_images
-from ._keeping import Entry
-from ._names import farm_of, gwid_of, node_of, user_of
+from ._lookup import farm_of, gwid_of, node_of, user_of
 from ._network import access_of, configuration_of, make_network
 from ._nodes import default_image, farms_with_capacity, is_silent
 from ._options import files_in
-from ._order import Order, Sources
-from ._present import Customer, Present, data_in, read_present
-from ._project_draft import ProjectDraft
-from ._publication import Publication, label_from, port_in, publication_of, web_name
-from ._publishing import DnsRecord, Route, dns_records, route_of
+from ._order_file import NAMED, OPTIONS, RESERVATION, own_registry
+from ._register import Order
 from ._requirements import NO_GATEWAY, Container, Part, Requirements, image_address, ssh_keys_of, variables_of
 from ._revision import DELETE_DATA, Change
-from ._rollback import rollback
+from ._revision_base import Customer, Present, data_in, read_present
+from ._revision_edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
+from ._revision_rollback import rollback
+from ._secret_digests import Entry
+from ._site_syntax import Publication, label_from, port_in, publication_of, web_name
+from ._sites import DnsRecord, Route, dns_records, route_of
 from ._syntax import format_of, write_order_text
+from ._up import App, NewOrder, check_order_file
 from ._variables import split_command
 from .compose import (
     Choices,
@@ -42,19 +63,10 @@ from .compose import (
     reservation_name,
 )
 
-# From wishes:
-__all__ = [
-    "DATA",
-    "PAYING",
-    "Container",
-    "Draft",
-    "Requirements",
-    "complete",
-    "default_image",
-    "draft_of",
-    "farms_with_capacity",
-]
-__all__ += ["check_images", "image_address", "is_silent", "make_network", "ssh_keys_of", "variables_of"]
+# From requirements:
+__all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]
+__all__ += ["check_images", "farms_with_capacity", "image_address", "is_silent", "make_network", "ssh_keys_of"]
+__all__ += ["variables_of"]
 # From files:
 __all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
 __all__ += ["own_registry", "write_order_text"]
@@ -64,7 +76,7 @@ __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_com
 # From forms:
 __all__ += ["Part", "Pasted", "ProjectDraft", "Route", "label_from", "port_in", "read_pasted", "route_of"]
 __all__ += ["split_command"]
-# From a file to what runs, on the first day and on later ones:
+# `up` and rollback:
 __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_file", "read_present", "rollback"]
 __all__ += ["access_of", "data_in"]
 # Changes without a file, and devices:
@@ -74,7 +86,7 @@ __all__ += ["MAX_DEVICE_NAME", "Device", "add_device", "configuration_of", "devi
 __all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]
 # Names:
 __all__ += ["farm_of", "gwid_of", "node_of", "user_of"]
-# Released names, which go on working:
+# Aliases for released names:
 __all__ += ["Wish", "farms_with_room"]
 
 Wish, farms_with_room = Requirements, farms_with_capacity

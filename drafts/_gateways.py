@@ -1,4 +1,4 @@
-"""Chooses the gateways of a network: those that publish its names, and the hub of its nodes behind NAT."""
+"""Chooses the gateways of a network: those that publish its names, and the hub for its nodes behind NAT."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -8,68 +8,69 @@ from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..models.documents import NodeEntry
 from ..rules import is_below
 from ..schema import near_miss
-from ._names import node_of
+from ._lookup import node_of
 from ._network import gateway_hosts, is_behind_nat, sealed
-from ._nodes import FoundNode, Manager, is_online, is_silent
+from ._nodes import is_online, is_silent
 from ._requirements import NO_GATEWAY
+from ._types import FoundNode, Manager
 
-_EARLIER_SERVER = "this server is an earlier version, which has no gateways; ask its operator to upgrade it"
-_WISH = "gateway"  # the path of mistakes in the gateway of a wish
+_OLD_SERVER = "this server is an earlier version, which has no gateways; ask its operator to upgrade it"
+_PATH = "gateway"  # the path of errors about the requested gateway
 
 
 class Gateways:
-    """The gateways for a network over some nodes. ``wished`` is as in a wish.
+    """The gateways for a network over some nodes. ``requested`` is as `Requirements.gateway`.
 
-    If no node can be added to the network, ``fixed`` says so, with the way round.
+    If the network exists and cannot get another node, ``fixed`` describes it and the workaround, for messages.
 
     Attributes:
-        used: the ids of those that were chosen so far; the first one is the hub.
+        used: the ids of the gateways chosen so far; the first one is the hub.
 
     Raises:
-        InputError: the wished one cannot be used; its path is ``gateway``.
+        InputError: the requested gateway cannot be used; the path is ``gateway``.
     """
 
-    def __init__(self, manager: Manager, node_ids: Sequence[str], wished: str, fixed: str = "") -> None:
+    def __init__(self, manager: Manager, node_ids: Sequence[str], requested: str, fixed: str = "") -> None:
         self._manager, self._members, self._fixed = manager, node_ids, fixed
-        self._is_off, self._is_earlier = wished.strip().lower() == NO_GATEWAY, False
+        self._is_off, self._is_old_server = requested.strip().lower() == NO_GATEWAY, False
         self._entry, self._farmer_of = cache(manager.directory.get_node), cache(partial(_farmer_of, manager))
         self.used = list[str]()
         try:
-            self._wished = self._use(self._named(wished)) if wished and not self._is_off else None
+            self._requested = self._use(self._named(requested)) if requested and not self._is_off else None
         except InputError as error:
-            raise InputError(error.message, path=_WISH, next_step=error.next_step) from error
+            raise InputError(error.message, path=_PATH, next_step=error.next_step) from error
 
     @cached_property
     def _all(self) -> dict[str, FoundNode]:
         try:
             found = self._manager.nodes_find(gateways=True).nodes
         except InputError:
-            self._is_earlier, found = True, []
+            self._is_old_server, found = True, []
         return {each.node_id: each for each in found}
 
     @property
-    def is_wished(self) -> bool:
-        """Whether the customer chose one."""
-        return self._wished is not None
+    def is_requested(self) -> bool:
+        """Whether the customer chose a gateway."""
+        return self._requested is not None
 
     def domain_of(self, node_id: str) -> str:
-        """Return the domain of a node; empty if it is no gateway."""
+        """Return the domain of a node; empty if it is not a gateway."""
         return str(self._all[node_id].gateway) if node_id in self._all else ""
 
     def name_of(self, node_id: str) -> str:
-        """Return a node as people name it."""
+        """Return the name of a node, or else its id."""
         return str(self._manager.directory.names_of([node_id]).get(node_id, node_id))
 
     def for_name(self, name: str, gateway: str) -> str:
-        """Return the gateway of a label or a host name: the given one, the wished one, that of its domain, or the best.
+        """Choose the gateway for a name: ``gateway``, the requested one, the one for its domain, or the best.
 
         Raises:
             InputError: there is none, or it cannot be used.
         """
         if gateway:
             return self._use(self._named(gateway))
-        if self._wished:
-            return self._wished
+        if self._requested:
+            return self._requested
         if self._is_off:
             raise InputError(f"needs a gateway, but the gateway is {NO_GATEWAY}; leave out one of them")
         above = [each for each in self._all.values() if each.approved and is_below(name, each.gateway)]
@@ -78,8 +79,8 @@ class Gateways:
             return self._use(best)
         if nearest:
             raise InputError(f"{name} is below the domain of a gateway, but {self._refusal(nearest[0])}")
-        if self._is_earlier:
-            raise InputError(_EARLIER_SERVER)
+        if self._is_old_server:
+            raise InputError(_OLD_SERVER)
         if self._fixed:
             raise InputError(f"needs a gateway, but none is in {self._fixed}")
         refusals = [self._refusal(each) for each in self._all.values()]
@@ -87,7 +88,7 @@ class Gateways:
         raise InputError(f"needs a gateway, but {reason}", next_step="node list")
 
     def nodes(self) -> list[NodeEntry]:
-        """Return the nodes of a new network, the hub first. Nodes behind NAT get one also without names."""
+        """Return the nodes of a new network, the hub first. Nodes behind NAT get a gateway even without names."""
         if not (self.used or self._is_off) and any(is_behind_nat(self._entry(each)) for each in self._members):
             alive = [each for each in self._all.values() if each.node_id in self._members or not is_silent(each)]
             if best := next(self._ranked(alive), None):
@@ -95,7 +96,7 @@ class Gateways:
         return [self._entry(each) for each in dict.fromkeys([*self.used, *self._members])]
 
     def remarks(self) -> Iterator[str]:
-        """Yield what the customer has to know about a new network, after `nodes`."""
+        """Yield notes and warnings about a new network. Call `nodes` first."""
         hidden = [each for each in self._members if each not in self.used and is_behind_nat(self._entry(each))]
         who = f"{', '.join(map(self.name_of, hidden))} {'has' if len(hidden) == 1 else 'have'} no public address"
         if hidden and self.used:
@@ -104,7 +105,7 @@ class Gateways:
             yield f"Warning: {who}, and no gateway connects it: nobody can reach it from the internet."
         for node_id in (each for each in self.used if each not in self._members):
             if self._is_foreign(self._all[node_id]):
-                yield f"The gateway {self.name_of(node_id)} has another farmer, who has to accept the order, too."
+                yield f"The gateway {self.name_of(node_id)} has another farmer, who has to accept the reservation, too."
             if not is_online(self._all[node_id]):
                 yield f"Warning: the gateway {self.name_of(node_id)} is offline. Ask its farmer before you pay."
 
@@ -115,8 +116,8 @@ class Gateways:
     def _named(self, text: str) -> FoundNode:
         """Return a gateway by its id, its name or its domain."""
         node = next((each for each in self._all.values() if each.gateway == text.strip().lower()), None)
-        if self._is_earlier:
-            raise InputError(_EARLIER_SERVER)
+        if self._is_old_server:
+            raise InputError(_OLD_SERVER)
         try:
             node = self._all.get(node_of(self._manager, text.strip()))
         except NotFound as error:
@@ -130,13 +131,13 @@ class Gateways:
         return node
 
     def _refusal(self, node: FoundNode) -> str:
-        """Return why the network cannot have a gateway; empty if it can."""
+        """Return why the network cannot use a gateway; empty if it can."""
         if node.node_id in self._members:
             return ""
         if self._fixed:
             reason = f"is not in {self._fixed}"
         elif not node.approved or node.paused:
-            reason = "gets no new orders, as its farmer paused it" if node.approved else "is not approved"
+            reason = "takes no new reservations, as its farmer paused it" if node.approved else "is not approved"
         elif not (gateway_hosts(entry := self._entry(node.node_id)) and sealed(entry, "")):
             reason = "has no address or no key, so no other node can connect to it"
         else:
@@ -145,24 +146,24 @@ class Gateways:
 
     def _is_foreign(self, node: FoundNode) -> bool:
         """Tell whether a gateway has another farmer than the nodes of the network."""
-        with suppress(NotFound):  # which the registration reports
+        with suppress(NotFound):  # the registration reports it
             farms = {self._entry(each).farm_id for each in self._members}
             return self._farmer_of(node.farm_id) not in map(self._farmer_of, farms)
         return True
 
     def _ranked(self, nodes: Sequence[FoundNode]) -> Iterator[FoundNode]:
-        """Yield those that can be used, the best first. One of the same farmer needs no further signature."""
+        """Yield the usable gateways, the best first. One of the same farmer needs no extra signature."""
 
         def rank(node: FoundNode) -> tuple[bool, ...]:
             is_new = node.node_id not in self.used, node.node_id not in self._members
-            doubts = is_behind_nat(self._entry(node.node_id)), is_silent(node), not is_online(node)
-            return *is_new, *doubts, self._is_foreign(node)
+            risks = is_behind_nat(self._entry(node.node_id)), is_silent(node), not is_online(node)
+            return *is_new, *risks, self._is_foreign(node)
 
         return (each for each in sorted(nodes, key=rank) if not self._refusal(each))
 
 
 def _farmer_of(manager: Manager, farm_id: int) -> int:
-    """Return the farmer of a farm; if she is not known, a number that only this farm has."""
+    """Return the farmer of a farm. If there is none, return a negative number that is unique to the farm."""
     with suppress(WorkloadManagerError):
         return int(manager.directory.get_farm(farm_id).threebot_id) or -farm_id
     return -farm_id

@@ -1,4 +1,4 @@
-"""Checks the images of an order at their registries before anybody pays, and decides which get a login."""
+"""Checks images at their registries before anybody pays, and decides which pulls need a login."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import Problem, WorkloadManagerError
 from ..rules import RegistryLogin, image_form, may_pull_from, registry_of
-from ._filling import DATA
-from ._nodes import FoundNode, Manager
+from ._defaults import DATA
 from ._options import WrittenOptions
+from ._types import FoundNode, Manager
 
 if TYPE_CHECKING:
     from ._registry import Answer
@@ -24,14 +24,14 @@ _ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
 class Logins:
     """The customer's logins at registries."""
 
-    given: Mapping[str, RegistryLogin] = field(default_factory=dict)  # by registry, those to send in any case
+    given: Mapping[str, RegistryLogin] = field(default_factory=dict)  # by registry, those that are always sent
     stored: Callable[[str], RegistryLogin | None] = lambda _image: None  # finds one by the address of an image
 
 
 class Checked(NamedTuple):
-    """What is known of the images of an order."""
+    """The result of `check_images`."""
 
-    logins: dict[int, RegistryLogin]  # those to send, by the position of their container
+    logins: dict[int, RegistryLogin]  # those to send, by container index
     remarks: list[str]
     problems: list[Problem]
 
@@ -44,9 +44,9 @@ def check_images(
     *,
     asks: bool,
 ) -> Checked:
-    """Check the images of containers. Registries are only asked if ``asks``; one that does not answer is no mistake.
+    """Check the images of containers. Registries are only contacted if ``asks``; a timeout is not an error.
 
-    A stored login is sent if the order says so, or if the image can only be read with it.
+    A stored login is sent if the file says so, or if the image cannot be pulled without it.
     """
     checked = Checked({}, [], [])
     images = {at: each["flist"] for at, each in enumerate(containers) if image_form(each["flist"]) == "docker"}
@@ -70,14 +70,14 @@ def check_images(
             checked.logins.update({at: login} if answer.outcome == "found" else {})
     for at, answer in sorted(answers.items()):
         checked.remarks.extend(_warnings(images[at], answer, has_login=at in checked.logins))
-        if reason := _other_processor(answer, nodes[at]):
+        if reason := _architecture_mismatch(answer, nodes[at]):
             checked.problems.append(Problem(reason, f"{DATA}.containers[{at}].flist"))
     checked.remarks.extend(_login_remarks(images, checked.logins, logins.given))
     return checked._replace(remarks=list(dict.fromkeys(checked.remarks)))
 
 
 def image_ports(manager: Manager, logins: Logins, *, asks: bool) -> Callable[[Mapping[str, Any]], Sequence[int]]:
-    """Return a function that finds the TCP ports which the image of a container exposes; none if it cannot tell."""
+    """Return a function that looks up the TCP ports that a container's image exposes; none if unknown."""
 
     @cache
     def ports(image: str, node_id: str) -> Sequence[int]:
@@ -94,7 +94,7 @@ def image_ports(manager: Manager, logins: Logins, *, asks: bool) -> Callable[[Ma
 
 
 def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]) -> dict[int, FoundNode]:
-    """Return the nodes of the containers whose image is pulled from a registry. Simulated nodes name no processor."""
+    """Return the nodes that will pull these images from a registry. Simulated nodes report no architecture."""
     found: dict[str, FoundNode] = {}
     for node_id in {each["node_id"] for each in containers.values()}:
         with suppress(WorkloadManagerError):  # the registration reports it
@@ -132,7 +132,7 @@ def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:
         )
 
 
-def _other_processor(answer: Answer, node: FoundNode) -> str:
+def _architecture_mismatch(answer: Answer, node: FoundNode) -> str:
     """Return why a node cannot run an image; empty if it can, or if that is not known."""
     if not answer.architectures or answer.architectures & {node.architecture, _ALSO_RUNS.get(node.architecture)}:
         return ""

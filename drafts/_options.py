@@ -1,4 +1,4 @@
-"""Reads the options of a container in the forms that people write, which are Compose's (``docs/options.md``).
+"""Reads the options of a container in an order file, which use Compose's syntax (``docs/options.md``).
 
 Limits, and whether options fit together, are checked by `workloadmanager.rules`.
 """
@@ -19,7 +19,7 @@ from ..schema import brief, near_miss
 from ._variables import interpolate, split_command, variables_in
 
 ReadFile: TypeAlias = Callable[[str], File]
-"""Returns a local file by the name that an order gives it, or raises `InputError`."""
+"""Returns a local file by its name in the order file, or raises `InputError`."""
 
 CONDITIONS = ("service_started", "service_healthy", "service_completed_successfully")
 _RESTARTS = {"always": "always", "unless-stopped": "always", "no": "no", "false": "no", "on-failure": "on-failure"}
@@ -33,12 +33,12 @@ def folded(name: str) -> str:
 
 
 def no_files(_name: str) -> File:
-    """Refuse local files, for an order that has no folder."""
+    """Refuse to read local files, for input that has no folder."""
     raise InputError("local files cannot be read here; write the text itself, as {content: …}")
 
 
 def files_in(folder: Path) -> ReadFile:
-    """Return a reader of the files in a folder and below it. A downloaded order cannot send others to a farmer."""
+    """Return a reader that is confined to a folder, so that a downloaded file cannot send other files to a farmer."""
 
     def read(name: str) -> File:
         try:
@@ -68,14 +68,14 @@ class WrittenOptions:
     secret: dict[str, Any] = field(default_factory=dict)  # what is sealed to its node
     outline: dict[str, Any] = field(default_factory=dict)  # the same without the values of variables and files
     sends_login: bool | None = None  # whether the customer's stored login is sent; None if the image decides
-    variables: list[str] = field(default_factory=list)  # the names of those that it read
-    files: list[str] = field(default_factory=list)  # the same for local files
+    variables: list[str] = field(default_factory=list)  # the names of the variables that it uses
+    files: list[str] = field(default_factory=list)  # the local files that it uses
 
 
 def read_written_options(
     typed: Mapping[str, Any], path: str, variables: Mapping[str, str], read_file: ReadFile
 ) -> tuple[WrittenOptions, list[Problem]]:
-    """Read the options of the workload at a path, and return them with all mistakes. What is wrong is left out."""
+    """Read the options of the workload at ``path``. Return the valid ones, and all errors."""
     reader = _Reader(variables, read_file)
     for name, value in typed.items():
         if value is not None:
@@ -93,7 +93,7 @@ class _Reader:
 
     @contextmanager
     def at(self, path: str) -> Iterator[None]:
-        """Note the mistake of a ``with`` block, and go on after it."""
+        """Record the error of a ``with`` block, and continue after it."""
         try:
             yield
         except InputError as error:
@@ -118,12 +118,12 @@ class _Reader:
                     self.options.public[name] = read
 
     def _interpolated(self, texts: list[str], *, is_command: bool = True) -> list[str]:
-        """Read the variables in each argument, so that a value with spaces or quotes stays one."""
+        """Interpolate each argument by itself, so that a value with spaces or quotes stays one argument."""
         self.options.variables += [name for text in texts for name in variables_in(text)]
         return [interpolate(text, self._variables, is_command=is_command) for text in texts]
 
     def _add(self, name: str, written: object, value: object, texts: list[str]) -> None:
-        """Keep an option, as a secret if its texts read a variable."""
+        """Store an option; as a secret if it uses a variable."""
         if any(map(variables_in, texts)):
             self.options.secret[name], self.options.outline[name] = value, written
         else:
@@ -143,7 +143,7 @@ class _Reader:
     def _healthcheck(self, value: object, path: str) -> dict[str, Any]:
         if not isinstance(value, Mapping):
             return {"test": _test(value)}
-        readers: dict[str, Callable[[Any], object]] = {"test": _test, "retries": _number, "disable": _truth}
+        readers: dict[str, Callable[[Any], object]] = {"test": _test, "retries": whole_number, "disable": _truth}
         readers |= dict.fromkeys(_INTERVALS, lambda part: seconds_in(_string(part)))
         check: dict[str, Any] = {"test": []}
         for name, part in self._table(value, tuple(readers), path).items():
@@ -217,7 +217,8 @@ def _truth(value: object) -> bool:
     return truth
 
 
-def _number(value: object) -> int:
+def whole_number(value: object) -> int:
+    """Return a non-negative integer, or raise `InputError`."""
     if not re.fullmatch("[0-9]{1,9}", text := _string(value).strip()):
         raise InputError("must be a whole number")
     return int(text)
@@ -258,4 +259,4 @@ _PLAIN: Mapping[str, Callable[[Any], object]] = {
     "restart": partial(_one_of, meanings=_RESTARTS),
     "millicores": int,  # which the reader of files takes from capacity.cpu
 }
-"""How the options are read that are never secret, and have no parts."""
+"""The parsers of the simple options, which are never secret."""

@@ -1,4 +1,4 @@
-"""Asks a registry whether it has an image, for which processors and with which ports, by the OCI distribution API."""
+"""A client of the OCI distribution API: asks whether an image exists, and for its architectures and ports."""
 
 import base64
 import json
@@ -17,13 +17,13 @@ from urllib.parse import urlencode, urlsplit
 from urllib.request import HTTPRedirectHandler, ProxyHandler, Request, build_opener, getproxies
 
 from ..rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
-from ._publication import tcp_ports_in
+from ._site_syntax import tcp_ports_in
 
 Key = TypeVar("Key")
 Value = TypeVar("Value")
 
-NAME_TIMEOUT, ANSWER_TIMEOUT = 1.0, 5.0  # seconds for the names of all registries, and for all their answers
-_MAX_BYTES = 4 * 2**20
+DNS_TIMEOUT, RESPONSE_TIMEOUT = 1.0, 5.0  # seconds, for all registries together
+_MAX_RESPONSE_BYTES = 4 * 2**20
 _MANIFESTS = (
     "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, "
     "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
@@ -39,7 +39,7 @@ class Question(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """What a registry says. Most say ``denied`` for a repository that they do not have, too."""
+    """A registry's answer. Most registries also say ``denied`` for a repository that does not exist."""
 
     outcome: Literal["found", "missing", "denied"]
     architectures: frozenset[str] = frozenset()  # for Linux; empty if they are not known
@@ -49,12 +49,12 @@ class Answer(NamedTuple):
 def ask(questions: Iterable[Question]) -> dict[Question, Answer]:
     """Ask all registries at once. A question has no answer if its registry is slow, unreachable or unclear."""
     hosts = {question: urlsplit(_origin(question.image)).hostname or "" for question in questions}
-    known = _within(NAME_TIMEOUT, _resolves, hosts.values())
-    return _within(ANSWER_TIMEOUT, _answer, [question for question, host in hosts.items() if host in known])
+    known = _within(DNS_TIMEOUT, _resolves, hosts.values())
+    return _within(RESPONSE_TIMEOUT, _answer, [question for question, host in hosts.items() if host in known])
 
 
 def _within(seconds: float, function: Callable[[Key], Value], keys: Iterable[Key]) -> dict[Key, Value]:
-    """Return the results that a function has in time. Its threads are daemons, as a resolver cannot be interrupted."""
+    """Map keys to results in parallel, up to a timeout. The threads are daemons: DNS cannot be interrupted."""
     results: dict[Key, Value] = {}
 
     def run(key: Key) -> None:
@@ -74,7 +74,7 @@ def _resolves(host: str) -> object:
 
 
 def _origin(image: str) -> str:
-    """Return the address of the API. As for Docker, only a registry on this computer has no TLS."""
+    """Return the base URL of the API. As in Docker, only a registry on loopback has no TLS."""
     registry = registry_of(image)
     scheme = "http" if _is_loopback(f"//{registry}") else "https"
     return f"{scheme}://{'registry-1.docker.io' if registry == 'docker.io' else registry}"
@@ -111,7 +111,7 @@ def _answer(question: Question) -> Answer:
 
 
 def _ports(repository: "_Repository", manifest: Mapping[str, Any]) -> tuple[int, ...]:
-    """Return the TCP ports of an image; of one for several processors, those of the first for Linux."""
+    """Return the TCP ports of an image. For a multi-architecture image, use the first one for Linux."""
     for each in manifest.get("manifests", ()):
         if each.get("platform", {}).get("os") == "linux":
             manifest = repository.read(f"manifests/{each['digest']}")
@@ -121,7 +121,7 @@ def _ports(repository: "_Repository", manifest: Mapping[str, Any]) -> tuple[int,
 
 
 class _Repository(HTTPRedirectHandler):
-    """The images of one name at a registry. It logs in when the registry asks for it."""
+    """A repository at a registry. It authenticates when it is challenged."""
 
     def __init__(self, origin: str, name: str, login: RegistryLogin | None) -> None:
         self._origin, self._name, self._authorization = origin, name, ""
@@ -156,8 +156,8 @@ class _Repository(HTTPRedirectHandler):
         if authorization:
             request.add_unredirected_header("Authorization", authorization)
         try:
-            with self._opener.open(request, timeout=ANSWER_TIMEOUT) as response:
-                return json.loads(response.read(_MAX_BYTES))
+            with self._opener.open(request, timeout=RESPONSE_TIMEOUT) as response:
+                return json.loads(response.read(_MAX_RESPONSE_BYTES))
         except HTTPError as error:
             error.close()
             raise
@@ -168,7 +168,7 @@ class _Repository(HTTPRedirectHandler):
         return super().redirect_request(req, fp, code, msg, headers, self._checked(newurl))
 
     def _checked(self, url: str) -> str:
-        """Refuse an address that a registry names, unless it is its own, or a public one with TLS."""
+        """Refuse a URL from the registry unless it has the same origin, or is public HTTPS. This prevents SSRF."""
         parts, own = urlsplit(url), urlsplit(self._origin)
         is_own = (parts.scheme, parts.hostname) == (own.scheme, own.hostname)
         if not is_own and (parts.scheme != "https" or _is_loopback(url) or not may_pull_from(parts.netloc)):

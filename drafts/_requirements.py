@@ -1,4 +1,4 @@
-"""What a customer wants, and how people write images and variables."""
+"""What a customer asks for without a file, and parsers for images, variables and SSH keys."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 from ..errors import InputError, printable
 from ..rules import FLIST_ADDRESS, IMAGE_NAME, Resources, image_form
-from ._publication import Publication
+from ._site_syntax import Publication
 
 IMAGE = "nginx:stable"
 FLIST = "https://hub.grid.tf/tf-official-apps/base:latest.flist"  # a small Linux with a shell
 EXAMPLES = "examples: nginx:1.27, ghcr.io/org/app:1, or https://hub.example/app.flist"
 MACHINE = Resources(cpu=1, memory=2048, ssd=50)  # the capacity of a kubernetes machine of size 1
-NO_GATEWAY = "none"  # as the gateway of a wish, it keeps gateways out of the network
+NO_GATEWAY = "none"  # as `Requirements.gateway`, it keeps gateways out of the network
 
 _OCI = "docker://"
 _SSH_KEY = re.compile(r"(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( |$)")
@@ -24,24 +24,24 @@ class Part(NamedTuple):
 
     room: Resources  # without the disks below
     needs: frozenset[str]  # what the node has to offer, as in `OFFERS`
-    containers: int = 0  # how many of them are containers, whose roots take disk, too
-    disks: tuple[int, ...] = ()  # the GiB of each disk that can be SSD or HDD
+    containers: int = 0  # how many of them are containers, whose root file systems need storage, too
+    disks: tuple[int, ...] = ()  # the GiB of each volume that can be on SSD or HDD
 
 
 @dataclass(kw_only=True)
 class Container:
-    """A container with its disks."""
+    """A container with its volumes."""
 
     image: str = ""  # its full address; an empty one stands for any
     cpu: float = 1  # cores; only order files take a fraction
     memory: int = 1024  # MiB
     environment: Mapping[str, str] = field(default_factory=dict)
     secret_environment: Mapping[str, str] = field(default_factory=dict)  # variables that only the node can read
-    mounts: Sequence[tuple[int, str]] = ()  # the GiB of its disks, and where it mounts them
-    publish: Sequence[Publication] = ()  # its names
+    mounts: Sequence[tuple[int, str]] = ()  # the GiB and the mount point of each volume
+    publish: Sequence[Publication] = ()  # its public names
 
     def part(self) -> Part:
-        """Return what it needs of its node."""
+        """Return what it needs from its node."""
         kinds = ["container", "network", *(["volume"] if self.mounts else ())]
         kinds += [image_form(self.image)] if self.image else []
         kinds += ["options"] if self.cpu % 1 else []
@@ -51,14 +51,14 @@ class Container:
 
 @dataclass(kw_only=True)
 class Requirements:
-    """The workloads that a customer wants, and where. All disks are in GiB."""
+    """The workloads that a customer asks for, and constraints on their nodes. Storage is in GiB."""
 
     containers: Sequence[Container] = ()
-    disks: Sequence[int] = ()  # disks that no container mounts
+    disks: Sequence[int] = ()  # volumes that no container mounts
     zdbs: Sequence[int] = ()  # 0-db namespaces
     machines: int = 0  # how many kubernetes machines; the first one is the master
     ssh_keys: Sequence[str] = ()  # the public keys that can log in to the machines
-    nodes: Sequence[str] = ()  # the nodes, by id or name, which take turns; empty for any that have room
+    nodes: Sequence[str] = ()  # the nodes, by id or name, used round-robin; empty for any with capacity
     farm_id: int = 0  # the farm of the nodes; 0 for any
     country: str = ""  # the country of the nodes; empty for any
     gateway: str = ""  # the gateway, by id, name or domain; empty for the best, if names or nodes behind NAT need one
@@ -66,11 +66,11 @@ class Requirements:
     with_access: bool = True  # whether the customer's own computer is in it, if it can reach a node
     computer: str = ""  # the public WireGuard key of that computer; empty for a new one
     seed: bytes = field(default=b"", repr=False)  # a secret from which that new key is derived; by default it is random
-    features: frozenset[str] = frozenset()  # what the node of an order file has to offer beyond what its workloads need
+    features: frozenset[str] = frozenset()  # extra features that the node for a file has to offer
 
     @property
     def has_network(self) -> bool:
-        """Whether something of it is only reached in a network."""
+        """Whether any of its workloads needs a network."""
         return bool(self.containers or self.zdbs or self.machines)
 
     def parts(self) -> list[Part]:
@@ -106,9 +106,9 @@ def image_address(text: str, *, path: str = "") -> str:
 
 
 def variables_of(given: Iterable[tuple[str, str]]) -> dict[str, str]:
-    """Return variables by name. Each is given as ``NAME=VALUE``, after the path for a mistake in it.
+    """Parse ``(path for errors, "NAME=VALUE")`` pairs into variables by name.
 
-    Variables that are given twice are refused, and those with a space in their name.
+    Duplicates are refused, and so are names with a space.
     """
     variables = dict[str, str]()
     for path, text in given:
@@ -124,7 +124,7 @@ def variables_of(given: Iterable[tuple[str, str]]) -> dict[str, str]:
 
 
 def ssh_keys_of(text: str, source: str, *, path: str = "") -> list[str]:
-    """Return the public keys in a text, one in each line. ``source`` is its name for messages."""
+    """Return the public keys in a file's content, one per line. ``source`` names the file in messages."""
     lines = [line.strip() for line in text.splitlines()]
     if any("PRIVATE KEY" in line for line in lines):
         raise InputError(f"{source} is a private key, which must stay secret; use {source}.pub", path=path)

@@ -1,4 +1,4 @@
-"""Writes the next revision of a reservation, and asks the server what it would do (``docs/changing.md``)."""
+"""Writes the next revision of a reservation, and gets its plan from a dry run (``docs/changing.md``)."""
 
 import json
 from collections.abc import Collection, Iterable, Iterator
@@ -13,9 +13,9 @@ from ..rules import SiteStatus, format_gwid
 from ..schema import near_miss
 from ..signing import sign
 from ._devices import copy_peer, remove_peer
-from ._keeping import Entry
-from ._nodes import Manager
-from ._present import Customer, Fields, Present, Version
+from ._revision_base import Customer, Present, Version
+from ._secret_digests import Entry
+from ._types import Fields, Manager
 
 DELETE_DATA = "--delete-data"
 NOT_OWN = (
@@ -29,15 +29,15 @@ class Change:
     """The next revision of a reservation, before it is signed."""
 
     present: Present
-    text: str = ""  # empty if nothing differs
+    text: str = ""  # the JSON to sign; empty if nothing differs
     foreseen: Any = None  # the reply of a dry run, with the plan, the prices and the signers
-    remarks: list[str] = field(default_factory=list)  # what the customer has to know
+    remarks: list[str] = field(default_factory=list)  # notes and warnings for the customer
     postponed: list[str] = field(default_factory=list)  # the volumes that only a further revision can delete
     sites: list[SiteStatus] = field(default_factory=list)  # the names after it; new ones are waiting
 
     @property
     def awaited(self) -> tuple[int, str]:
-        """The number and the text of the revision that others may have to sign after it; 0 for none."""
+        """The number and the JSON of the revision that others may still have to sign; 0 for none."""
         waiting = self.present.waiting if self.present.is_own else None
         return (self.present.next, self.text) if self.text else (waiting.number, waiting.text) if waiting else (0, "")
 
@@ -49,13 +49,13 @@ class Change:
 
 
 def label_of(present: Present, number: int) -> str:
-    """Return a workload as people name it: ``7-2 (db)``."""
+    """Return a workload's label for messages: ``7-2 (db)``."""
     name = present.counting.options.get(number, {}).get("name")
     return format_gwid(present.id, number) + (f" ({name})" if name else "")
 
 
 def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[int]) -> set[int]:
-    """Return the ids of the containers and volumes that people name as ``7-2``, ``2``, ``7/db`` or ``db``."""
+    """Resolve ``7-2``, ``2``, ``7/db`` or ``db`` to the ids of containers and volumes. Refuse those in ``staying``."""
     workloads = present.counting.of("containers") | present.counting.of("volumes")
     known, names = dict[str, int](), list[str]()
     for number, each in workloads.items():
@@ -75,30 +75,30 @@ def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[in
 
 
 def propose(manager: Manager, present: Present, data: Fields, deleted: Collection[int], now: int) -> Change:
-    """Make the revision with some data, whose ``options`` are a list. Volumes that it lacks stay, unless deleted.
+    """Build the revision for ``data``, whose ``options`` are a list. Volumes that it omits stay, unless ``deleted``.
 
-    A volume that a container may still mount stays for now, too. Without ``devices``, those that have a name stay.
+    Deleting a volume is postponed while a container may still mount it. Without ``devices``, named devices stay.
     """
     data = data if "devices" in data else with_devices(present, data)
     own = {each["workload_id"] for each in data["volumes"]}
     lacking = {number: each for number, each in present.counting.of("volumes").items() if number not in own}
-    if present.waiting and present.waiting.delete_data:  # which the option named, so a later run need not
+    if present.waiting and present.waiting.delete_data:  # a later run need not repeat --delete-data
         asked = {*deleted, *present.waiting.delete_data}
         if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
             return Change(present)
     remarks = [*_kept(present, lacking.keys() - deleted), *[NOT_OWN.format(present.id)] * (not present.is_own)]
     try:
-        return _foresee(manager, present, _text(present, data, lacking, deleted, now), remarks)
+        return _dry_run(manager, present, _text(present, data, lacking, deleted, now), remarks)
     except InputError as error:
         later = sorted(lacking.keys() & deleted)
         if not later or any(each.path != DELETE_DATA for each in error.problems):
             raise
-    change = _foresee(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
+    change = _dry_run(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
     return replace(change, postponed=[label_of(present, number) for number in later])
 
 
 def with_devices(present: Present, data: Fields) -> Fields:
-    """Return data with the devices that have a name, as the latest revision has them. No file knows of them."""
+    """Return ``data`` with the named devices of the latest revision, which files cannot describe."""
     latest, networks = present.waiting or present.counting, deepcopy(data["networks"])
     named, staying = [each for each in latest.devices if each.name], {each.public_key for each in latest.devices}
     for device in present.counting.devices:
@@ -137,7 +137,7 @@ def _text(present: Present, data: Fields, lacking: dict[int, Entry], deleted: Co
 
 
 def json_of(text: Fields) -> str:
-    """Return plain data with options as a text."""
+    """Encode plain data, which may contain options, as JSON."""
     return json.dumps(msgspec.to_builtins(text))
 
 
@@ -145,8 +145,8 @@ def _version(manager: Manager, text: Fields) -> Version:
     return Version.read(manager, json_of(text))
 
 
-def _foresee(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
-    """Try a text without a signature, which the server could otherwise use before the customer has agreed."""
+def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
+    """Try a revision unsigned. With a signature, the server could apply it before the customer agrees."""
     if _version(manager, text).orders() == (present.waiting or present.counting).orders():
         return Change(present, remarks=remarks)
     if not present.runs:
@@ -157,7 +157,7 @@ def _foresee(manager: Manager, present: Present, text: Fields, remarks: list[str
     try:
         foreseen = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
     except InputError as error:
-        raise InputError.of(map(_for_people, error.problems)) from error
+        raise InputError.of(map(_with_flag_path, error.problems)) from error
     prices = [
         {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
         for each in foreseen.prices
@@ -166,6 +166,6 @@ def _foresee(manager: Manager, present: Present, text: Fields, remarks: list[str
     return Change(present, json_of(text | ({"prices": prices} if prices else {})), foreseen, remarks)
 
 
-def _for_people(problem: Problem) -> Problem:
-    """Name the option instead of its field in the text."""
+def _with_flag_path(problem: Problem) -> Problem:
+    """Report an error about ``delete_data`` under its command-line flag."""
     return replace(problem, path=DELETE_DATA) if problem.path == "json.delete_data" else problem

@@ -1,4 +1,4 @@
-"""The secrets and options of a file: reads its variables and files, and seals them to their nodes."""
+"""Reads the secrets and options of a file, with the variables and local files they use, and seals them to nodes."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -11,36 +11,36 @@ import msgspec
 from ..errors import InputError, NotFound, Problem
 from ..rules import SEALABLE, File, RegistryLogin, WorkloadOptions, node_key, read_options, unseal_options
 from ..signing import seal
-from ._file import OrderFile
-from ._filling import DATA
-from ._keeping import Need
-from ._nodes import Manager
+from ._compose_adapter import ProjectFile
+from ._defaults import DATA
 from ._options import ReadFile, WrittenOptions, read_written_options
-from ._project_file import ProjectFile
+from ._order_file import OrderFile
+from ._secret_digests import Need
+from ._types import Manager
 from ._variables import interpolate, variables_in
 
 _SECRET_FIELDS = {"containers": "secret_environment", "zdbs": "password", "kubernetes": "cluster_secret"}
 
 
 class _Secret(NamedTuple):
-    """A secret of the models."""
+    """A secret field of the models."""
 
     path: str
-    place: tuple[str, int]  # the list of its workload, and the position there
+    workload_key: tuple[str, int]  # the list of its workload, and the index there
     node_id: str
     holder: dict[str, Any]  # what has it: a workload, or its ``secret_environment``
     name: str
 
 
 class Secrets:
-    """What a file reads from variables and local files, and its options. Mistakes are added to the file's.
+    """The secrets and options of a file. Validation errors are added to ``file.problems``.
 
-    ``data`` is its ``data_reservation`` with all defaults. With ``may_keep``, what this computer lacks is no mistake
-    yet, as a reservation may have it.
+    ``data`` is its ``data_reservation`` with all defaults. With ``may_keep``, a missing variable or file is not yet an
+    error, because a running reservation may have the sealed value.
 
     Attributes:
-        options: those of its workloads, by their list and their position in it.
-        needs: what each of them reads, likewise.
+        options: the options of the workloads, by ``(list, index)``.
+        needs: the variables and files that each workload depends on, by the same keys.
     """
 
     def __init__(
@@ -79,7 +79,7 @@ class Secrets:
                     self._values[secret.path] = _not_empty(interpolate(written, variables))
                 except InputError as error:
                     need = need._replace(refusal=Problem(error.message, secret.path))
-                self._add_need(secret.place, need)
+                self._add_need(secret.workload_key, need)
 
     def _read_options(
         self, kind: str, position: int, typed: Mapping[str, Any], variables: Mapping[str, str], read: ReadFile
@@ -107,18 +107,18 @@ class Secrets:
         if options.public or options.outline:
             self.options[kind, position] = options
 
-    def _add_need(self, place: tuple[str, int], need: Need) -> None:
-        if need.refusal and not need.unset:  # a mistake at every computer
+    def _add_need(self, workload_key: tuple[str, int], need: Need) -> None:
+        if need.refusal and not need.unset:  # an error on every computer
             self._file.problems.append(need.refusal)
         else:
-            self.needs[place].append(need)
+            self.needs[workload_key].append(need)
 
     def refusals(self) -> list[Problem]:
-        """Return what this computer lacks for a new reservation."""
+        """Return an error for each missing variable or file that a new reservation needs."""
         return [each.refusal for needs in self.needs.values() for each in needs if each.refusal]
 
     def open_values(self, position: int, login: RegistryLogin | None) -> dict[str, object]:
-        """Return what is sealed of a container, by the labels of `Need`."""
+        """Return the plaintext of a container's secrets, by the labels of `Need`."""
         start = f"{DATA}.containers[{position}].secret_environment."
         found: dict[str, object] = {
             f"environment.{path.removeprefix(start)}": value
@@ -131,15 +131,15 @@ class Secrets:
 
     def outline(self) -> list[object]:
         """Return the options without anything secret."""
-        return [(*place, each.public, each.outline) for place, each in sorted(self.options.items())]
+        return [(*workload_key, each.public, each.outline) for workload_key, each in sorted(self.options.items())]
 
     def volume_names(self) -> dict[str, int]:
-        """Return the positions of the volumes that have a name."""
+        """Return the index of each named volume, by name."""
         volumes = {position: each.public for (kind, position), each in self.options.items() if kind == "volumes"}
         return {public["name"]: position for position, public in volumes.items() if "name" in public}
 
     def remarks(self) -> Iterator[str]:
-        """Yield what leaves the customer's computer, and variables that are not read although it looks so."""
+        """List the variables and files that are sent, and warn of ``${NAME}`` where it is not interpolated."""
         read = {"variable": dict.fromkeys(self._variables), "file": dict.fromkeys(self._files)}
         if parts := [f"the {noun}{'s' * (len(names) > 1)} {', '.join(names)}" for noun, names in read.items() if names]:
             yield f"Sealed to the node, whose farmer can read them: {'; '.join(parts)}."
@@ -152,16 +152,16 @@ class Secrets:
     def seal(
         self, manager: Manager, data: dict[str, Any], logins: Mapping[int, RegistryLogin]
     ) -> tuple[list[dict[str, Any]], list[Problem]]:
-        """Seal the secrets in the final data of the order. Return its list ``options``, and what cannot be sealed.
+        """Seal the secrets in the final data. Return its list ``options``, and errors for what cannot be sealed.
 
-        ``logins`` are by the position of their container.
+        ``logins`` are by container index.
         """
         listed, problems = list[dict[str, Any]](), list[Problem]()
 
         def sealed(node_id: str, text: str, path: str) -> str:
             try:
                 return seal(node_key(node_id) or manager.directory.get_node(node_id).public_key_hex, text)
-            except NotFound:  # which the registration reports
+            except NotFound:  # the registration reports it
                 return ""
             except InputError:
                 if node_id:
@@ -215,7 +215,7 @@ def _text_of(hidden: Mapping[str, Any]) -> str:
 
 
 def _check_secret(options: WrittenOptions, container: Mapping[str, Any], path: str) -> list[Problem]:
-    """Check what will be sealed as its node will, since the server cannot."""
+    """Validate secret options as the node will, since the server cannot read them."""
     if not options.secret:
         return []
     (public,), _ = read_options([{"workload_id": 1, "tmpfs": options.public.get("tmpfs")}])

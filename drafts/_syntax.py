@@ -15,16 +15,16 @@ from ..text_files import unseen_near
 _TOML = re.compile(r"""(?:\s*+(?:\#[^\n]*+)?\n)*\s*+(?:\[|[\w.'" -]+=)""")
 """The beginning of a TOML text: a table or a key, after empty lines and comments."""
 
-ENDINGS = {".yaml": "yaml", ".yml": "yaml", ".toml": "toml", ".json": "json"}
+EXTENSIONS = {".yaml": "yaml", ".yml": "yaml", ".toml": "toml", ".json": "json"}
 _FENCED = re.compile(r"\s*```\w*[ \t]*\n(.*\n)```\s*", re.DOTALL)
 """A text that was copied with the code fence around it."""
 
 _LOOSE = re.compile(r",\s*[}\]]|^\s*(?://|/\*|#)", re.MULTILINE)
 """Syntax that JSON does not allow, but similar formats do."""
 
-_MAX_PARTS = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
+_MAX_VALUES = 2**17  # the maximum number of values in YAML, where aliases can make billions out of a few lines
 _MAX_CHARACTERS = 2**24  # the same for these values and their paths together
-_DEEPEST = 64
+_MAX_DEPTH = 64
 _TABS = re.compile(r"\t[ \t]*")
 _MERGE = "tag:yaml.org,2002:merge"
 
@@ -32,7 +32,7 @@ _MERGE = "tag:yaml.org,2002:merge"
 class OrderText(NamedTuple):
     """The content of a file."""
 
-    data: Any  # the content as plain data. The values of a YAML text are texts, as they were typed, or None
+    data: Any  # the content as plain data. YAML scalars are strings, as they were typed, or None
     source: str  # the name of the file, for messages
     line: Callable[[str], int]  # returns the line of a field by its path; 0 if it is unknown
     is_json: bool = False  # whether it is JSON, in which values have types
@@ -40,11 +40,11 @@ class OrderText(NamedTuple):
 
 
 def read_order_text(text: str, source: str) -> OrderText:
-    """Read a text in the format of the file's extension, or else of its content.
+    """Parse a file in the format of its extension, or else of its content.
 
-    A text that begins like JSON is read as JSON first, whatever its extension is.
+    Content that begins with ``{`` is tried as JSON first, whatever the extension.
     """
-    text, form = _unwrapped(text, source), ENDINGS.get(Path(source).suffix.lower())
+    text, form = _unwrapped(text, source), EXTENSIONS.get(Path(source).suffix.lower())
     if form == "json" or text.lstrip().startswith("{"):
         try:
             return OrderText(json.loads(text), source, line=lambda _: 0, is_json=True)
@@ -54,7 +54,7 @@ def read_order_text(text: str, source: str) -> OrderText:
             line = error.lineno if isinstance(error, json.JSONDecodeError) else 0
             reason = error.msg if isinstance(error, json.JSONDecodeError) else "it is nested too deeply"
             hint = "; JSON has no comments, and no comma after the last value" if _LOOSE.search(text) else ""
-            raise _wrong("JSON", f"{reason}{hint}", text, source, line) from error
+            raise _syntax_error("JSON", f"{reason}{hint}", text, source, line) from error
     if form == "toml" or (form is None and _TOML.match(text)):
         toml = TomlText(text, source)
         return OrderText(toml.tables, source, line=toml.line)
@@ -68,7 +68,7 @@ def _unwrapped(text: str, source: str) -> str:
     return f"\n{fenced[1]}" if fenced else text  # its lines keep their numbers
 
 
-def _wrong(kind: str, reason: str, text: str, source: str, line: int) -> InputError:
+def _syntax_error(kind: str, reason: str, text: str, source: str, line: int) -> InputError:
     """Return the error for invalid syntax, with a hint on overlooked characters."""
     if kind == "YAML" and text.split("\n")[line - 1].lstrip(" ").startswith("\t"):
         reason = "the line begins with a tab; indent with spaces"
@@ -76,7 +76,7 @@ def _wrong(kind: str, reason: str, text: str, source: str, line: int) -> InputEr
 
 
 def read_yaml(text: str, source: str, tags: Collection[str] = ()) -> OrderText:
-    """Read a text as YAML, which JSON is, too. Of local tags, only the given ones are accepted."""
+    """Parse YAML, which includes JSON. Local tags other than ``tags`` are refused."""
     text = _unwrapped(text, source)
     try:
         read = _YamlText(text, source, tags)
@@ -85,10 +85,10 @@ def read_yaml(text: str, source: str, tags: Collection[str] = ()) -> OrderText:
         line = mark.line + 1 if mark else text.count("\n", 0, getattr(error, "position", 0)) + 1
         reason = getattr(error, "problem", None) or getattr(error, "reason", None) or "it cannot be read"
         is_colon = isinstance(error, yaml.scanner.ScannerError) and mark and text.startswith(":", mark.index)
-        hint = "; put a text with a colon into quotes" if is_colon else ""
+        hint = "; put a string with a colon into quotes" if is_colon else ""
         if mark and text.startswith("${", mark.index - 1):
             hint = '; inside braces and brackets, put a variable into quotes: "${NAME}"'
-        raise _wrong("YAML", f"{reason}{hint}", text, source, line) from error
+        raise _syntax_error("YAML", f"{reason}{hint}", text, source, line) from error
     except RecursionError as error:
         raise InputError(f"{source} is nested too deeply") from error
     return OrderText(read.data, source, lambda path: read.lines.get(path, 0), tag=lambda path: read.tags.get(path, ""))
@@ -104,7 +104,7 @@ class _Loader(yaml.SafeLoader):
         if not isinstance(event, yaml.AliasEvent):
             self.anchors.pop(event.anchor, None)
         self._depth += 1
-        if self._depth > _DEEPEST:
+        if self._depth > _MAX_DEPTH:
             raise RecursionError
         node = super().compose_node(parent, index)
         self._depth -= 1
@@ -127,7 +127,7 @@ class _Loader(yaml.SafeLoader):
 
 
 class _YamlText:
-    """A YAML text as plain data, with the line of each field by its path."""
+    """A YAML document as plain data, with the line of each field by its path."""
 
     def __init__(self, text: str, source: str, known_tags: Collection[str]) -> None:
         self._source, self._known_tags = source, known_tags
@@ -148,8 +148,8 @@ class _YamlText:
             return None
         self._parts += 1
         self._characters += len(path) + len(node.value)
-        if self._parts > _MAX_PARTS:
-            raise self._refused(f"has more than {_MAX_PARTS} values", node)
+        if self._parts > _MAX_VALUES:
+            raise self._refused(f"has more than {_MAX_VALUES} values", node)
         if self._characters > _MAX_CHARACTERS:
             raise self._refused(f"has more than {_MAX_CHARACTERS // 2**20} MiB of values", node)
         if node.tag in self._known_tags:
@@ -158,13 +158,13 @@ class _YamlText:
             raise self._refused(f"the tag {node.tag} is not supported; write the value itself", node)
         self.lines.setdefault(path, node.start_mark.line + 1)
         if isinstance(node, yaml.SequenceNode):
-            return [self._at(f"{path}[{place}]", each, each) for place, each in enumerate(node.value)]
+            return [self._at(f"{path}[{index}]", each, each) for index, each in enumerate(node.value)]
         if isinstance(node, yaml.MappingNode):
             return self._mapping(node, path)
         return None if node.tag == "tag:yaml.org,2002:null" else node.value
 
     def _mapping(self, node: yaml.Node, path: str) -> dict[str, Any]:
-        """Do the same for a mapping. Its own fields take precedence over those merged with ``<<``."""
+        """Return the data of a mapping. Its own fields win over those merged with ``<<``."""
         fields: dict[str, Any] = {}
         merged: dict[str, Any] = {}
         bases = [value for key, value in node.value if key.tag == _MERGE]  # there may be several
@@ -200,7 +200,7 @@ NOTES = {
     "containers": """\
 What runs. Add variables to environment, and options such as name, command, files and healthcheck:
 `workloadmanager explain container` lists them. A further container can leave out its node_id and its network.""",
-    "volumes": "Disks, of type SSD or HDD, that containers on the same node mount by their number or name.",
+    "volumes": "Volumes, of type SSD or HDD, that containers on the same node mount by their number or name.",
     "zdbs": "0-db namespaces. Anybody can use one without a password.",
     "kubernetes": "Machines of a cluster. Size 1 has 1 core, 2 GiB of memory and 50 GiB of disk, size 2 twice that.",
     "networks": """\
@@ -214,7 +214,7 @@ def format_of(file: str) -> str:
     """Return the format of a file by its extension; stdout is YAML."""
     if file == "-":
         return "yaml"
-    found = ENDINGS.get(Path(file).suffix.lower())
+    found = EXTENSIONS.get(Path(file).suffix.lower())
     if found is None:
         raise InputError(f"{file} is not a .yaml, .toml or .json file: name it {Path(file).stem or 'order'}.yaml")
     return found

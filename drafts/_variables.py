@@ -13,14 +13,14 @@ _ESCAPED = re.compile(r"(\\\\)|\\([$`])|\\\n")
 
 
 def variables_in(text: str) -> list[str]:
-    """Return the names of the variables that a text reads."""
+    """Return the names of the variables that a string uses."""
     return [found["name"] for found in _REFERENCE.finditer(text) if found["name"]]
 
 
 def interpolate(text: str, variables: Mapping[str, str], *, is_command: bool = False) -> str:
     """Replace ``${NAME}`` and ``${NAME:-default}`` by values, and ``$$`` by ``$``.
 
-    ``$NAME`` stays, for the shell in the container. Errors never quote the text, which can be a secret.
+    ``$NAME`` stays, for the shell in the container. Errors never quote the string, which can be a secret.
     """
     missing = list[str]()
 

@@ -1,9 +1,27 @@
-"""Reads Compose files (``docs/compose.md``). It needs no server and no key, and reads only what it is given."""
+"""Reads Compose files (``docs/compose.md``). It needs no server and no key, and reads only the files it is given.
+
+Where a key is read
+    _keys           lists every key as taken, ignored or refused; a new key goes here first
+    _service_keys   command, healthcheck, ports, restart, deploy, cpus and the like: a method of `_Settings` for each
+    _environment    environment, env_file
+    _mounts         volumes, tmpfs, configs, secrets; _volume_names names the volumes
+    _links          depends_on, links, networks, container_name, hostname
+    _load           name, image, build, profiles, x-workloadmanager; it calls all the others, so begin there
+    _publish_key    x-workloadmanager.publish, and --publish
+Shared by these
+    _tree           YAML with the line of each value, and the merging of an override file
+    _reader         typed access to values; collects errors and notes
+    _interpolation  ``${NAME}``, and files such as ``.env``
+    _folder         the files beside the Compose file
+    _project        the result: `Project`, `Service`, `Volume`
+    _checks         the limits of servers and nodes, checked last
+    _pasted         the entry point for the dashboard's form
+"""
 
 from ._folder import Folder, compose_file_in, folder_at, folder_of
+from ._load import is_compose, read_compose, reservation_name
 from ._pasted import Pasted, read_pasted
 from ._project import Choices, Project, Reading, Service, Volume
-from ._reading import is_compose, read_compose, reservation_name
 
 __all__ = ["Choices", "Folder", "Project", "Reading", "Service", "Volume"]
 __all__ += ["compose_file_in", "folder_at", "folder_of", "is_compose", "read_compose", "reservation_name"]

@@ -1,4 +1,4 @@
-"""Checks a project as a server and a node will, so that each mistake has its line before anybody signs."""
+"""Checks a project as the server and the node will, so that each error has its line before anybody signs."""
 
 from collections.abc import Iterator
 
@@ -6,42 +6,48 @@ import msgspec
 
 from ...errors import InputError, Problem
 from ...rules import Settings, read_options, unseal_options
-from ._project import Project, Service
+from ._project import SEAL_OVERHEAD, Project, Service
 
 _LIMITS = Settings()
 _RESOLVER = "127.0.0.11"
 _NO_RESOLVER = f"asks Docker's name server, {_RESOLVER}, which nodes lack; use the names of services without a resolver"
-_BOX = 48  # the bytes that sealing adds
-_DIGEST, _MAX_DIGESTS = 80, 512  # the bytes of an entry of the option ``secrets``, and how many that can have
-_FRAME = 1500  # about what a workload takes of a reservation without its settings, in bytes
+_DIGEST_BYTES, _MAX_DIGESTS = 80, 512  # the size and the number of entries in the option ``secrets``
+_WORKLOAD_BYTES = 1500  # the approximate size of a workload without its settings
 
 
 def check_project(project: Project) -> Iterator[Problem]:
     """Yield what a server or a node would refuse, and what would not work there."""
-    size = _FRAME * (len(project.volumes) + 1)
+    size = _WORKLOAD_BYTES * (len(project.volumes) + 1)
     for position, service in enumerate(project.services.values()):
         options = service.options()
         public, secret = ({"workload_id": 1, **options.public}, msgspec.json.encode(options.secret).decode())
         for problem in _refusals(service, public, secret):
             path = f"data_reservation.containers[{position}]{problem.path.removeprefix('sealed')}"
             about = problem.path.removeprefix("sealed.files.") if problem.path.startswith("sealed.files.") else ""
-            yield project.placed(Problem(f"{about}: {problem.message}".removeprefix(": "), path))
+            yield project.located(Problem(f"{about}: {problem.message}".removeprefix(": "), path))
         yield from _resolver(service)
         labels = _labels(project, service)
         if len(labels) > _MAX_DIGESTS:
-            message = f"has and reads {len(labels)} variables and files; the most is {_MAX_DIGESTS}"
+            message = f"has and reads {len(labels)} variables and files; the maximum is {_MAX_DIGESTS}"
             yield service.part.problem(f"{message}: mount some variables as a file")
         # A reservation has each variable twice, in its data and in its signed text, and sealed bytes in hex.
-        size += sum(2 * len(name) + 4 * (len(value.encode()) + _BOX) for name, value in service.environment.items())
-        size += _FRAME + len(msgspec.json.encode([public, labels])) + 2 * len(secret.encode()) + _DIGEST * len(labels)
-        if size > (most := _LIMITS.maximum_document_bytes):
-            message = f"sealed, the services up to here have more than {most // 2**20} MiB; split the project"
+        size += sum(
+            2 * len(name) + 4 * (len(value.encode()) + SEAL_OVERHEAD) for name, value in service.environment.items()
+        )
+        size += (
+            _WORKLOAD_BYTES
+            + len(msgspec.json.encode([public, labels]))
+            + 2 * len(secret.encode())
+            + _DIGEST_BYTES * len(labels)
+        )
+        if size > (limit := _LIMITS.maximum_document_bytes):
+            message = f"sealed, the services up to here have more than {limit // 2**20} MiB; split the project"
             yield service.part.problem(message)
             return
 
 
 def _labels(project: Project, service: Service) -> list[str]:
-    """Return the names of all that gets a digest, by which a later revision recognises it."""
+    """Return the labels of everything that gets a digest in the option ``secrets``."""
     variables = {name for each in project.readings if each.service == service.name for name in each.given}
     return [*service.environment, *service.files, *service.outline, *variables]
 

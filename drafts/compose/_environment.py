@@ -7,12 +7,12 @@ from ...rules import Settings
 from ...schema import brief
 from . import _keys as keys
 from ._interpolation import Value
-from ._project import Reading, Service
+from ._project import SEAL_OVERHEAD, Reading, Service
 from ._reader import Reader
 from ._tree import Part
 
 _LIMITS = Settings()
-_LONGEST = _LIMITS.maximum_environment_bytes // 2 - 48  # a sealed box has 48 bytes more, and is written in hex
+_MAX_VALUE_BYTES = _LIMITS.maximum_environment_bytes // 2 - SEAL_OVERHEAD  # a sealed value is written in hex
 
 _Entry = tuple[Part, Value | None]  # where a variable is written, and its value; None if it is only named
 
@@ -30,8 +30,8 @@ def read_environment(reader: Reader, service: Service) -> None:
     for name, (part, value) in entries.items():
         with reader.at(part):
             _set(reader, service, name, part, value)
-    if (count := len(service.environment)) > (most := _LIMITS.maximum_environment_entries):
-        reader.refuse(listed, f"has {count} variables; the most is {most}: mount the others as a file")
+    if (count := len(service.environment)) > (limit := _LIMITS.maximum_environment_entries):
+        reader.refuse(listed, f"has {count} variables; the maximum is {limit}: mount the others as a file")
 
 
 def _of_file(reader: Reader, service: Service, part: Part, known: dict[str, Value]) -> dict[str, _Entry]:
@@ -74,12 +74,12 @@ def _listed(reader: Reader, listed: Part) -> Iterator[tuple[str, _Entry]]:
 
 
 def _set(reader: Reader, service: Service, name: str, part: Part, written: Value | None) -> None:
-    """Set a variable. One that is only named is passed on, if this computer has it."""
+    """Set a variable. One without a value is passed through, if this computer has it."""
     if not name or "=" in name or not name.isprintable() or name != name.strip():
         raise part.error("is not a variable: write NAME=VALUE after a dash, or NAME: VALUE, with no space after NAME")
     value = reader.used(part, written) if written else reader.passed_on(part, name)
-    if (size := len(value.text.encode())) > _LONGEST:
-        raise part.error(f"{brief(name)} has {size:,} bytes; the most is {_LONGEST:,}: mount it as a file")
+    if (size := len(value.text.encode())) > _MAX_VALUE_BYTES:
+        raise part.error(f"{brief(name)} has {size:,} bytes; the maximum is {_MAX_VALUE_BYTES:,}: mount it as a file")
     reader.sealed(part, service.name, "environment", value, name)
     if written or name in value.given:
         service.environment[name] = value.text

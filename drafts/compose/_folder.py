@@ -23,31 +23,31 @@ OVERRIDE_FILES = (
 """The files that Docker looks for, in its order."""
 
 _MAX_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
-_DEEPEST = 16
-_KEEPERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini")
+_MAX_DEPTH = 16
+_PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini")
 """Files that git or a file manager puts into a folder, which counts as empty with them."""
 
 Kind = Literal["file", "folder", "missing"]
 
 
 class Folder(ABC):
-    """A way to read the files of a project. Names are normalized and relative, as ``conf/app.ini`` or ``.``.
+    """Read access to the files of a project. Names are normalized and relative, as ``conf/app.ini`` or ``.``.
 
-    All methods raise `InputError` for what is there and cannot be read, or leads outside.
+    All methods raise `InputError` for a path that is unreadable, or leads outside the folder.
     """
 
     def inside(self, written: str) -> str | None:
-        """Return the name of a path as a Compose file writes it; None if that is outside the folder."""
+        """Normalize a path from a Compose file. Return None if it is outside the folder."""
         name = posixpath.normpath(written)
         return None if written.startswith(("/", "~")) or name.partition("/")[0] == ".." else name
 
     @abstractmethod
     def kind(self, name: str) -> Kind:
-        """Tell what has a name."""
+        """Tell whether a name is a file, a folder or missing."""
 
     @abstractmethod
-    def read(self, name: str, most: int) -> File:
-        """Return a file. Of one that is larger than ``most`` bytes, one byte more is enough."""
+    def read(self, name: str, max_bytes: int) -> File:
+        """Read at most ``max_bytes + 1`` bytes of a file, so that the caller can tell if it is too large."""
 
     @abstractmethod
     def entries(self, name: str) -> Iterator[str]:
@@ -55,15 +55,15 @@ class Folder(ABC):
 
     def files_below(self, name: str) -> list[str]:
         """Return the paths of all files in a folder and below it, relative to it."""
-        found, waiting, room = list[str](), [""], _MAX_ENTRIES
+        found, waiting, remaining = list[str](), [""], _MAX_ENTRIES
         while waiting:
             inner = waiting.pop()
-            if inner.count("/") >= _DEEPEST:
-                raise InputError(f"{brief(name)} has folders more than {_DEEPEST} deep, or a link to itself")
-            entries = list(islice(self.entries(joined(name, inner)), room + 1))
-            if (room := room - len(entries)) < 0:
+            if inner.count("/") >= _MAX_DEPTH:
+                raise InputError(f"{brief(name)} has folders more than {_MAX_DEPTH} deep, or a link to itself")
+            entries = list(islice(self.entries(joined(name, inner)), remaining + 1))
+            if (remaining := remaining - len(entries)) < 0:
                 raise InputError(f"{brief(name)} has more than {_MAX_ENTRIES} entries; put them into the image")
-            for path in (posixpath.join(inner, each) for each in entries if each not in _KEEPERS):
+            for path in (posixpath.join(inner, each) for each in entries if each not in _PLACEHOLDERS):
                 kind = self.kind(joined(name, path))
                 if kind == "missing":
                     raise InputError(f"{brief(joined(name, path))} is a link to nothing; remove it")
@@ -77,7 +77,7 @@ def joined(folder: str, name: str) -> str:
 
 
 def folder_at(path: Path) -> Folder:
-    """Return the files in a folder of this computer. Links are followed only inside of it."""
+    """Return the files in a local folder. Symlinks are followed only within it."""
     return _OnDisk(path)
 
 
@@ -121,9 +121,9 @@ class _OnDisk(Folder):
             raise InputError(f"{brief(name)} is a socket, a pipe or a device, which cannot be copied")
         return "folder" if stat.S_ISDIR(mode) else "file"
 
-    def read(self, name: str, most: int) -> File:
+    def read(self, name: str, max_bytes: int) -> File:
         with self._opening(name) as path, path.open("rb") as stream:
-            return File(stream.read(most + 1), 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644)
+            return File(stream.read(max_bytes + 1), 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644)
 
     def entries(self, name: str) -> Iterator[str]:
         with self._opening(name) as path:
@@ -137,9 +137,9 @@ class _InMemory(Folder):
     def kind(self, name: str) -> Kind:
         return "file" if name in self._files else "folder" if any(self.entries(name)) else "missing"
 
-    def read(self, name: str, most: int) -> File:
+    def read(self, name: str, max_bytes: int) -> File:
         content = self._files[name]
-        return File(content[: most + 1], 0o755 if content.startswith(b"#!") else 0o644)
+        return File(content[: max_bytes + 1], 0o755 if content.startswith(b"#!") else 0o644)
 
     def entries(self, name: str) -> Iterator[str]:
         start = "" if name == "." else f"{name}/"

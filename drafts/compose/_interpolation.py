@@ -1,4 +1,4 @@
-"""Variables as Compose reads them: ``$NAME``, ``${NAME:-default}`` and their kin, and files such as ``.env``."""
+"""Compose's interpolation: ``$NAME``, ``${NAME:-default}`` and the like, and files such as ``.env``."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -9,11 +9,13 @@ from ...errors import InputError, Problem
 from ...schema import brief
 from ...text_files import unseen_near
 
+SET_VARIABLE = "set it in .env, or export it"
+
 _DOLLAR = re.compile(r"\$(?:\$|(?P<name>[A-Za-z_]\w*)|\{)", re.ASCII)
 _BRACED = re.compile(r"([A-Za-z_]\w*)(?:(:?)([-+?])(.*))?", re.ASCII | re.DOTALL)
 _BRACE = re.compile("[{}]")
-_DEEPEST = 16  # defaults inside of defaults
-_LONGEST = 256 * 1024  # characters of a value; a few variables that repeat each other could fill the memory
+_MAX_DEPTH = 16  # defaults inside of defaults
+_MAX_VALUE_LENGTH = 256 * 1024  # characters of a value; a few variables that repeat each other could fill the memory
 
 _BLANK = re.compile(r"\s*(?:#.*\s*)*")
 _ASSIGNMENT = re.compile(r"(?:export[ \t]+)?([\w.\[\]-]+)[ \t]*(?:(?P<sign>[=:])(?P<gap>[ \t]*)|(?=#|$))", re.MULTILINE)
@@ -24,17 +26,17 @@ _ESCAPES = {"n": "\n", "r": "\r", "t": "\t", '"': '"', "\\": "\\", "$": "$$"}
 
 @dataclass
 class Value:
-    """A text whose variables were read."""
+    """An interpolated string, with the variables that it used."""
 
     text: str = ""
-    written: str = ""  # as it was before
+    written: str = ""  # before interpolation
     given: dict[str, str] = field(default_factory=dict)  # the variables that it read, with their values
     unset: dict[str, bool] = field(default_factory=dict)  # those that are not set, and whether a default stands in
     of_shell: dict[str, None] = field(default_factory=dict)  # those that come from the shell
-    demand: str = ""  # the refusal, if it has ``${NAME:?}`` and that is not set
+    demand: str = ""  # the error message, if ``${NAME:?}`` names an unset variable
 
     def read(self, other: "Value") -> str:
-        """Return the text of a value that becomes a part of this one."""
+        """Record the variables of a value that is embedded in this one, and return its string."""
         self.given |= other.given
         self.unset |= {name: has and self.unset.get(name, True) for name, has in other.unset.items()}
         self.of_shell |= other.of_shell
@@ -46,10 +48,13 @@ Lookup: TypeAlias = Callable[[str], Value | None]
 """Returns a variable; None if it is not set."""
 
 
-def interpolated(text: str, lookup: Lookup, depth: int = 0) -> Value:
-    """Replace the variables in a text. Errors never quote the text, which can be a secret."""
-    if depth > _DEEPEST:
-        raise InputError(f"has variables that are nested more than {_DEEPEST} levels deep")
+def interpolated(text: str, lookup: Lookup, advice: str = SET_VARIABLE, depth: int = 0) -> Value:
+    """Interpolate a string. Errors never quote it, since it can be a secret.
+
+    ``advice`` ends the error about a required variable that is missing.
+    """
+    if depth > _MAX_DEPTH:
+        raise InputError(f"has variables that are nested more than {_MAX_DEPTH} levels deep")
     value, pieces, at, length = Value(written=text), list[str](), 0, 0
     while found := _DOLLAR.search(text, at):
         pieces.append(text[at : found.start()])
@@ -57,9 +62,9 @@ def interpolated(text: str, lookup: Lookup, depth: int = 0) -> Value:
         if found[0] == "${":
             end = _closing_brace(text, at)
             inner, at = text[at:end], end + 1
-        pieces.append("$" if inner is None else _replacement(inner, value, lookup, depth))
-        if (length := length + len(pieces[-1])) > _LONGEST:
-            raise InputError(f"has variables with more than {_LONGEST // 1024} KiB together")
+        pieces.append("$" if inner is None else _replacement(inner, value, lookup, advice, depth))
+        if (length := length + len(pieces[-1])) > _MAX_VALUE_LENGTH:
+            raise InputError(f"has variables with more than {_MAX_VALUE_LENGTH // 1024} KiB together")
     value.text = "".join((*pieces, text[at:]))
     return value
 
@@ -76,8 +81,8 @@ def _closing_brace(text: str, start: int) -> int:
     return end
 
 
-def _replacement(inner: str, value: Value, lookup: Lookup, depth: int) -> str:
-    """Return what stands for ``${inner}``, and note in the value what that reads."""
+def _replacement(inner: str, value: Value, lookup: Lookup, advice: str, depth: int) -> str:
+    """Return the replacement for ``${inner}``, and record its variables in ``value``."""
     if not (parts := _BRACED.fullmatch(inner)):
         raise InputError("has a ${ without a variable such as ${NAME} or ${NAME:-default}; write $$ for a dollar sign")
     name, colon, sign, other = parts.groups()
@@ -87,17 +92,17 @@ def _replacement(inner: str, value: Value, lookup: Lookup, depth: int) -> str:
         value.given[name] = text
     is_set = bool(text if colon else variable)
     if sign == "?" and not is_set:
-        demand = f"needs the variable {name}{f' ({brief(other, 100)})' if other else ''}; set it in .env, or export it"
+        demand = f"needs the variable {name}{f' ({brief(other, 100)})' if other else ''}"
         if variable and not variable.unset:
-            raise InputError(demand.replace("; ", ", which is empty; "))
-        value.demand = value.demand or demand
+            raise InputError(f"{demand}, which is empty; {advice}")
+        value.demand = value.demand or f"{demand}; {advice}"
     if sign == ("+" if is_set else "-"):
-        return value.read(interpolated(other, lookup, depth + 1))
+        return value.read(interpolated(other, lookup, advice, depth + 1))
     return "" if sign == "+" else text
 
 
 def assignments(text: str, source: str, lookup: Lookup) -> Iterator[tuple[str, Value | None] | Problem]:
-    """Yield the variables of a file such as ``.env``, and its mistakes. A name alone has None."""
+    """Yield the variables and the syntax errors of a file such as ``.env``. A bare name has the value None."""
     at = 0
     while (at := _end_of(_BLANK, text, at)) < len(text):
         try:
@@ -134,7 +139,7 @@ def _end_of(pattern: re.Pattern[str], text: str, at: int) -> int:
 
 
 def raw_assignments(text: str) -> Iterator[tuple[str, Value | None]]:
-    """Do the same for the format ``raw``, in which quotes and dollar signs mean nothing."""
+    """Yield the variables of a file in the format ``raw``, where quotes and dollar signs are literal."""
     for line in map(str.lstrip, text.split("\n")):
         if line and not line.startswith("#"):
             name, equals, value = line.partition("=")
@@ -142,7 +147,7 @@ def raw_assignments(text: str) -> Iterator[tuple[str, Value | None]]:
 
 
 def together(values: Iterable[Value]) -> Value:
-    """Return what several values read, without their texts."""
+    """Combine the variables that several values used, without their strings."""
     whole, written = Value(), []
     for each in values:
         whole.read(each)

@@ -1,4 +1,4 @@
-"""The keys of Compose that are ignored with a note, and those that are refused, each with its reason."""
+"""Every Compose key: taken, ignored with a note, or refused. The package docstring says who reads the taken ones."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -6,17 +6,17 @@ from typing import NamedTuple
 SHARED = "a node is shared, and gives nobody this access; run it on a machine of your own"
 ONE_CONTAINER = "a service is one container; write 1, or copy the service under another name"
 BY_NAME = "addresses cannot be chosen; reach the service by its name"
-OF_THE_NODE = "the node sets this itself"
+SET_BY_NODE = "the node sets this itself"
 UNREAD = "nothing on a node reads it"
 
-USUAL_RIGHTS = {"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "SETFCAP", "SETGID"}
-USUAL_RIGHTS |= {"SETPCAP", "SETUID", "SYS_CHROOT"}
+DEFAULT_CAPABILITIES = {"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "SETFCAP", "SETGID"}
+DEFAULT_CAPABILITIES |= {"SETPCAP", "SETUID", "SYS_CHROOT"}
 """The capabilities that each container has."""
-DISPENSABLE_RIGHTS = {"SYS_NICE", "IPC_LOCK", "SYS_RESOURCE"}
-"""Those that programs only use to run faster."""
+OPTIONAL_CAPABILITIES = {"SYS_NICE", "IPC_LOCK", "SYS_RESOURCE"}
+"""The capabilities that programs only use to run faster, so they can be ignored."""
 
 _FLATTEN = "is not read; order what this prints: docker compose config --no-interpolate --no-path-resolution"
-_PLAIN_VOLUME = "is storage outside this project; use a volume without it, which becomes a disk"
+_PLAIN_VOLUME = "is storage outside this project; use a volume without this key"
 
 
 class Keys(NamedTuple):
@@ -28,7 +28,7 @@ class Keys(NamedTuple):
 
 
 def _keys(taken: str, ignored: Mapping[str, str] | None = None, refused: Mapping[str, str] | None = None) -> Keys:
-    """Make a table of keys from words with spaces between them, which are listed by their reason."""
+    """Build a table from space-separated keys. ``ignored`` and ``refused`` list them by their reason."""
     reasons = ({key: why for why, keys in (each or {}).items() for key in keys.split()} for each in (ignored, refused))
     return Keys(tuple(taken.split()), *reasons)
 
@@ -37,17 +37,17 @@ TOP = _keys(
     "services volumes networks configs secrets name version",
     refused={_FLATTEN: "include", "nodes serve no models; run one as a service": "models"},
 )
-WISHES = _keys("name for farm node gateway publish images cpu memory volume_size")
+X_WORKLOADMANAGER = _keys("name for farm node gateway publish images cpu memory volume_size")
 SERVICE = _keys(
     """image build command entrypoint environment env_file ports expose volumes configs secrets depends_on restart
     healthcheck container_name hostname links networks user working_dir tmpfs shm_size init deploy cpus mem_limit
     profiles scale cap_add security_opt network_mode platform privileged ipc""",
     ignored={
-        OF_THE_NODE: """logging ulimits pids_limit stop_signal stop_grace_period dns dns_opt dns_search memswap_limit
+        SET_BY_NODE: """logging ulimits pids_limit stop_signal stop_grace_period dns dns_opt dns_search memswap_limit
         mem_reservation mem_swappiness oom_score_adj oom_kill_disable cpu_shares cpu_count cpu_percent cpu_period
         cpu_quota cpuset blkio_config storage_opt""",
         UNREAD: "labels label_file annotations tty stdin_open develop attach domainname",
-        "the container keeps the usual rights": "read_only cap_drop",
+        "the container keeps the default capabilities and a writable root": "read_only cap_drop",
         "containers know only the names of services": "extra_hosts",
         "an image is pulled when it changes, or with up --pull": "pull_policy",
     },
@@ -67,27 +67,27 @@ ENV_FILE = _keys("path required format")
 PORT = _keys("target protocol published host_ip mode name app_protocol")
 NETWORK = _keys(
     "aliases",
-    {OF_THE_NODE: "priority gw_priority interface_name driver_opts"},
+    {SET_BY_NODE: "priority gw_priority interface_name driver_opts"},
     {BY_NAME: "ipv4_address ipv6_address link_local_ips mac_address"},
 )
 DEPLOY = _keys(
     "resources replicas restart_policy",
     {UNREAD: "labels mode placement endpoint_mode update_config rollback_config"},
 )
-RESTART_POLICY = _keys("condition", {OF_THE_NODE: "delay max_attempts window"})
+RESTART_POLICY = _keys("condition", {SET_BY_NODE: "delay max_attempts window"})
 RESOURCES = _keys("limits reservations")
-LIMITS = _keys("cpus memory", {OF_THE_NODE: "pids"})
+LIMITS = _keys("cpus memory", {SET_BY_NODE: "pids"})
 RESERVATIONS = _keys("", {"a container reserves its limits": "cpus memory"}, {SHARED: "devices generic_resources"})
 MOUNT = _keys("type source target read_only consistency bind volume tmpfs")
 MOUNT_VOLUME = _keys(
     "",
-    {"a new disk always gets the files of the image": "nocopy", UNREAD: "labels"},
+    {"a new volume always gets the files of the image": "nocopy", UNREAD: "labels"},
     {"a part of a volume cannot be mounted; use a volume of its own": "subpath"},
 )
 MOUNT_TMPFS = _keys("size mode")
 VOLUME = _keys(
     "driver external",
-    {"a disk is named after its key": "name", UNREAD: "labels"},
+    {"a volume is named after its key": "name", UNREAD: "labels"},
     {_PLAIN_VOLUME: "driver_opts"},
 )
 CONFIG = _keys(

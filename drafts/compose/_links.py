@@ -1,4 +1,4 @@
-"""What services say about each other: their names, and what they wait for."""
+"""The keys that relate services: ``depends_on``, ``links``, ``networks``, ``container_name`` and ``hostname``."""
 
 from collections.abc import Collection, Iterator
 from graphlib import CycleError, TopologicalSorter
@@ -39,7 +39,9 @@ class _Links:
             if reason := name_problem(name, MAX_NAME):
                 reader.refuse(service.part, f"rename this service: its name {reason}")
             elif (other := self._owners.setdefault(name.lower(), name)) != name:
-                reader.refuse(service.part, f"rename this service: {other or 'a disk'} has its name, but for the case")
+                reader.refuse(
+                    service.part, f"rename this service: {other or 'a volume'} has its name, but for the case"
+                )
 
     def _alias(self, service: Service, part: Part, alias: str) -> None:
         if reason := alias and name_problem(alias, MAX_ALIAS):
@@ -99,7 +101,7 @@ class _Links:
         return self._services[name]
 
     def _wait(self, part: Part, other: Service, condition: str) -> None:
-        """See to it that another service can meet a condition."""
+        """Make sure that another service can meet a condition."""
         if condition == _HEALTHY and other.settings.get("healthcheck", {}).get("test") == ["NONE"]:
             raise part.error(f"{other.name} never becomes healthy, as its health check is off; wait for {_STARTED}")
         if condition == _COMPLETED and "restart" not in other.settings:

@@ -1,4 +1,4 @@
-"""What a service mounts: volumes and folders become disks; local files, configs and secrets are copied."""
+"""``volumes``, ``tmpfs``, ``configs`` and ``secrets``: empty folders become volumes, and local files are copied."""
 
 import posixpath
 import re
@@ -13,10 +13,10 @@ from ...rules import MAX_FILES_BYTES, File
 from ...schema import brief, near_miss
 from . import _keys as keys
 from ._folder import joined
-from ._names import volume_names
 from ._project import Reading, Service, Volume
 from ._reader import Reader
 from ._tree import Part
+from ._volume_names import volume_names
 
 _SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
 _WINDOWS = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
@@ -26,7 +26,7 @@ _SYSTEM = re.compile(
 )
 _CLOCK = re.compile(r"/etc/(?:localtime|timezone)|/usr/share/zoneinfo/.*")
 _FILE_NAME = re.compile(r"(?i:.*[^.]\.(?!d$)[a-z][a-z0-9]{0,9})|[A-Z][a-z]+file|\.(?:env|ht[a-z]+|[a-z]+rc)")
-"""The name of a file, as nginx.conf or Caddyfile. Of a source that is missing, nothing else tells what it is."""
+"""The name of a file, as nginx.conf or Caddyfile. For a missing source, only its name tells a file from a folder."""
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
 _SETTINGS = re.compile(r".*\.(?:conf|cfg|cnf|ini|env|json|toml|xml|ya?ml|properties|sh|sql|pem|crt|key)")
 _MAX_FILES = 128
@@ -39,11 +39,11 @@ class _Mount(NamedTuple):
 
 
 class Mounts:
-    """Reads the mounts of all services, which share disks and the room for files."""
+    """Reads the mounts of all services, which share volumes and the size limit for files."""
 
     def __init__(self, reader: Reader) -> None:
-        self._reader, self._text, self._room = reader, reader.text, MAX_FILES_BYTES
-        self._disks: dict[str, Volume] = {}  # by how they are written
+        self._reader, self._text, self._remaining_bytes = reader, reader.text, MAX_FILES_BYTES
+        self._volumes: dict[str, Volume] = {}  # by how they are written
 
     def read(self, service: Service) -> None:
         """Add the mounts of a service. As in Docker, a later one replaces one at its path, and hides what is below."""
@@ -59,16 +59,16 @@ class Mounts:
                 mounts[target].add(target)
 
     def finish(self) -> None:
-        """Check the disks together, and note the volumes that nothing mounts."""
-        for written, volume in self._disks.items():
+        """Refuse nested volumes, and note those that nothing mounts."""
+        for written, volume in self._volumes.items():
             folders = (written[: end.start()] or "/" for end in re.finditer("/", written))
-            if outer := next((each for each in folders if each in self._disks), None):
-                message = f"{brief(written)} is inside {brief(outer)}, which is a disk, too; use folders side by side"
+            if outer := next((each for each in folders if each in self._volumes), None):
+                message = f"{brief(written)} is inside {brief(outer)}, which is a volume, too; use folders side by side"
                 self._reader.refuse(volume.part, message)
         with self._reader.at(declared := self._reader.top.get("volumes")):
             for name, part in declared.fields().items():
-                if name not in self._disks and not name.startswith("x-"):
-                    self._reader.note(part, "gets no disk: no service mounts it")
+                if name not in self._volumes and not name.startswith("x-"):
+                    self._reader.note(part, "is not created: no service mounts it")
 
     def _mounts_of(self, service: Service) -> Iterator[tuple[str, _Mount]]:
         for key in ("tmpfs", "volumes", "configs", "secrets"):
@@ -104,7 +104,7 @@ class Mounts:
         return target, partial(self._volume, service, part, source)
 
     def _short(self, part: Part) -> tuple[str, str, str, bool]:
-        """Split a mount after its variables were read, since their defaults have colons, too."""
+        """Split a mount in the short syntax. Interpolate first, since defaults contain colons, too."""
         found = _SHORT.fullmatch(self._text(part))
         if not found:
             raise part.error("is not SOURCE:PATH or SOURCE:PATH:ro, as in data:/var/lib/data")
@@ -141,34 +141,34 @@ class Mounts:
 
     def _volume(self, service: Service, part: Part, name: str, target: str) -> None:
         if not name:
-            return self._disk(service, part, f"{service.name}:{target}", target)
+            return self._add_volume(service, part, f"{service.name}:{target}", target)
         declared = self._reader.top.get("volumes").fields()
         if name not in declared:
             advice = f"; for a folder, write ./{brief(name)}" if "/" in name else near_miss(name, declared)
             raise part.error(f"{brief(name)} is not among the volumes at the top level{advice or '; add it there'}")
-        if name not in self._disks:
+        if name not in self._volumes:
             about = declared[name]
             self._reader.table(about, keys.VOLUME)
             if self._is_external(about):
                 self._reader.refuse(
-                    about.get("external"), "a node has none of your volumes; leave it out for a new disk"
+                    about.get("external"), "a node has none of your volumes; leave it out for a new one"
                 )
             if self._text(about.get("driver")) not in ("", "local"):
                 self._reader.refuse(about.get("driver"), keys.VOLUME.refused["driver_opts"])
-        return self._disk(service, part, name, target)
+        return self._add_volume(service, part, name, target)
 
     def _is_external(self, part: Part) -> bool:
         external = part.get("external")
         return isinstance(external.content, dict) or self._reader.truth(external)
 
-    def _disk(self, service: Service, part: Part, written: str, target: str) -> None:
+    def _add_volume(self, service: Service, part: Part, written: str, target: str) -> None:
         volumes = self._reader.project.volumes
-        if written not in self._disks:
+        if written not in self._volumes:
             name, other_name = volume_names(written, self._reader.project.services)
             if taken := next((each for each in volumes.values() if each.name.lower() == name.lower()), None):
                 raise part.error(f"{brief(written)} and {brief(taken.written)} would have one name; rename one")
-            self._disks[written] = volumes[name] = Volume(name, written, part, other_name)
-        service.volumes[target] = self._disks[written].name
+            self._volumes[written] = volumes[name] = Volume(name, written, part, other_name)
+        service.volumes[target] = self._volumes[written].name
 
     def _bind(self, service: Service, part: Part, source: str, target: str, *, is_read_only: bool) -> None:
         if _WINDOWS.match(source):
@@ -185,12 +185,14 @@ class Mounts:
             self._copy(service, name, paths, target)
             service.copies[target] = written
             if not is_read_only and (paths != [""] or _is_data(name, service.files[target])):
-                self._reader.note(part, f"{brief(written)} is copied, and is no disk: for data, use a named volume")
+                self._reader.note(
+                    part, f"{brief(written)} is copied, and is not a volume: for data, use a named volume"
+                )
         elif _is_file_name(source, target) and not (name and self._reader.folder.kind(name) == "folder"):
             self._missing(service, part, written, target)
         else:
-            self._disk(service, part, written, target)
-            self._reader.note(part, f"{brief(written)} becomes the disk {service.volumes[target]}; nothing is copied")
+            self._add_volume(service, part, written, target)
+            self._reader.note(part, f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied")
 
     def _paths(self, part: Part, name: str) -> list[str]:
         """Return the paths of the files in a folder of the project, or an empty path for a file."""
@@ -210,17 +212,17 @@ class Mounts:
 
     def _copy(self, service: Service, name: str, paths: list[str], target: str) -> None:
         """Copy the files at some paths in a folder. An empty path stands for a single file."""
-        files, room = dict[str, File](), self._room
+        files, remaining = dict[str, File](), self._remaining_bytes
         for path in paths:
             if not path.isprintable() or {":", ","} & {*path}:
                 raise InputError(f"{brief(joined(name, path))} has a name that cannot be mounted; rename it")
-            file = files[joined(target, path)] = self._reader.folder.read(joined(name, path), room)
+            file = files[joined(target, path)] = self._reader.folder.read(joined(name, path), remaining)
             self._reader.spend(service.part, 256 + len(file.content) // 16)
-            if (room := room - len(file.content)) < 0:
+            if (remaining := remaining - len(file.content)) < 0:
                 raise InputError(_TOO_MUCH)
         if (count := len(service.files) + len(files)) > _MAX_FILES:
             raise InputError(f"makes {count} files; a service carries {_MAX_FILES}: put these into the image")
-        self._room = room
+        self._remaining_bytes = remaining
         service.files |= files
         self._reader.project.files += [joined(name, path) for path in paths]
 
@@ -253,12 +255,13 @@ class Mounts:
             part = about.get("environment")
             value = self._reader.passed_on(part, variable := self._text(part))
             if variable in value.unset:
-                value = replace(value, demand=f"needs the variable {brief(variable)}; set it in .env, or export it")
+                demand = f"needs the variable {brief(variable)}; {self._reader.advice.set_variable}"
+                value = replace(value, demand=demand)
         else:
             value = self._reader.value(part)
-        if len(content := value.text.encode()) > self._room:
+        if len(content := value.text.encode()) > self._remaining_bytes:
             raise part.error(_TOO_MUCH)
-        self._room -= len(content)
+        self._remaining_bytes -= len(content)
         self._reader.sealed(part, service.name, "files", value, target)
         service.files[target] = File(content)
 

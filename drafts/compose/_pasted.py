@@ -1,4 +1,4 @@
-"""A Compose file that somebody pastes into a form: it has no folder, and its variables come from fields."""
+"""Reads a Compose file that is pasted into the dashboard. It has no folder, and its variables come from a form."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -8,9 +8,9 @@ from typing import NamedTuple
 from ...errors import InputError, Problem
 from ...schema import brief
 from ._folder import folder_of
+from ._load import read_with
 from ._project import Choices, Project
-from ._reader import Reader
-from ._reading import read_with
+from ._reader import Advice, Reader
 from ._tree import Part, read_tree
 
 MAX_VARIABLES = 200
@@ -18,36 +18,32 @@ MAX_VARIABLES = 200
 _SOURCE = "the file"
 _NO_FILES = "files of your computer cannot be pasted"
 _UP = "order it in a terminal, with workloadmanager up"
-_IN_A_FORM = {
-    "set it in .env, or export it": "type it into its field",
-    "is not set, neither in .env nor in the shell": "is empty",
-    ": COMPOSE_PROFILES in .env has none of these": "; to run it, remove its profiles",
-}
-"""The advice that needs a folder or a shell, and what takes its place."""
+_FORM_ADVICE = Advice("type it into its field", "is empty", "; to run it, remove its profiles")
 
 
 class Variable(NamedTuple):
     """A variable that a file reads."""
 
     name: str
-    line: int  # where it does so first
-    has_default: bool  # wherever it does
+    line: int  # of its first use
+    has_default: bool  # at every use
 
 
 class Pasted(NamedTuple):
-    """What a pasted file says."""
+    """The result of `read_pasted`."""
 
-    project: Project | None  # None if it has mistakes of form
+    project: Project | None  # None if the file is malformed
     problems: list[Problem]  # why it cannot be ordered
-    variables: list[Variable]  # also if it has mistakes
+    variables: list[Variable]  # even if it has errors
 
 
 def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
-    """Read a Compose file with the values of its variables, and with nothing of this computer."""
+    """Read a Compose file with the given variables. No local file and no environment variable is read."""
     try:
         reader = Reader(read_tree(text, _SOURCE), folder_of({}), values, may_keep=True)
     except InputError as error:
         return Pasted(None, [*error.problems], [])
+    reader.advice = _FORM_ADVICE
     project: Project | None = None
     try:
         project = read_with(reader, Choices())
@@ -78,16 +74,12 @@ def _lacking(project: Project) -> Iterator[Problem]:
 
 
 def _folders(project: Project) -> Iterator[Problem]:
-    """Yield a note for each folder, as nothing tells whether it has files that the service needs."""
+    """Yield a note for each mounted folder, since it may hold files that the service needs."""
     for each in project.volumes.values():
         if each.written.startswith("."):
             yield each.part.problem(f"{_NO_FILES}; if it needs those in {brief(each.written)}, {_UP}")
 
 
 def _in_order(problems: list[Problem]) -> list[Problem]:
-    worded = []
-    for each in problems:
-        usual = next((words for words in _IN_A_FORM if each.message.endswith(words)), "")
-        message = each.message.removesuffix(usual) + _IN_A_FORM.get(usual, "")
-        worded.append(replace(each, message=message, next_step=""))
-    return sorted(dict.fromkeys(worded), key=lambda each: each.line)
+    """Sort by line. Leave out next steps, which are commands for a terminal."""
+    return sorted(dict.fromkeys(replace(each, next_step="") for each in problems), key=lambda each: each.line)

@@ -1,4 +1,4 @@
-"""What a Compose file says, and the data of the reservation that runs it."""
+"""The parsed Compose project, and its conversion to the data of a reservation."""
 
 import dataclasses
 import re
@@ -10,11 +10,12 @@ from typing import Any, Literal
 from ...errors import Problem
 from ...rules import File
 from .._options import WrittenOptions
-from .._publication import Publication
+from .._site_syntax import Publication
 from ._tree import Part
 
 MILLICORES, MEMORY, VOLUME_SIZE = 250, 1024, 5
-"""The sizes that a file does not state: thousandths of a core, MiB and GiB."""
+"""The default sizes, in thousandths of a core, MiB and GiB."""
+SEAL_OVERHEAD = 48  # the bytes that a sealed box adds
 
 _WORKLOAD = re.compile(r"data_reservation\.(containers|volumes)\[([0-9]+)\](?:\.(\w+)(.*))?")
 _KEYS = {"flist": "image", "secret_environment": "environment", "files": "volumes"}
@@ -25,7 +26,7 @@ Sealed = Literal["environment", "env_file", "command", "entrypoint", "healthchec
 
 @dataclass(frozen=True, kw_only=True)
 class Choices:
-    """What the customer says beside the file, as typed, by the names of services and volumes. It wins over the file."""
+    """Command-line overrides, as typed, by the names of services and volumes. They win over the file."""
 
     images: Mapping[str, str] = field(default_factory=dict)
     cpus: Mapping[str, str] = field(default_factory=dict)
@@ -36,32 +37,30 @@ class Choices:
 
 @dataclass(frozen=True)
 class Reading:
-    """A part of a service that depends on what another computer may lack: a variable, a file or an option."""
+    """A part of a service that depends on a variable, a file or a flag, which another computer may lack."""
 
     service: str
     field: Sealed
     name: str = ""  # of the variable in the container, or the path of the file there
-    written: str = ""  # the text before its variables were read
-    given: Mapping[str, str] = dataclasses.field(
-        default_factory=dict, repr=False
-    )  # the variables that are set, also if empty
+    written: str = ""  # the string before interpolation
+    given: Mapping[str, str] = dataclasses.field(default_factory=dict, repr=False)  # the variables that are set
     unset: tuple[str, ...] = ()  # the variables that are not set here, or the file that is missing
-    refusal: Problem | None = None  # why the project cannot be ordered, unless a reservation has this part already
+    refusal: Problem | None = None  # the error to raise unless the reservation has the value already
 
 
 @dataclass
 class Service:
-    """A container."""
+    """A service, which becomes one container."""
 
     name: str
     part: Part = field(repr=False)  # where the file has it
     image: str = ""  # its full address
     millicores: int = MILLICORES
     memory: int = MEMORY  # MiB
-    stated: set[str] = field(default_factory=set)  # which of "cpu" and "memory" are no defaults
+    stated: set[str] = field(default_factory=set)  # which of "cpu" and "memory" the customer set
     environment: dict[str, str] = field(default_factory=dict, repr=False)
     ports: list[str] = field(default_factory=list)  # those of the container, as 80/tcp
-    publish: list[Publication] = field(default_factory=list)  # its names
+    publish: list[Publication] = field(default_factory=list)  # its public names
     volumes: dict[str, str] = field(default_factory=dict)  # the names of volumes, by where it mounts them
     copies: dict[str, str] = field(default_factory=dict)  # the local files, configs and secrets, likewise
     files: dict[str, File] = field(default_factory=dict, repr=False)  # their content, by its paths in the container
@@ -69,7 +68,7 @@ class Service:
     outline: dict[str, Any] = field(default_factory=dict)  # those of them that read variables, as they are written
 
     def container(self) -> dict[str, Any]:
-        """Return its fields in the model, with open secrets. Podman has no empty secrets."""
+        """Return its fields in the model, with plaintext secrets. Empty values stay public: podman refuses them."""
         return {
             "flist": self.image,
             "interactive": False,
@@ -81,7 +80,7 @@ class Service:
         }
 
     def options(self) -> WrittenOptions:
-        """Return its options. Files are secret, and so is what reads a variable."""
+        """Return its options. Files are secret, and so is any option that uses a variable."""
         public = {name: value for name, value in self.settings.items() if name not in self.outline}
         public |= {"millicores": self.millicores} if self.millicores % 1000 else {}
         secret = {name: self.settings[name] for name in self.outline}
@@ -92,7 +91,7 @@ class Service:
         return options
 
     def as_dict(self) -> dict[str, Any]:
-        """Return it as plain data. None stands for what the image says."""
+        """Return it as plain data. None stands for the image's default."""
         return {
             "image": self.image.removeprefix("docker://"),
             "entrypoint": None,
@@ -109,14 +108,14 @@ class Service:
 
 @dataclass
 class Volume:
-    """A disk."""
+    """A named volume, an anonymous one, or a mounted folder that becomes a volume."""
 
     name: str  # in the reservation
     written: str  # in the file: the name of a volume, a folder, or SERVICE:PATH for one without a name
     part: Part = field(repr=False)  # where the file mounts it first
-    other_name: str = ""  # what an earlier version of the file may have made its name
+    other_name: str = ""  # the name that an earlier version of the file may have given it
     size: int = VOLUME_SIZE  # GiB
-    is_stated: bool = False  # whether the size is no default
+    is_stated: bool = False  # whether the customer set the size
 
 
 @dataclass
@@ -127,7 +126,7 @@ class Project:
     wishes: dict[str, str] = field(default_factory=dict)  # for, farm, node and gateway of ``x-workloadmanager``
     services: dict[str, Service] = field(default_factory=dict)
     volumes: dict[str, Volume] = field(default_factory=dict)
-    notes: list[Problem] = field(default_factory=list)  # what works otherwise than in Docker
+    notes: list[Problem] = field(default_factory=list)  # the differences from Docker
     shell_variables: list[str] = field(default_factory=list)  # the names of those that it used
     files: list[str] = field(default_factory=list)  # the local files that it read, beside the Compose file
     readings: list[Reading] = field(default_factory=list)
@@ -138,17 +137,17 @@ class Project:
         return {"containers": containers, "volumes": [{"size": each.size} for each in self.volumes.values()]}
 
     def options(self) -> dict[tuple[str, int], WrittenOptions]:
-        """Return the options of the workloads in `data`, by their list and their position in it."""
+        """Return the options of the workloads in `data`, by ``(list, index)``."""
         options = {("containers", at): each.options() for at, each in enumerate(self.services.values())}
         return options | {("volumes", at): WrittenOptions({"name": name}) for at, name in enumerate(self.volumes)}
 
     def notes_without_ports(self, services: Collection[str]) -> list[Problem]:
-        """Return the notes, but for those that say that the ports of some services are not public."""
+        """Return the notes, except those that say that the ports of these services are not public."""
         paths = {each.part.get("ports").path for each in self.services.values() if each.name in services}
         return [each for each in self.notes if each.path not in paths]
 
-    def placed(self, problem: Problem) -> Problem:
-        """Move a mistake in `data` to its place in the file."""
+    def located(self, problem: Problem) -> Problem:
+        """Map a validation error in `data` to its key and line in the Compose file."""
         found = _WORKLOAD.fullmatch(problem.path)
         is_container = found and found[1] == "containers"
         parts = [each.part for each in (self.services.values() if is_container else self.volumes.values())]

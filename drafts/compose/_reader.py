@@ -1,37 +1,47 @@
-"""What all parts of a Compose file are read with: its variables, its folder, and the lists of refusals and notes."""
+"""Typed access to the values of a Compose file. It interpolates them, enforces limits, and collects errors."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
+from typing import NamedTuple
 
 from ...amounts import truth_in
 from ...errors import InputError, Problem
 from ...schema import brief, closest
 from ...text_files import text_of, unseen_near
 from ._folder import Folder
-from ._interpolation import Value, assignments, interpolated, raw_assignments
+from ._interpolation import SET_VARIABLE, Value, assignments, interpolated, raw_assignments
 from ._keys import Keys
 from ._project import Project, Reading, Sealed
 from ._tree import MAX_FILE_SIZE, NOT_TEXT, Part
 
-_OWN = "WORKLOADMANAGER_"  # the beginning of variables with the customer's passphrase and logins
-_MAX_WORK = 4 * 2**20  # characters of all values together, which anchors and variables can repeat
+_RESERVED_PREFIX = "WORKLOADMANAGER_"  # never read: such variables hold the customer's passphrase and logins
+_MAX_TOTAL_LENGTH = 4 * 2**20  # characters of all values together, which anchors and variables can repeat
 MAX_PROBLEMS = 99
 
 
-class PastLimit(Exception):
-    """Ends the reading at once. Its argument is the `Problem`."""
+class Advice(NamedTuple):
+    """The ends of the messages that depend on where variables come from. The defaults are for a terminal."""
+
+    set_variable: str = SET_VARIABLE
+    is_unset: str = "is not set, neither in .env nor in the shell"
+    choose_profile: str = ": COMPOSE_PROFILES in .env has none of these"
+
+
+class LimitExceeded(Exception):
+    """Aborts the reading. Its argument is the `Problem`."""
 
 
 class Reader:
-    """Reads values. Only those that are used read variables, so no other variable of the shell is listed or needed.
+    """The state of one reading. Values are interpolated on demand, so unused variables are neither listed nor needed.
 
     Attributes:
         project: what was read so far.
-        problems: the refusals.
+        problems: the validation errors.
         dotenv: the variables of ``.env``.
-        empty: the first place of each variable that is used, not set, and without a default.
-        uses: the places of each variable that is used, with what is written there.
+        empty: the first use of each variable that is unset and has no default.
+        uses: all uses of each variable, with the string before interpolation.
+        advice: how messages about variables end.
     """
 
     def __init__(self, top: Part, folder: Folder, shell: Mapping[str, str], *, may_keep: bool) -> None:
@@ -39,31 +49,33 @@ class Reader:
         self.project, self.problems = Project(), list[Problem]()
         self.dotenv, self.empty = dict[str, Value](), dict[str, Part]()
         self.uses = dict[str, list[tuple[Part, str]]]()
-        self._work = 0
+        self.advice, self._total_length = Advice(), 0
 
     @contextmanager
     def at(self, part: Part) -> Iterator[None]:
-        """Note the refusal of a ``with`` block, and go on after it."""
+        """Record the error of a ``with`` block, and continue after it."""
         try:
             yield
         except InputError as error:
             self.problems += error.errors or [part.problem(error.message)]
 
     def refuse(self, part: Part, message: str) -> None:
-        """Refuse the project for a part, and go on."""
+        """Record a validation error, and continue."""
         self.problems.append(part.problem(message))
 
     def note(self, part: Part, message: str) -> None:
-        """Say that a part works otherwise than in Docker."""
+        """Record a difference from Docker."""
         self.project.notes.append(part.problem(message))
 
     def spend(self, part: Part, amount: int) -> None:
         """Count characters towards the limit of a project."""
-        self._work += amount
+        self._total_length += amount
         if len(self.problems) > MAX_PROBLEMS:
-            raise PastLimit(part.problem("the file is not read further, as it has so many mistakes"))
-        if self._work > _MAX_WORK:
-            raise PastLimit(part.problem(f"the values up to here have more than {_MAX_WORK // 2**20} MiB together"))
+            raise LimitExceeded(part.problem("the file is not read further, as it has too many errors"))
+        if self._total_length > _MAX_TOTAL_LENGTH:
+            raise LimitExceeded(
+                part.problem(f"the values up to here have more than {_MAX_TOTAL_LENGTH // 2**20} MiB together")
+            )
 
     def table(self, part: Part, keys: Keys) -> dict[str, Part]:
         """Return the fields of a mapping that are taken and have a value. Note or refuse the others."""
@@ -88,27 +100,27 @@ class Reader:
 
     def variable(self, name: str) -> Value | None:
         """Return a variable of the shell, or else of ``.env``."""
-        if name in self._shell and not name.startswith(_OWN):
+        if name in self._shell and not name.startswith(_RESERVED_PREFIX):
             return Value(self._shell[name], of_shell={name: None})
         return self.dotenv.get(name)
 
     def passed_on(self, part: Part, name: str) -> Value:
-        """Return the value of a variable that a file only names."""
+        """Return the value of a variable that the file names without a value."""
         variable, value = self.variable(name), Value(written=f"${{{name}}}")
         value.text = value.read(variable or Value(unset={name: True}))
         value.given |= {name: value.text} if variable else {}
         return self.used(part, value)
 
     def value(self, part: Part) -> Value:
-        """Return a text with what it reads. The caller sees to its ``demand``."""
+        """Interpolate a part. The caller has to handle its ``demand``."""
         typed = part.typed()
         try:
-            return self.used(part, interpolated(typed, self.variable))
+            return self.used(part, interpolated(typed, self.variable, self.advice.set_variable))
         except InputError as error:
             raise part.error(error.errors[0].message if error.errors else error.message) from error
 
     def used(self, part: Part, value: Value) -> Value:
-        """Note that a value goes into the reservation."""
+        """Record that a value goes into the reservation."""
         self.spend(part, 16 + len(value.text) + len(value.written) + len(value.given) + len(value.unset))
         if NOT_TEXT.search(value.text):
             raise part.error("has a zero byte, or a value that is not UTF-8")
@@ -121,21 +133,21 @@ class Reader:
         return value
 
     def text(self, part: Part) -> str:
-        """Return a text that is not sealed, without spaces around it."""
+        """Return a string that will not be sealed, interpolated and stripped."""
         value = self.value(part)
         if value.demand:
             raise part.error(value.demand)
         return value.text.strip()
 
     def truth(self, part: Part, *, default: bool = False) -> bool:
-        """Return yes or no."""
+        """Return a boolean."""
         truth = truth_in(text) if (text := self.text(part)) else default
         if truth is None:
             raise part.error("must be true or false")
         return truth
 
     def sealed(self, part: Part, service: str, field: Sealed, value: Value, name: str = "") -> bool:
-        """Note what a sealed part of a service reads, and tell whether that is any variable."""
+        """Record the variables that a sealed part of a service uses, and return whether there are any."""
         reading = Reading(service, field, name, value.written, value.given, tuple(value.unset))
         if value.demand:
             self.lacks(reading, part.problem(value.demand))
@@ -144,18 +156,18 @@ class Reader:
         return bool(value.given or value.unset)
 
     def lacks(self, reading: Reading, refusal: Problem) -> None:
-        """Refuse the project for what this computer lacks, unless a reservation may have it."""
+        """Record a missing variable or file: as an error, or for later if a reservation may have the value."""
         if self._may_keep:
             self.project.readings.append(replace(reading, refusal=refusal))
         else:
             self.problems.append(refusal)
 
     def text_file(self, name: str) -> str:
-        """Return a text of the folder, in any Unicode encoding."""
+        """Return the content of a text file in the folder, in any Unicode encoding."""
         content = self.folder.read(name, MAX_FILE_SIZE).content
         if len(content) > MAX_FILE_SIZE:
-            raise PastLimit(
-                Problem(f"is larger than {MAX_FILE_SIZE // 1024} KiB, the most for such a file", source=name)
+            raise LimitExceeded(
+                Problem(f"is larger than {MAX_FILE_SIZE // 1024} KiB, the maximum for such a file", source=name)
             )
         self.project.files.append(name)
         return text_of(content, name)

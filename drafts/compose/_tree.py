@@ -1,4 +1,4 @@
-"""A Compose file as a tree in which each value knows its place, and how an override file changes it."""
+"""A Compose file as a tree whose values know their path and line, and the merging of an override file."""
 
 import re
 from dataclasses import dataclass, replace
@@ -8,7 +8,7 @@ from ...errors import InputError, Problem
 from .._syntax import OrderText, read_yaml
 
 MAX_FILE_SIZE = 256 * 1024  # characters of a Compose file, and bytes of a file of variables
-_DEEPEST = 32
+_MAX_DEPTH = 32
 NOT_TEXT = re.compile("[\0\ud800-\udfff]")
 _TAGS = ("!reset", "!override")
 _REPLACED = re.compile(r"services\..+\.(command|entrypoint|healthcheck\.test)")
@@ -20,7 +20,7 @@ Content: TypeAlias = "str | list[Part] | dict[str, Part] | None"
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """A value of a file as it was typed, or of an option."""
+    """A value of a file or of a command-line flag, before interpolation."""
 
     content: Content
     path: str = ""
@@ -29,11 +29,11 @@ class Part:
     tag: str = ""
 
     def problem(self, message: str) -> Problem:
-        """Return a mistake or a note at this place."""
+        """Return an error or a note at this location."""
         return Problem(message, self.path, self.source, self.line)
 
     def error(self, message: str) -> InputError:
-        """Return the refusal of this value."""
+        """Return an exception about this value."""
         return InputError.of([self.problem(message)])
 
     def get(self, key: str) -> "Part":
@@ -48,7 +48,7 @@ class Part:
         return self.content if isinstance(self.content, dict) else {}
 
     def items(self) -> list["Part"]:
-        """Return the entries of a list. A single text needs no dash."""
+        """Return the entries of a list. A single string counts as a list of one."""
         if self.content and isinstance(self.content, dict):
             raise self.error("must be a list, with a dash before each entry")
         return self.content if isinstance(self.content, list) else [self] if self.content else []
@@ -61,11 +61,11 @@ class Part:
         return {name: replace(each, content=value if equals else None) for each, name, equals, value in split}
 
     def typed(self) -> str:
-        """Return a text before its variables are read."""
+        """Return a string before interpolation."""
         if isinstance(self.content, dict):
-            raise self.error("must be a text; put it into quotes if it has a colon and a space, or begins with {")
+            raise self.error("must be a string; put it into quotes if it has a colon and a space, or begins with {")
         if isinstance(self.content, list):
-            raise self.error("must be a text, not a list; put it into quotes if it begins with [")
+            raise self.error("must be a string, not a list; put it into quotes if it begins with [")
         return self.content or ""
 
 
@@ -73,7 +73,7 @@ def read_tree(text: str, source: str) -> Part:
     """Read a file. One that is too large or too deep is refused at once."""
     if len(text) > MAX_FILE_SIZE:
         raise Part(None, source=source).error(
-            f"is larger than {MAX_FILE_SIZE // 1024} KiB, the most for a Compose file"
+            f"is larger than {MAX_FILE_SIZE // 1024} KiB, the maximum for a Compose file"
         )
     read = read_yaml(re.sub("\r\n?", "\n", text.removeprefix("\ufeff")), source, _TAGS)
     return _part(read, read.data, "", 0)
@@ -81,14 +81,14 @@ def read_tree(text: str, source: str) -> Part:
 
 def _part(text: OrderText, data: object, path: str, depth: int) -> Part:
     content: Content
-    if depth > _DEEPEST:
-        raise Part(None, "", text.source, text.line(path)).error(f"is nested more than {_DEEPEST} levels deep")
+    if depth > _MAX_DEPTH:
+        raise Part(None, "", text.source, text.line(path)).error(f"is nested more than {_MAX_DEPTH} levels deep")
     if isinstance(data, dict):
         if any(map(NOT_TEXT.search, data)):
             raise Part(None, "", text.source, text.line(path)).error("has a key with an escape that is no character")
         content = {key: _part(text, each, f"{path}.{key}" if path else key, depth + 1) for key, each in data.items()}
     elif isinstance(data, list):
-        content = [_part(text, each, f"{path}[{place}]", depth + 1) for place, each in enumerate(data)]
+        content = [_part(text, each, f"{path}[{index}]", depth + 1) for index, each in enumerate(data)]
     else:
         content = None if data is None else str(data)
     return Part(content, path, text.source, text.line(path), text.tag(path))

@@ -82,7 +82,7 @@ def test_a_mount_hides_what_another_has_below_it():
 @pytest.mark.parametrize("source", ["./data", "./data/app.db"])
 def test_a_copy_that_looks_like_data_is_said_to_be_no_disk(source):
     (note,) = project_of(service_with(f"volumes: ['{source}:/data']"), {"data/app.db": "rows"}).notes
-    assert "no disk" in note.message
+    assert "not a volume" in note.message
 
 
 def test_a_folder_that_only_git_keeps_is_empty(folder):

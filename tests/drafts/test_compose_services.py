@@ -322,7 +322,7 @@ def many(lines, count):
     ("text", "limit"),
     [
         pytest.param("#" * 2**18 + "\n", "256 KiB", id="size"),
-        pytest.param(f"x-a: {'[' * 5000}", "nested", id="brackets"),
+        pytest.param(f"x-a: {'[' * 5000}", "nested", id="brackets", marks=pytest.mark.slow),
         pytest.param(doubling("[{0}]"), "nested", id="aliases-in-aliases"),
         pytest.param("x-a: &a [*a]\n", "nested", id="alias-in-itself"),
         pytest.param(doubling("[{0}, {0}]"), "values", id="aliases", marks=pytest.mark.slow),
@@ -335,6 +335,7 @@ def test_a_file_past_a_limit_is_refused_at_once(text, limit):
         read_compose(text + service_with(""), "compose.yaml")
 
 
+@pytest.mark.slow
 def test_a_project_has_no_more_than_a_reservation_holds():
     assert "253" in mistakes("services:\n" + many("  s{}: {{image: a}}\n", 254))[-1].message
     assert "511" in mistakes(service_with(f"volumes: [{many('/d{}, ', 511)}]"))[-1].message

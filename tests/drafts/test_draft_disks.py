@@ -30,7 +30,7 @@ def test_what_the_ssd_has_no_room_for_is_on_the_hard_disk_with_a_remark(mixed, n
     draft = draft_of(mixed.manager, 1, Requirements(containers=[shop], disks=[30, 30], zdbs=[600], nodes=nodes))
     assert [each["type"] for each in draft.data["volumes"]] == ["SSD", "HDD", "SSD", "HDD"]
     assert draft.data["zdbs"][0]["disk_type"] == "hdd"
-    assert draft.remarks[0] == "500 GiB are on a hard disk, as the SSD of north has no room for them."
+    assert draft.remarks[0] == "500 GiB are on a hard disk, as the SSD of north lacks the capacity for them."
 
 
 def test_a_node_with_room_on_ssd_comes_first(mixed):

@@ -33,12 +33,17 @@ def add_gateway(grid, key=OTHER, name="harbour", domain="gw.example", **more):
     grid.add_node(key, name, **{"address": "198.51.100.2", "kinds": ["network"], "gateway": domain} | more)
 
 
-@pytest.fixture
-def home(grid):
-    """A grid whose node north is behind NAT, with the gateway harbour."""
+def behind_nat(grid):
+    """Put the node north behind NAT, and add the gateway harbour."""
     grid.add_node(NODE, "north", address="192.168.1.7")
     add_gateway(grid)
     return grid
+
+
+@pytest.fixture(scope="module")
+def home(shared):
+    """A grid behind NAT, for the tests that store nothing."""
+    return behind_nat(shared)
 
 
 def sites(made):
@@ -49,8 +54,8 @@ def nodes_of(made):
     return [each.node_id for each in made.data.networks[0].network_resources]
 
 
-def project_of(service="", new_world="", publish=()):
-    text = f"services:\n  web:\n    image: nginx\n    {service}\nx-workloadmanager:\n  {new_world}\n"
+def project_of(service="", extension="", publish=()):
+    text = f"services:\n  web:\n    image: nginx\n    {service}\nx-workloadmanager:\n  {extension}\n"
     return read_compose(text, "compose.yaml", choices=Choices(publish=publish))
 
 
@@ -92,7 +97,7 @@ def test_an_order_file_has_short_and_long_forms(home, written):
 
 
 @pytest.mark.parametrize(
-    ("entry", "path", "words"),
+    ("entry", "path", "message"),
     [
         ("{name: a b, port: 80}", "[1].name", "is not a name"),
         ("{name: b, port: 70000}", "[1].port", "is not a port"),
@@ -105,9 +110,9 @@ def test_an_order_file_has_short_and_long_forms(home, written):
         ("a.b.gw.example:80", "[1]", "must have one label"),
     ],
 )
-def test_a_mistake_in_a_name_has_its_line_also_if_the_server_finds_it(home, entry, path, words):
+def test_a_mistake_in_a_name_has_its_line_also_if_the_server_finds_it(home, entry, path, message):
     (problem,) = home.mistakes(container_with(f"publish:\n- a:80\n- {entry}"))
-    assert (problem.line, problem.path, words in problem.message) == (7, f"containers[0].publish{path}", True)
+    assert (problem.line, problem.path, message in problem.message) == (7, f"containers[0].publish{path}", True)
 
 
 def test_too_many_names_and_names_outside_a_container_are_refused(home):
@@ -117,7 +122,8 @@ def test_too_many_names_and_names_outside_a_container_are_refused(home):
     assert "belongs to a container" in problem.message
 
 
-def test_other_names_are_another_order(home):
+def test_other_names_are_another_order(grid):
+    home = behind_nat(grid)
     numbers = [home.register(container_with(f"publish: {each}:80"), once=True).id for each in ("a", "b", "a")]
     assert numbers == [1, 2, 1]
 
@@ -168,7 +174,8 @@ class Offline(Between):
         return reply
 
 
-def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_farmer(home):
+def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_farmer(grid):
+    home = behind_nat(grid)
     home.manager.phonebook.add(name="bob", public_key=HOME.public_key, tid=2)
     home.manager.directory.add_farm(name="far", farmer_tid=2)
     add_gateway(home, FAR, "far", "far.example", cores=64)
@@ -184,17 +191,17 @@ def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_fa
 
 
 def test_a_wish_has_names(home):
-    wish = Requirements(
+    requirements = Requirements(
         containers=[Container(image="docker://docker.io/library/nginx:1", publish=[Publication("Choir", 80)])]
     )
-    data = draft_of(home.manager, 1, wish).data | {"expiration_reservation": "+1d"}
+    data = draft_of(home.manager, 1, requirements).data | {"expiration_reservation": "+1d"}
     order = complete(home.manager.registry, {"customer_tid": 1, DATA: data}, int(time.time()))
     reply = home.manager.reservation_register(reservation=order, dry_run=True, status=True)
     assert [each.url for each in reply.status.sites] == ["https://choir.gw.example"]
 
 
 @pytest.mark.parametrize(
-    ("service", "new_world", "given", "wanted"),
+    ("service", "extension", "given", "wanted"),
     [
         ("ports: ['8080:3000', '53/udp']", "", ["web"], [("my-shop", 3000)]),
         ("ports: [80, 443]", "publish: web", [], [("my-shop", 80)]),
@@ -203,13 +210,13 @@ def test_a_wish_has_names(home):
         ("", "publish: [web:81=a, web:81=b]", ["web:82=A"], [("b", 81), ("a", 82)]),
     ],
 )
-def test_a_service_has_the_name_of_the_reservation_and_its_own_port(home, service, new_world, given, wanted):
-    found = first(home.manager, project_of(service, new_world, given)).foreseen.status.sites
+def test_a_service_has_the_name_of_the_reservation_and_its_own_port(home, service, extension, given, wanted):
+    found = first(home.manager, project_of(service, extension, given)).foreseen.status.sites
     assert [(each.name.removesuffix(".gw.example"), each.port) for each in found] == wanted
 
 
 @pytest.mark.parametrize(
-    ("service", "given", "words"),
+    ("service", "given", "message"),
     [
         ("ports: [3000, 9000]", "web=a", "has the ports 3000, 9000; give the one that answers HTTP, as in web:3000=a"),
         ("", "web", "as in web:80"),
@@ -218,12 +225,15 @@ def test_a_service_has_the_name_of_the_reservation_and_its_own_port(home, servic
         ("", "web=a:80", "SERVICE[:PORT][=NAME]"),
     ],
 )
-def test_a_service_whose_name_is_not_clear_is_refused_with_what_to_type(home, service, given, words):
-    for own, publish, place in (("", [given], (0, "--publish")), (f"publish: '{given}'", [], (6, "x-workloadmanager"))):
+def test_a_service_whose_name_is_not_clear_is_refused_with_what_to_type(home, service, given, message):
+    for own, publish, location in (
+        ("", [given], (0, "--publish")),
+        (f"publish: '{given}'", [], (6, "x-workloadmanager")),
+    ):
         with pytest.raises(InputError) as refused:
             first(home.manager, project_of(service, own, publish))
         (problem,) = refused.value.problems
-        assert (problem.line, problem.path.partition(".")[0], words in problem.message) == (*place, True)
+        assert (problem.line, problem.path.partition(".")[0], message in problem.message) == (*location, True)
 
 
 class WithoutGateways(Between):

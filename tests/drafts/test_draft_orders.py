@@ -46,13 +46,13 @@ def test_the_manual_shows_the_example_as_it_ships(repository, name):
     assert "".join(line for line in lines if line[0] != "#") in (repository / "docs/options.md").read_text("utf-8")
 
 
-def test_only_a_zdb_that_names_its_node_does_without_a_network(grid):
+def test_only_a_zdb_that_names_its_node_does_without_a_network(shared):
     texts = (
         container_with("node_id: north"),
         f"{HEAD}zdbs: [{{size: 1}}]",
         f"{HEAD}zdbs: [{{size: 1, node_id: north, disk_type: ssd}}]",
     )
-    assert [len(grid.register(text, dry_run=True).data.networks) for text in texts] == [1, 1, 0]
+    assert [len(shared.register(text, dry_run=True).data.networks) for text in texts] == [1, 1, 0]
 
 
 def test_workloads_without_a_node_join_the_only_one_that_is_named(grid):
@@ -119,12 +119,12 @@ def test_a_changed_option_is_another_order(grid):
     assert [grid.register(text, variables=VARIABLES, once=True).id for text in texts] == [1, 2, 1, 2]
 
 
-def test_the_key_tells_nothing_about_variables_and_files(grid):
+def test_the_key_tells_nothing_about_variables_and_files(shared):
     keys = set()
     text = container_with("secret_environment: {A: '${A}'}\ncommand: ${A}\nfiles: {/a: a}")
     for secret in ("1234", "12345"):
-        (grid.folder / "a").write_text(secret)
-        keys.add(grid.order(text, variables={"A": secret}).key)
+        (shared.folder / "a").write_text(secret)
+        keys.add(shared.order(text, variables={"A": secret}).key)
     assert len(keys) == 1
 
 
@@ -149,6 +149,6 @@ class Released:
         return self._manager.reservation_register(reservation=reservation, **more)
 
 
-def test_a_server_from_before_options_is_named_as_the_cause(grid):
+def test_a_server_from_before_options_is_named_as_the_cause(shared):
     with pytest.raises(InputError, match="this server cannot take options"):
-        Order(Released(grid.manager), container_with("name: web"), "order.yaml", 0)
+        Order(Released(shared.manager), container_with("name: web"), "order.yaml", 0)

@@ -1,4 +1,4 @@
-"""What a reservation is now: the text that counts, the one that waits, and what the next one has to respect."""
+"""Reads the base of the next revision: the current revision, the pending one, and the ids and addresses in use."""
 
 import json
 from collections.abc import Callable, Iterator, Mapping
@@ -11,37 +11,34 @@ import msgspec
 from ..rules import OPEN, Site, digest_of, is_name, members_of, options_of, parse_gwid, sites_of
 from ..schema import to_dict
 from ..signing import Key, verify
+from ._defaults import DATA_MODEL, KINDS
 from ._devices import Device, devices_in
-from ._file import DATA_MODEL
-from ._filling import KINDS
-from ._keeping import Entry
-from ._nodes import Manager
-from ._publication import tcp_ports_in
-
-Fields = dict[str, Any]
+from ._secret_digests import Entry
+from ._site_syntax import tcp_ports_in
+from ._types import Fields, Manager
 
 
 class Customer(NamedTuple):
-    """Who orders and signs."""
+    """The user who orders and signs."""
 
     tid: int
     key: Key
 
     @property
     def seed(self) -> bytes:
-        """The secret from which the WireGuard key of her computers is derived."""
+        """The secret from which the WireGuard key of the customer's computers is derived."""
         return bytes.fromhex(self.key.seed_hex())
 
 
 def data_in(manager: Manager, text: str) -> Any:  # noqa: ANN401 - an object of a generated type
-    """Return the ``data_reservation`` in a signed text."""
+    """Return the ``data_reservation`` in signed JSON."""
     model = manager.registry.get(DATA_MODEL)
     return model.convert(json.loads(text), unknown="ignore", relative_dates=False, parsed=True)
 
 
 @dataclass(frozen=True)
 class Version:
-    """A signed text, as plain data with all defaults."""
+    """The signed JSON of one revision, as plain data with all defaults."""
 
     number: int
     text: str
@@ -54,7 +51,7 @@ class Version:
 
     @classmethod
     def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
-        """Parse a text."""
+        """Parse signed JSON."""
         signed = json.loads(text)
         options = {each.workload_id: msgspec.to_builtins(each) for each in options_of(text)}
         name, deleted = signed.get("name"), signed.get("delete_data") if "revision" in signed else None
@@ -68,7 +65,7 @@ class Version:
         return {number: Entry(each, self.options.get(number, {})) for number, each in workloads.items()}
 
     def orders(self) -> dict[int, object]:
-        """Return what it orders by workload id, and its other fields under 0, for comparing it with another one."""
+        """Return a form to compare with another version: the workloads by id, and all other fields under 0."""
         others = {name: value for name, value in self.data.items() if name not in KINDS}
         found: dict[int, object] = {0: (others, frozenset(self.sites))}
         return found | {number: each.orders() for kind in KINDS for number, each in self.of(kind).items()}
@@ -76,20 +73,20 @@ class Version:
 
 @dataclass(frozen=True)
 class Present:
-    """A reservation, as far as the next revision depends on it."""
+    """The state of a reservation that its next revision depends on."""
 
-    reply: Any  # of `reservation_get`, with the status and the present data
-    counting: Version
-    waiting: Version | None
+    reply: Any  # of `reservation_get`, with the status and the current data
+    counting: Version  # the current revision
+    waiting: Version | None  # the one that waits for signatures
     next: int  # the number of the next revision
-    base: str
-    last_id: int
+    base: str  # the SHA-256 of the current JSON
+    last_id: int  # the highest workload id so far
     read_addresses: Callable[[], Iterator[tuple[str, str]]]
-    is_own: bool  # whether the texts are signed with the customer's key
+    is_own: bool  # whether both revisions are signed with the customer's key
 
     @cached_property
     def addresses(self) -> frozenset[tuple[str, str]]:
-        """The addresses in use, each after its network: also by other reservations, and by what is being deleted."""
+        """The ``(network name, address)`` pairs in use, also by other reservations and pending deletions."""
         return frozenset(self.read_addresses())
 
     @property
@@ -103,11 +100,11 @@ class Present:
         return str(self.reply.reservation.next_action) == "deploy"
 
     def latest(self, kind: str) -> dict[int, Entry]:
-        """Return the workloads of a list by id, as the revision that waits has them, or else the one that counts."""
+        """Return the workloads of a list by id. The pending revision wins over the current one."""
         return self.counting.of(kind) | (self.waiting.of(kind) if self.waiting else {})
 
     def latest_sites(self) -> list[Site]:
-        """Return the names of the containers in `latest`."""
+        """Return the public names of the containers in `latest`."""
         if not self.waiting:
             return [*self.counting.sites]
         names, staying = {each.name for each in self.waiting.sites}, self.waiting.of("containers")
@@ -115,7 +112,7 @@ class Present:
         return [*self.waiting.sites, *earlier]
 
     def ports_of(self, container: Mapping[str, Any]) -> tuple[int, ...]:
-        """Return the TCP ports that a container has while it keeps its image: those that answer HTTP, or else all."""
+        """Return a running container's HTTP ports, or else all its TCP ports; none if its image changes."""
         old = self.counting.of("containers").get(container["workload_id"])
         for each in self.reply.status.workloads if old and old.fields["flist"] == container.get("flist") else ():
             if parse_gwid(each.workload_id).workload_id == container["workload_id"]:
@@ -128,14 +125,14 @@ class Present:
         return [each[number] for each in lists if number in each]
 
     def unsuccessful(self) -> set[int]:
-        """Return the ids of the workloads that failed, or went back to an earlier version."""
+        """Return the ids of the workloads that failed or were reverted."""
         statuses = (each for each in self.reply.status.workloads if each.status == "error" or each.reverted)
         return {parse_gwid(each.workload_id).workload_id for each in statuses}
 
 
 def read_present(manager: Manager, reservation_id: int, customer: Customer | None) -> Present:
-    """Read a reservation of a customer. Without her, as on the server itself, its texts are taken to be hers."""
-    while True:  # until no revision came between the calls
+    """Read a reservation, and verify its signatures. Without ``customer``, as on the server, they are trusted."""
+    while True:  # retry if a revision arrives between the two calls
         reply = manager.reservation_get(reservation_id=reservation_id, status=True, current=True)
         history = manager.reservation_revisions(reservation_id=reservation_id, current=True)
         if history.current == reply.status.revision and reply.status.waiting in (0, history.next - 1):
@@ -151,7 +148,7 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
 
 
 def is_signed_by(customer: Customer, reservation_id: int, revision: Any) -> bool:  # noqa: ANN401 - a generated type
-    """Tell whether the text of a revision, which the server sent, has the signature of a customer's key."""
+    """Tell whether a revision that the server sent is signed with the customer's key."""
     purpose, number = ("change", revision.number) if revision.number > 1 else ("customer", 0)
     about = {"json": revision.json, "reservation_id": reservation_id, "tid": customer.tid, "number": number}
     return bool(verify(customer.key, revision.signature, purpose=purpose, **about))

@@ -1,4 +1,4 @@
-"""The keys of a service that say what it runs, and how. `_environment`, `_mounts` and `_links` read the others."""
+"""The keys of a service that need no other service and no file. Each is read by its method of `_Settings`."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -10,7 +10,8 @@ from typing import Any
 from ...amounts import bytes_in, seconds_in
 from ...errors import InputError
 from ...schema import brief
-from .._publication import tcp_ports_in
+from .._options import whole_number
+from .._site_syntax import MAX_PORT, tcp_ports_in
 from . import _keys as keys
 from ._interpolation import Value, together
 from ._project import Sealed, Service
@@ -23,13 +24,12 @@ _PORT = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 _CORES = re.compile(r"[0-9]{1,6}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}")
 _RESTARTS = {"always": "", "unless-stopped": "", "any": "", "no": "no", "false": "no", "none": "no"}
 _RESTARTS |= {"on-failure": "on-failure"}
-_LAST_PORT = 65535
-_LEAST_MILLICORES, _MAX_CORES = 10, 1024
-_LEAST_MEMORY, _MAX_MEMORY = 6, 2**24  # MiB; the least is Docker's
+_MIN_MILLICORES, _MAX_CORES = 10, 1024
+_MIN_MEMORY, _MAX_MEMORY = 6, 2**24  # MiB; the least is Docker's
 
 
 def read_settings(reader: Reader, service: Service) -> None:
-    """Read the keys of a service that need no other service and no file."""
+    """Check the keys of a service against the table, and read those that `_Settings` has a method for."""
     own = _Settings(reader, service)
     for key, part in reader.table(service.part, keys.SERVICE).items():
         if key in _READERS:
@@ -43,24 +43,24 @@ def tcp_ports(reader: Reader, service: Service) -> tuple[int, ...]:
 
 
 def set_millicores(service: Service, millicores: int) -> None:
-    """State the cores of a service."""
-    if not _LEAST_MILLICORES <= millicores <= _MAX_CORES * 1000:
-        raise InputError(f"must be {_LEAST_MILLICORES / 1000} to {_MAX_CORES} cores")
+    """Set the cores of a service."""
+    if not _MIN_MILLICORES <= millicores <= _MAX_CORES * 1000:
+        raise InputError(f"must be {_MIN_MILLICORES / 1000} to {_MAX_CORES} cores")
     service.millicores = millicores
     service.stated.add("cpu")
 
 
 def set_memory(service: Service, mebibytes: int) -> None:
-    """State the memory of a service."""
-    if not _LEAST_MEMORY <= mebibytes <= _MAX_MEMORY:
-        raise InputError(f"must be {_LEAST_MEMORY} MiB to {_MAX_MEMORY // 2**20} TiB")
+    """Set the memory of a service."""
+    if not _MIN_MEMORY <= mebibytes <= _MAX_MEMORY:
+        raise InputError(f"must be {_MIN_MEMORY} MiB to {_MAX_MEMORY // 2**20} TiB")
     service.memory = mebibytes
     service.stated.add("memory")
 
 
-def _words(text: str) -> list[str]:
-    """Split a command as Compose does: unlike in a shell, a backslash escapes each sign in double quotes."""
-    words, is_open = list[str](), False
+def _split_command(text: str) -> list[str]:
+    """Split a command as Compose does: unlike in a shell, a backslash escapes any character in double quotes."""
+    argv, is_open = list[str](), False
     for single, double, escaped, plain, space, other in (each.groups() for each in _PIECE.finditer(text)):
         if other in ("'", '"', "\\"):
             raise InputError("has a quotation mark that is not closed, or ends with a backslash")
@@ -70,10 +70,10 @@ def _words(text: str) -> list[str]:
             is_open = is_open and not space
             continue
         unquoted = re.sub(r"(?s)\\(.)", lambda sign: _ESCAPES.get(sign[1], sign[1]), double or "")
-        words += [] if is_open else [""]
-        words[-1] += single or plain or unquoted or _ESCAPES.get(escaped, escaped or "")
+        argv += [] if is_open else [""]
+        argv[-1] += single or plain or unquoted or _ESCAPES.get(escaped, escaped or "")
         is_open = True
-    return words
+    return argv
 
 
 class _Settings:
@@ -97,7 +97,7 @@ class _Settings:
             self._set_sealable(part, name, [each.text for each in values], values)
         else:
             value = self._reader.value(part)
-            self._set_sealable(part, name, _words(value.text), [value])
+            self._set_sealable(part, name, _split_command(value.text), [value])
 
     def command(self, part: Part) -> None:
         self._arguments(part, "command")
@@ -114,11 +114,11 @@ class _Settings:
         for key, each in table.items():
             with self._reader.at(each):
                 if text := self._text(each):
-                    check[key] = _whole(text) if key == "retries" else seconds_in(text)
+                    check[key] = whole_number(text) if key == "retries" else seconds_in(text)
         values = [self._reader.value(each) for each in test.items()]
-        words = ["CMD-SHELL"] * bool(values and isinstance(test.content, str)) + [each.text for each in values]
-        if words or check:
-            self._set_sealable(test, "healthcheck", {"test": _test(words), **check}, values)
+        argv = ["CMD-SHELL"] * bool(values and isinstance(test.content, str)) + [each.text for each in values]
+        if argv or check:
+            self._set_sealable(test, "healthcheck", {"test": _test(argv), **check}, values)
 
     def user(self, part: Part) -> None:
         user = self._text(part)
@@ -140,7 +140,7 @@ class _Settings:
         if word and word not in _RESTARTS:
             raise part.error(f'"{brief(word, 40)}" is none of no, always, on-failure and unless-stopped')
         if attempts:
-            self._reader.note(part, f"the number of attempts is ignored: {keys.OF_THE_NODE}")
+            self._reader.note(part, f"the number of attempts is ignored: {keys.SET_BY_NODE}")
         self._set("restart", _RESTARTS.get(word))
 
     def ports(self, part: Part) -> None:
@@ -159,7 +159,7 @@ class _Settings:
         return list(ports)
 
     def _ports_of(self, part: Part) -> list[str]:
-        """Return the ports of the container. Those of the machine mean nothing on a node."""
+        """Return the container ports. Host ports mean nothing on a node."""
         if isinstance(part.content, dict):
             self._reader.table(part, keys.PORT)
             text = f"{self._text(part.get('target'))}/{self._text(part.get('protocol')) or 'tcp'}"
@@ -167,7 +167,7 @@ class _Settings:
             text = self._text(part)
         found = _PORT.fullmatch(text.rpartition(":")[2].lower())
         first, last = (int(found[1]), int(found[2] or found[1])) if found else (0, 0)
-        if not found or not 0 < first <= last <= _LAST_PORT:
+        if not found or not 0 < first <= last <= MAX_PORT:
             raise part.error(f'"{brief(text, 40)}" is not a port; examples: "80", "8080:80", "53:53/udp"')
         self._reader.spend(part, 10 * (last - first))
         return [f"{port}/{found[3] or 'tcp'}" for port in range(first, last + 1)]
@@ -176,7 +176,7 @@ class _Settings:
         if not _CORES.fullmatch(text := self._text(part) or "0"):
             raise part.error(f'"{brief(text, 40)}" is not a number of cores; examples: 2, 0.25')
         if millicores := ceil(Fraction(text) * 1000):  # Compose writes 0 for no limit
-            set_millicores(self._service, max(millicores, _LEAST_MILLICORES))
+            set_millicores(self._service, max(millicores, _MIN_MILLICORES))
 
     def mem_limit(self, part: Part) -> None:
         text = self._text(part)
@@ -212,17 +212,19 @@ class _Settings:
             raise part.error(keys.ONE_CONTAINER)
 
     def cap_add(self, part: Part) -> None:
-        more = {self._text(each).upper().removeprefix("CAP_") for each in part.items()} - keys.USUAL_RIGHTS
-        if refused := more - keys.DISPENSABLE_RIGHTS:
+        more = {self._text(each).upper().removeprefix("CAP_") for each in part.items()} - keys.DEFAULT_CAPABILITIES
+        if refused := more - keys.OPTIONAL_CAPABILITIES:
             raise part.error(f"{brief(', '.join(sorted(refused)))}: {keys.SHARED}")
         if more:
-            self._reader.note(part, f"{', '.join(sorted(more))} is ignored: the container keeps the usual rights")
+            self._reader.note(
+                part, f"{', '.join(sorted(more))} is ignored: the container keeps the default capabilities"
+            )
 
     def security_opt(self, part: Part) -> None:
         if not all(self._text(each).startswith("no-new-privileges") for each in part.items()):
             raise part.error(keys.SHARED)
         if part.content:
-            self._reader.note(part, f"is ignored: {keys.OF_THE_NODE}")
+            self._reader.note(part, f"is ignored: {keys.SET_BY_NODE}")
 
     def privileged(self, part: Part) -> None:
         if self._reader.truth(part):
@@ -243,23 +245,17 @@ class _Settings:
         if (system := self._text(part).lower().partition("/")[0]) in ("windows", "darwin", "wasi"):
             raise part.error("nodes run Linux; use an image for it")
         if system:
-            self._reader.note(part, "is ignored: a node pulls the image for its own processor")
+            self._reader.note(part, "is ignored: a node pulls the image for its own architecture")
 
 
-def _test(words: list[str]) -> list[str]:
-    """Return the test of a health check in a form that options have, with the meaning that it has in Docker."""
-    match words:
+def _test(argv: list[str]) -> list[str]:
+    """Convert the test of a health check to the form of the options, with the same meaning as in Docker."""
+    match argv:
         case ["NONE", *_]:
             return ["NONE"]
         case ["CMD-SHELL", _, _, *_]:
-            return ["CMD", "/bin/sh", "-c", *words[1:]]
-    return words
-
-
-def _whole(text: str) -> int:
-    if not re.fullmatch("[0-9]{1,9}", text):
-        raise InputError("must be a whole number")
-    return int(text)
+            return ["CMD", "/bin/sh", "-c", *argv[1:]]
+    return argv
 
 
 _READERS: Mapping[str, Callable[[_Settings, Part], None]] = {

@@ -8,7 +8,7 @@ from typing import Any
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ..rules import format_gwid, parse_gwid
 from ..schema import near_miss
-from ._nodes import Manager
+from ._types import Manager
 
 _MAX_DIGITS = 10
 
@@ -26,12 +26,12 @@ def farm_of(manager: Manager, text: str) -> int:
 
 
 def node_of(manager: Manager, text: str) -> str:
-    """Return the id of a node, by its name, its id, or a unique beginning of the id."""
+    """Return the id of a node, given its name, its id, or a unique prefix of the id."""
     return str(manager.nodes_resolve(name=text).node_id)
 
 
 def gwid_of(manager: Manager, text: str) -> str:
-    """Return the global id of a workload, as ``7-2``, for ``7/db`` or ``7/2``. Other texts stay as they are."""
+    """Return the global workload id, as ``7-2``, for ``7/db`` or ``7/2``. Other strings are returned unchanged."""
     reservation, slash, name = text.strip().partition("/")
     if not slash:
         return text
@@ -48,13 +48,13 @@ def gwid_of(manager: Manager, text: str) -> str:
 
 
 def _named(manager: Manager, reservation_id: int) -> dict[str, int]:
-    """Return the ids of the workloads that a reservation has now, by their names in small letters."""
+    """Return the ids of a reservation's current workloads, by their lowercase names."""
     try:
         workloads = manager.reservation_get(reservation_id=reservation_id, status=True).status.workloads
     except InputError:  # version 0.1.0 has neither a status nor names
         return {}
     ids = [(parse_gwid(each.workload_id).workload_id, each.name.lower()) for each in workloads if each.name]
-    return {name: number for number, name in sorted(ids)}  # one that is being deleted can have the name of a later one
+    return {name: number for number, name in sorted(ids)}  # the newest wins over a namesake that is being deleted
 
 
 def _is_number(text: str) -> bool:
@@ -62,7 +62,7 @@ def _is_number(text: str) -> bool:
 
 
 def _is_local(manager: Manager) -> bool:
-    """Return whether a manager has its store here. A client has none, and takes any name for that of a call."""
+    """Return whether a manager has a local store. Check the class: a client treats any attribute as a call."""
     return hasattr(type(manager), "store")
 
 
@@ -75,9 +75,9 @@ def _id_of(
     *,
     is_local: bool,
 ) -> int:
-    """Return the id of an entry. A number is an id first, as old names can be numbers too.
+    """Return the id of an entry. A number is tried as an id first, since old names can be numbers, too.
 
-    Only who has the store is advised to add what is missing. At a server, people add themselves and their own farms.
+    Only with a local store does the error suggest adding the entry. On a server, people add themselves and their farms.
     """
     is_number = _is_number(text)
     if is_number:

@@ -1,6 +1,6 @@
-"""Gives the names that a customer wants their gateway, their domain and their port (``docs/publish.md``).
+"""Resolves requested public names to sites: a full host name, a gateway and a port (``docs/publish.md``).
 
-Until `complete` makes the list of the signed text from them, a container has its names under ``publish``.
+Each container has its names under ``publish``, until `complete` gathers them into the list of the signed JSON.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -13,10 +13,9 @@ from ..errors import InputError, Problem
 from ..rules import MAX_SITES, Site, is_below
 from ._gateways import Gateways
 from ._network import gateway_hosts, is_behind_nat
-from ._nodes import Manager
-from ._publication import TOO_MANY, Publication, label_from
+from ._site_syntax import TOO_MANY, Publication, label_from
+from ._types import Fields, Manager
 
-Fields = dict[str, Any]
 PortsOf = Callable[[Mapping[str, Any]], Sequence[int]]
 """Returns the TCP ports of a container that its file does not state; none if they are not known."""
 
@@ -25,14 +24,14 @@ _MAX_LISTED = 8
 
 
 class Defaults(NamedTuple):
-    """What a name gets if it does not say it."""
+    """The defaults for the name and the port of a site."""
 
     name: str  # of the reservation
     ports_of: PortsOf = lambda _: ()
 
 
 class DnsRecord(NamedTuple):
-    """A record that an own domain needs."""
+    """A DNS record that a custom domain needs."""
 
     name: str
     type: str
@@ -42,19 +41,19 @@ class DnsRecord(NamedTuple):
 class Route(NamedTuple):
     """How a new network over some nodes would be reached."""
 
-    gateways: list[str]  # the ids of those that it would have
+    gateways: list[str]  # their node ids
     names: list[str]  # the gateway of each name
     domain: str  # below which a label would be; empty if no gateway can be used
     is_reachable: bool  # from the internet
 
 
-def route_of(manager: Manager, node_ids: Sequence[str], wished: str, names: Iterable[Publication]) -> Route:
-    """Foresee the gateways that a draft would choose. ``wished`` is as in a wish.
+def route_of(manager: Manager, node_ids: Sequence[str], requested: str, names: Iterable[Publication]) -> Route:
+    """Predict the gateways that a draft would choose. ``requested`` is as `Requirements.gateway`.
 
     Raises:
         InputError: a name has no gateway.
     """
-    gateways, domain = Gateways(manager, node_ids, wished), ""
+    gateways, domain = Gateways(manager, node_ids, requested), ""
     chosen = [gateways.for_name(each.name, each.gateway) for each in names]
     is_public, used = not all(map(is_behind_nat, gateways.nodes())), [*gateways.used]
     with suppress(InputError):
@@ -63,10 +62,10 @@ def route_of(manager: Manager, node_ids: Sequence[str], wished: str, names: Iter
 
 
 def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults, present: Sequence[Site] = ()) -> None:
-    """Fill in the names of containers. Of the ``present`` ones, those stay that are not named and have their container.
+    """Resolve the public names of containers. A ``present`` site stays, unless it is redefined or its container goes.
 
     Raises:
-        InputError: with each name that has no gateway or no port, at its place.
+        InputError: with the location of each name that has no gateway or no port.
     """
     wanted = [(container, each) for container in containers for each in container.pop("publish", ())]
     if len(wanted) > MAX_SITES:
@@ -91,7 +90,7 @@ def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults
 
 
 def keep(containers: Iterable[Fields], sites: Sequence[Site]) -> None:
-    """Give containers the names that a reservation has for their ids."""
+    """Give containers their existing sites, by workload id."""
     for container in containers:
         for site in (each for each in sites if each.workload_id == container.get("workload_id")):
             kept = Publication(site.name, site.port, site.node_id, place=Problem("", site.name))
@@ -116,7 +115,7 @@ def _is_ipv4(host: str) -> bool:
 
 
 def site_named(name: str, sites: Sequence[Site], gateways: Gateways) -> Site | None:
-    """Find a site by its name, or by its label below the gateway's domain, also if the node is no gateway any more."""
+    """Find a site by its host name or its first label, even if its node is no longer a gateway."""
     for site in sites:
         domain = gateways.domain_of(site.node_id)
         if name == site.name or (name == site.name.partition(".")[0] and (not domain or is_below(site.name, domain))):
@@ -130,14 +129,14 @@ def _name_and_gateway(
     name = wanted.name or label_from(default)
     if not name:
         raise InputError(f"needs a name{_as_in(wanted.name_example)}")
-    if not (wanted.gateway or gateways.is_wished) and (site := site_named(name, present, gateways)):
+    if not (wanted.gateway or gateways.is_requested) and (site := site_named(name, present, gateways)):
         return site.name, site.node_id
     gateway = gateways.for_name(name, wanted.gateway)
     return name if "." in name else f"{name}.{gateways.domain_of(gateway)}", gateway
 
 
 def _port(wanted: Publication, container: Fields, ports_of: PortsOf, present: int) -> int:
-    """Return the only port that the file states, else the one that the name has, else the only one of the image."""
+    """Return the only port in the file, else the site's current port, else the only port of the image."""
     ports = _plain(wanted.ports)
     if len(ports) != 1 and present:
         return present

@@ -1,4 +1,4 @@
-"""Reads a whole Compose project: its files, its services, and what the customer says beside them."""
+"""Loads a Compose project: its files, its top-level keys, each service, and the command-line overrides."""
 
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -19,20 +19,20 @@ from ._folder import COMPOSE_FILES, OVERRIDE_FILES, Folder, folder_of
 from ._links import read_links
 from ._mounts import Mounts
 from ._project import Choices, Project, Reading, Service, Volume
-from ._publishing import read_names
-from ._reader import MAX_PROBLEMS, PastLimit, Reader
-from ._services import read_settings, set_memory, set_millicores
+from ._publish_key import read_names
+from ._reader import MAX_PROBLEMS, LimitExceeded, Reader
+from ._service_keys import read_settings, set_memory, set_millicores
 from ._tree import Part, merged, read_tree
 
-_OWN = "x-workloadmanager"
+_EXTENSION = "x-workloadmanager"
 _MAX_WORKLOADS = Settings().maximum_workloads - 1  # beside the network
 _MAX_SERVICES = 253  # the addresses that a network has on one node
-_LARGEST_VOLUME = 2**20  # GiB
+_MAX_VOLUME_SIZE = 2**20  # GiB
 _SERVICES = re.compile(r"""^["']?(?:services|include)["']?[ \t]*:""", re.MULTILINE)
 
 
 def is_compose(text: str, source: str) -> bool:
-    """Tell a Compose file from an order file, also if it has mistakes."""
+    """Tell a Compose file from an order file, even if it is invalid."""
     if PurePath(source).name in COMPOSE_FILES or _SERVICES.search(text):
         return True
     with suppress(InputError):  # which the reader of order files reports
@@ -65,10 +65,10 @@ def read_compose(
         choices: images, sizes and names that win over those of the file.
         merges_override: whether ``compose.override.yaml`` is merged into it. Otherwise that gets a note.
         may_keep: whether a reservation may have what this computer lacks. Then a missing file or variable is not
-            refused here, but is among the project's ``readings`` with its refusal.
+            refused here, but is listed in the project's ``readings`` with its error.
 
     Raises:
-        InputError: with all refusals, each with its line.
+        InputError: with all validation errors, each with its line.
     """
     reader = Reader(read_tree(text, source), folder or folder_of({}), environ or {}, may_keep=may_keep)
     return read_with(reader, choices or Choices(), merges_override=merges_override)
@@ -80,14 +80,14 @@ def read_with(reader: Reader, choices: Choices, *, merges_override: bool = False
     try:
         _read_files(reader, merges_override=merges_override)
         _read_project(reader, choices)
-    except PastLimit as error:
+    except LimitExceeded as error:
         raise InputError.of([*_in_order(reader.problems, source)[:MAX_PROBLEMS], *error.args]) from None
     project = reader.project
     if reader.problems:
         raise InputError.of(_in_order(reader.problems, source))
     for name, part in reader.empty.items():
         if not any(each.refusal and name in each.unset for each in project.readings):
-            reader.note(part, f"the variable {brief(name)} is not set, neither in .env nor in the shell")
+            reader.note(part, f"the variable {brief(name)} {reader.advice.is_unset}")
     project.notes = _in_order(project.notes, source)
     project.shell_variables, project.files = sorted({*project.shell_variables}), list(dict.fromkeys(project.files))
     return project
@@ -123,31 +123,33 @@ def _read_files(reader: Reader, *, merges_override: bool) -> None:
 def _read_project(reader: Reader, choices: Choices) -> None:
     top, project = reader.top, reader.project
     reader.table(top, keys.TOP)
-    with reader.at(top.get(_OWN)):
-        _read_wishes(reader)
+    with reader.at(top.get(_EXTENSION)):
+        _read_extension(reader)
     left_out = _choose_services(reader)
     if len(project.services) > _MAX_SERVICES:
-        raise PastLimit(top.get("services").problem(f"a project has at most {_MAX_SERVICES} services"))
+        raise LimitExceeded(top.get("services").problem(f"a project has at most {_MAX_SERVICES} services"))
     mounts = Mounts(reader)
     for service in project.services.values():
         read_settings(reader, service)
         read_environment(reader, service)
         mounts.read(service)
         if len(project.services) + len(project.volumes) > _MAX_WORKLOADS:
-            raise PastLimit(top.get("services").problem(f"a project has at most {_MAX_WORKLOADS} services and disks"))
-        if service.part.get(_OWN).content:
-            reader.refuse(service.part.get(_OWN), "belongs at the top level, beside services")
+            raise LimitExceeded(
+                top.get("services").problem(f"a project has at most {_MAX_WORKLOADS} services and volumes")
+            )
+        if service.part.get(_EXTENSION).content:
+            reader.refuse(service.part.get(_EXTENSION), "belongs at the top level, beside services")
     mounts.finish()
     read_links(reader, left_out)
     _apply_choices(reader, choices, left_out)
-    read_names(reader, top.get(_OWN).get("publish"), choices.publish, left_out)
+    read_names(reader, top.get(_EXTENSION).get("publish"), choices.publish, left_out)
     reader.problems += check_project(project)
 
 
-def _read_wishes(reader: Reader) -> None:
-    """Read the name of the project, and what ``x-workloadmanager`` says of the reservation."""
-    own, project = reader.top.get(_OWN), reader.project
-    given = reader.table(own, keys.WISHES)
+def _read_extension(reader: Reader) -> None:
+    """Read the name of the project, and the settings of the reservation in ``x-workloadmanager``."""
+    own, project = reader.top.get(_EXTENSION), reader.project
+    given = reader.table(own, keys.X_WORKLOADMANAGER)
     project.wishes = {key: text for key in ("for", "farm", "node", "gateway") if (text := reader.text(own.get(key)))}
     named = given.get("name", reader.top.get("name"))
     typed = reader.text(named)
@@ -170,9 +172,7 @@ def _choose_services(reader: Reader) -> set[str]:
                 profiles = {reader.text(each) for each in part.get("profiles").items()} - {""}
                 if profiles and not chosen & {"*", *profiles}:
                     left_out.add(name)
-                    reader.note(
-                        part.get("profiles"), "the service is left out: COMPOSE_PROFILES in .env has none of these"
-                    )
+                    reader.note(part.get("profiles"), f"the service is left out{reader.advice.choose_profile}")
                 elif name.startswith("x-") and not part.get("image").content:
                     reader.note(part, "is ignored: it is no service")
                 elif not part.fields():
@@ -185,20 +185,20 @@ def _choose_services(reader: Reader) -> set[str]:
 
 
 def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None:
-    """Set the images and sizes of ``x-workloadmanager``, and then those of the options."""
+    """Set images and sizes: from the command line, or else from ``x-workloadmanager``."""
     services, volumes = reader.project.services, reader.project.volumes
-    disks = {name: each for each in volumes.values() for name in (each.written.removeprefix("./"), each.name)}
-    disks |= {each.written: each for each in volumes.values()}
+    by_name = {name: each for each in volumes.values() for name in (each.written.removeprefix("./"), each.name)}
+    by_name |= {each.written: each for each in volumes.values()}
     setters: list[tuple[str, str, Mapping[str, str], Callable[[str, str], None]]] = [
         ("images", "--image", choices.images, lambda name, text: setattr(services[name], "image", image_address(text))),
         ("cpu", "--cpu", choices.cpus, lambda name, text: set_millicores(services[name], millicores_in(text))),
         ("memory", "--memory", choices.memory, lambda name, text: set_memory(services[name], size_in(text, "MiB"))),
-        ("volume_size", "--volume-size", choices.volume_sizes, lambda name, text: _set_size(disks[name], text)),
+        ("volume_size", "--volume-size", choices.volume_sizes, lambda name, text: _set_size(by_name[name], text)),
     ]
     with_image = set[str]()
     for key, option, given, apply in setters:
-        noun, known = ("volume", [*disks]) if key == "volume_size" else ("service", [*services])
-        for name, part in _chosen(reader, reader.top.get(_OWN).get(key), option, given):
+        noun, known = ("volume", [*by_name]) if key == "volume_size" else ("service", [*services])
+        for name, part in _chosen(reader, reader.top.get(_EXTENSION).get(key), option, given):
             with reader.at(part):
                 if name in known:
                     with_image |= {name} if key == "images" else set()
@@ -219,8 +219,8 @@ def _chosen(reader: Reader, table: Part, option: str, given: Mapping[str, str]) 
 
 
 def _set_size(volume: Volume, text: str) -> None:
-    if not 0 < (size := size_in(text, "GiB")) <= _LARGEST_VOLUME:
-        raise InputError(f"must be 1 to {_LARGEST_VOLUME} GiB")
+    if not 0 < (size := size_in(text, "GiB")) <= _MAX_VOLUME_SIZE:
+        raise InputError(f"must be 1 to {_MAX_VOLUME_SIZE} GiB")
     volume.size, volume.is_stated = size, True
 
 
@@ -236,7 +236,7 @@ def _read_image(reader: Reader, service: Service) -> None:
             service.image = image_address(reader.text(image))
         except InputError:
             if unset := [name for name, has_default in value.unset.items() if not has_default]:
-                raise image.error(f"needs the variable {unset[0]}; set it in .env, or export it") from None
+                raise image.error(f"needs the variable {unset[0]}; {reader.advice.set_variable}") from None
             raise
     elif not service.part.get("extends").content:
         raise service.part.error("has no image; add one, as in image: nginx:1.27")

@@ -8,13 +8,13 @@ from typing import Any
 
 from ..errors import Conflict, InputError
 from ..rules import image_form, parse_gwid
-from ._filling import DATA, complete
-from ._keeping import Entry
-from ._nodes import Manager
-from ._present import Customer, Present, Version, is_signed_by
-from ._publishing import keep
-from ._republishing import sites_after
+from ._defaults import DATA, complete
 from ._revision import NOT_OWN, Change, ids_to_delete, propose
+from ._revision_base import Customer, Present, Version, is_signed_by
+from ._revision_sites import sites_after
+from ._secret_digests import Entry
+from ._sites import keep
+from ._types import Manager
 
 _COUNTERS = ("attempt", "pull")
 
@@ -28,9 +28,9 @@ def rollback(
     to: int = 0,
     delete_data: Iterable[str] = (),
 ) -> tuple[int, Change]:
-    """Return the number of the revision to go back to, and the change. By default it is the last that ran completely.
+    """Return the number of the target revision, and the change. The default target is the last that fully ran.
 
-    Images are pinned to what ran then, as a tag may have moved. The present names stay with their containers.
+    Images are pinned to the digests that ran then, since a tag may have moved. Containers keep their public names.
     """
     if not present.runs:
         raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")

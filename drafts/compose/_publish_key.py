@@ -1,4 +1,4 @@
-"""The names of services: ``publish`` of ``x-workloadmanager``, and what the customer says beside the file."""
+"""The public names of services: ``x-workloadmanager.publish``, and ``--publish``."""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
@@ -6,17 +6,17 @@ from dataclasses import replace
 from ...errors import InputError
 from ...rules import MAX_SITES
 from ...schema import brief, near_miss
-from .._publication import TOO_MANY, Publication, port_in, truth_of, web_name
+from .._site_syntax import TOO_MANY, Publication, port_in, truth_of, web_name
 from ._project import Service
-from ._reader import PastLimit, Reader
-from ._services import tcp_ports
+from ._reader import LimitExceeded, Reader
+from ._service_keys import tcp_ports
 from ._tree import Part
 
 _FORM = "the form is SERVICE[:PORT][=NAME]"
 
 
 def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Collection[str]) -> None:
-    """Give the services their names. One that is ``given`` beside the file replaces the same name in it."""
+    """Add public names to the services. A name ``given`` on the command line replaces the same one in the file."""
     found = list[tuple[Service, Publication]]()
     for part, text in _entries(reader, listed, given):
         with reader.at(part):
@@ -26,7 +26,7 @@ def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Col
                     found = [each for each in found if each[1].name != new.name or not each[1].place.source]
                 found.append((service, new))
         if len(found) > MAX_SITES:
-            raise PastLimit(part.problem(TOO_MANY))
+            raise LimitExceeded(part.problem(TOO_MANY))
     for service, each in found:
         service.publish.append(each)
     reader.project.notes = reader.project.notes_without_ports({service.name for service, _ in found})

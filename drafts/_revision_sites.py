@@ -1,4 +1,4 @@
-"""The names in the next revision of a reservation. Its network is fixed, and with it the gateways."""
+"""The public names in the next revision. The network cannot get new nodes, so the gateways are fixed."""
 
 from collections.abc import Iterable, Sequence
 
@@ -6,15 +6,15 @@ from ..errors import InputError, printable
 from ..rules import Site, SiteStatus, format_gwid, is_below, proof_of, sites_of
 from ..schema import near_miss
 from ._gateways import Gateways
-from ._nodes import Manager
-from ._placing import members_in
-from ._present import Fields, Present
-from ._publication import web_name
-from ._publishing import Defaults, publish, site_named
+from ._placement import members_in
 from ._revision import Change
+from ._revision_base import Present
+from ._site_syntax import web_name
+from ._sites import Defaults, publish, site_named
+from ._types import Fields, Manager
 
-_UNPUBLISH = "unpublish"  # the path of mistakes in the names that go
-_FIXED = (
+_UNPUBLISH = "unpublish"  # the path of errors about names to remove
+_FIXED_NETWORK = (
     "the network of reservation {}, which cannot get another node: "
     "order the same anew under another name, with the gateway, and move the data there"
 )
@@ -24,12 +24,12 @@ def republish(
     manager: Manager,
     present: Present,
     containers: Sequence[Fields],
-    wished: str,
+    requested: str,
     defaults: Defaults,
     gone: Sequence[str],
 ) -> None:
-    """Fill in the names of containers that have their ids. They keep their present ones, but for ``gone``."""
-    gateways = Gateways(manager, members_in(present.counting.data), wished, _FIXED.format(present.id))
+    """Resolve the public names of matched containers. They keep their current names, except those in ``gone``."""
+    gateways = Gateways(manager, members_in(present.counting.data), requested, _FIXED_NETWORK.format(present.id))
     latest = present.latest_sites()
     removed = _named(gone, [*latest, *present.counting.sites], gateways)
     running = defaults._replace(ports_of=lambda each: present.ports_of(each) or defaults.ports_of(each))
@@ -53,7 +53,7 @@ def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:
 
 
 def _named(texts: Iterable[str], sites: Sequence[Site], gateways: Gateways) -> set[str]:
-    """Return the whole names of the sites that people name."""
+    """Return the full host names of the sites that the customer names."""
     names, known = set[str](), sorted({site.name for site in sites})
     for text in texts:
         try:

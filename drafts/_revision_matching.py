@@ -1,4 +1,4 @@
-"""Finds the workloads of a file in a reservation, and gives them what stays: ids, nodes, addresses and sizes."""
+"""Matches the workloads of a file to those of a reservation, and carries over ids, nodes, addresses and sizes."""
 
 from collections.abc import Callable, Iterator
 from copy import deepcopy
@@ -7,27 +7,28 @@ from typing import Any
 
 from ..errors import Problem
 from ..rules import Resources
-from ._file import MOMENTS, OrderFile
-from ._filling import DATA, KINDS
-from ._keeping import Entry
-from ._nodes import Manager, place_on
-from ._present import Fields, Present
+from ._defaults import DATA, KINDS
+from ._nodes import place_on
+from ._order_file import MOMENTS, OrderFile
 from ._requirements import Part
+from ._revision_base import Present
+from ._secret_digests import Entry
+from ._types import Fields, Manager
 
 FIXED_KINDS = ("zdbs", "kubernetes")
 _NOUNS = {"containers": "container", "volumes": "volume"}
 
 
 class Matching:
-    """The data of a file for a reservation. ``whole`` is the same data as it would be on the first day.
+    """A file, matched to a running reservation. ``whole`` is the file's data with the defaults of a new reservation.
 
-    Containers are matched by name, else by address or a written id; volumes by name, else by a written id. What has
-    none of these is matched only if there is no other choice. Positions never count.
+    Containers are matched by name, then by address, then by an explicit id; volumes by name, then by an explicit id.
+    A workload with none of these is matched only if there is one candidate. The order in the file never matters.
 
     Attributes:
-        data: the fields of the file, with those that stay; without 0-dbs and kubernetes machines, which never change.
-        pairs: the workloads of the reservation, by the list and the position that they have in the file.
-        problems: what cannot be matched.
+        data: the file's fields plus those carried over; without 0-dbs and Kubernetes machines, which never change.
+        pairs: the matched workloads of the reservation, by ``(list, index)`` in the file.
+        problems: an error for each workload that cannot be matched.
     """
 
     def __init__(self, manager: Manager, file: OrderFile, whole: Fields, present: Present) -> None:
@@ -43,7 +44,7 @@ class Matching:
                 if old := self.pairs.get((kind, position)):
                     self._carry_over(kind, position, workload, old.fields)
                 else:
-                    self._place(kind, workload)
+                    self._choose_node(kind, workload)
         self._keep_the_rest(whole)
 
     def _match(self, kind: str) -> None:
@@ -54,7 +55,7 @@ class Matching:
             return not (names[at] or written[at].get("workload_id") or _addresses(written[at]))
 
         def by(is_same: Callable[[int, Entry], object]) -> None:
-            """Pair those that only fit each other."""
+            """Pair the workloads that match each other and nothing else."""
             unmatched = [at for at in range(len(written)) if (kind, at) not in self.pairs]
             fitting = {at: [number for number, old in left.items() if is_same(at, old)] for at in unmatched}
             for at, numbers in fitting.items():
@@ -76,15 +77,15 @@ class Matching:
                 self.problems.append(Problem(f"{message}; give it its workload_id, {ids}", f"{DATA}.{kind}[{at}]"))
 
     def _number(self, whole: Fields) -> None:
-        """Give each workload its id, and let mounts follow. A new one keeps a written id if that was never used."""
-        places = [(kind, at) for kind in _NOUNS for at in range(len(self.data[kind]))]
-        ids = {place: old.fields["workload_id"] for place, old in self.pairs.items()}
-        for kind, at in places:
+        """Assign workload ids, and update the mounts. A new workload keeps an explicit id that was never used."""
+        positions = [(kind, at) for kind in _NOUNS for at in range(len(self.data[kind]))]
+        ids = {position: old.fields["workload_id"] for position, old in self.pairs.items()}
+        for kind, at in positions:
             written = self.data[kind][at].get("workload_id") or 0
             if written > self._present.last_id and written not in ids.values():
                 ids.setdefault((kind, at), written)
         free = (each for each in count(self._present.last_id + 1) if each not in ids.values())
-        for kind, at in places:
+        for kind, at in positions:
             self.data[kind][at]["workload_id"] = ids.get((kind, at)) or next(free)
         moved = zip(whole["volumes"], self.data["volumes"], strict=True)
         volumes = {f"-{before['workload_id']}": f"-{now['workload_id']}" for before, now in moved}
@@ -104,8 +105,8 @@ class Matching:
             if not self._file.states(kind, position, field):
                 sizes[field] = old.get("capacity", old)[field]
 
-    def _place(self, kind: str, workload: Fields) -> None:
-        """Put a new workload on the node of the reservation. If it has several, the server asks for one."""
+    def _choose_node(self, kind: str, workload: Fields) -> None:
+        """Put a new workload on the reservation's node. If there are several, the server asks for a ``node_id``."""
         data = self._present.counting.data  # a gateway that has only the network does not count
         nodes = {each["node_id"] for kind in (*_NOUNS, *FIXED_KINDS) for each in data[kind]}
         nodes = nodes or {each.node_id for each in self._present.reply.status.workloads}

@@ -1,6 +1,6 @@
-"""From a Compose file or an order file to what runs: a new reservation, or the next revision of that of its name.
+"""`up`: turns a Compose file or an order file into a new reservation, or into the next revision of an existing one.
 
-Nothing is remembered between two runs. The file, the customer's key and the server's texts are enough.
+It keeps no state between runs: the file, the customer's key and the signed JSON on the server are enough.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,37 +13,38 @@ from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..rules import LIVE, OPEN, check_name, image_form, registry_of
 from ..signing import sign
 from ..words import DAY, date
-from ._file import OrderFile, own_registry
-from ._filling import DATA, PAYING, complete
+from ._build import Finished, Sources, finish, refuse_old_server
+from ._compose_adapter import ProjectFile
+from ._defaults import DATA, PAYING, complete
 from ._images import image_ports
-from ._keeping import Entry, Keeper, Need, variables_set
-from ._matching import FIXED_KINDS, Matching
-from ._nodes import Manager, can_change
+from ._nodes import can_change
 from ._options import WrittenOptions
-from ._order import Finished, Sources, finish, refuse_old_server
-from ._placing import place
-from ._present import Customer, Fields, Present, Version, read_present
-from ._project_file import ProjectFile
-from ._publishing import Defaults
-from ._republishing import republish, sites_after
+from ._order_file import OrderFile, own_registry
+from ._placement import place_workloads
 from ._revision import Change, ids_to_delete, json_of, propose
+from ._revision_base import Customer, Present, Version, read_present
+from ._revision_matching import FIXED_KINDS, Matching
+from ._revision_sites import republish, sites_after
 from ._sealing import Secrets
+from ._secret_digests import Entry, Keeper, Need, variables_set
+from ._sites import Defaults
+from ._types import Fields, Manager
 from .compose import Project, reservation_name
 
 DURATION = 30 * DAY
-_EARLIER_SERVER = "this server is an earlier version, which cannot change what runs"
+_OLD_SERVER = "this server is an earlier version, which cannot change what runs"
 
 
 @dataclass(frozen=True)
 class NewOrder:
     """A reservation before it is registered."""
 
-    foreseen: Any  # the reply of a dry run: the reservation, and its status if the server tells it
-    remarks: list[str]  # what the customer has to know
+    foreseen: Any  # the reply of a dry run: the reservation and, from newer servers, its status
+    remarks: list[str]  # notes and warnings for the customer
     metadata: str = ""
 
     def sign(self, manager: Manager, customer: Customer) -> int:
-        """Register exactly what was foreseen, sign it as its customer, and return its id."""
+        """Register exactly the JSON of the dry run, sign it as the customer, and return the id."""
         text = self.foreseen.reservation.json
         fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
         number = int(manager.reservation_register(reservation=fields).id)
@@ -53,7 +54,7 @@ class NewOrder:
 
 
 def check_order_file(text: str, source: str, now: int, sources: Sources) -> Fields:
-    """Read an order file without a server, and return its data; raise `InputError` with the mistakes of form."""
+    """Read an order file without a server, and return its data. Raise `InputError` if it is malformed."""
     file = OrderFile(None, text, source, now)
     with file.placing():
         data: Fields = {} if file.is_signed else complete(own_registry(), file.fields, now)[DATA]
@@ -63,13 +64,14 @@ def check_order_file(text: str, source: str, now: int, sources: Sources) -> Fiel
 
 
 class App:
-    """What a file wants to run: a Compose project, or the text of an order file whose name is ``source``.
+    """A Compose project, or the content of the order file ``source``, on its way to a reservation.
 
-    Its name is the file's, else ``name``, else that of its network, else what can be made of ``folder``.
+    Call `find`, and then `first` or `revise`. The reservation's name is the first of these: the name in the file,
+    ``name``, the name of the file's network, a name derived from ``folder``.
 
     Attributes:
-        name: that of its reservation.
-        customer_tid: who orders it; 0 if the file does not say it.
+        name: the name of the reservation.
+        customer_tid: the customer that the file names; 0 if it names none.
     """
 
     def __init__(
@@ -80,13 +82,15 @@ class App:
         if self._file.is_signed:
             raise InputError(f"{source} has json, a text that is signed already", next_step="reservation register FILE")
         with self._file.placing():
-            self._whole = complete(manager.registry, self._file.fields, now)[DATA]
-            self._secrets = Secrets(self._file, self._whole, sources.variables, sources.read_file, may_keep=True)
+            self._with_defaults = complete(manager.registry, self._file.fields, now)[DATA]
+            self._secrets = Secrets(
+                self._file, self._with_defaults, sources.variables, sources.read_file, may_keep=True
+            )
         self.customer_tid = int(self._file.fields.get("customer_tid") or 0)
         InputError.raise_if_any(check_name(name, "--name") if name else ())
         if name and self._file.name not in ("", name):
             raise InputError(f"{source} has the name {self._file.name}; change it there", path="--name")
-        network = next((each["name"] for each in self._whole["networks"]), "")
+        network = next((each["name"] for each in self._with_defaults["networks"]), "")
         self.name = self._file.name or name or reservation_name(network) or reservation_name(folder)
         self._is_guessed = not (self._file.name or name)
         self._network = network or (folder if self._is_guessed else self.name)
@@ -97,23 +101,23 @@ class App:
 
     @property
     def has_mistakes(self) -> bool:
-        """Whether the file cannot be ordered anew, whatever the nodes have."""
+        """Whether the file is invalid as a new reservation, regardless of free capacity."""
         return bool(self._file.problems or self._secrets.refusals())
 
     @property
     def notes(self) -> list[Problem]:
-        """What works otherwise than in Docker. After `find`, the ports of services that have names get no note."""
+        """The differences from Docker. After `find`, the ports of published services get no note."""
         return self._file.project.notes_without_ports(self._published) if isinstance(self._file, ProjectFile) else []
 
     def find(self, tid: int) -> Any:  # noqa: ANN401 - an object of a generated type
-        """Return the customer's reservation of this name; one that is being deleted only if there is no other; or None.
+        """Return the customer's reservation with this name, or None. A live one wins over one that is being deleted.
 
-        One without a name is found by that of its network.
+        A reservation without a name is found by the name of its network.
 
         Raises:
-            Conflict: nobody chose the name, and the reservation has none of its containers.
+            Conflict: the name was only guessed, and the reservation has none of the file's containers.
         """
-        found = self._namesakes(tid)
+        found = self._with_same_name(tid)
         live = [(each, status) for each, status in found if each.next_action in LIVE]
         if not live:
             return found[-1][0] if found else None
@@ -121,7 +125,7 @@ class App:
         sites = {each.workload_id for each in status.sites}
         self._published = {each.name for each in status.workloads if each.workload_id in sites}
         names = {each.name.lower() for each in status.workloads if each.name and each.address}
-        count = len(self._whole["containers"])
+        count = len(self._with_defaults["containers"])
         own = {name.lower() for at in range(count) for name in self._file.names_of("containers", at)}
         is_compose = isinstance(self._file, ProjectFile)
         if self._is_guessed and not names & own and (is_compose or (names and own)):
@@ -129,7 +133,7 @@ class App:
             raise Conflict(f"{message}: give another name with --name; to mean that one, give --name {self.name}")
         return reservation
 
-    def _namesakes(self, tid: int) -> list[tuple[Any, Any]]:
+    def _with_same_name(self, tid: int) -> list[tuple[Any, Any]]:
         filters = {"customer_tid": tid, "state": list(OPEN), "status": True}
         try:
             reply = self._manager.reservation_list(**filters, current=True)
@@ -145,58 +149,58 @@ class App:
         ]
 
     def first(self, customer: Customer, duration: int = 0) -> NewOrder:
-        """Make the reservation, after `find` found none. ``duration`` is in seconds, and wins over the file's end."""
+        """Build a new reservation, if `find` found none. ``duration``, in seconds, overrides the file's expiry."""
         file, manager, written = self._file, self._manager, dict(self._file.fields[DATA])
         if duration or not written.get("expiration_reservation"):
             written["expiration_reservation"] = self._now + (duration or DURATION)
         if not self._knows_names:
-            self._check_earlier_server(customer.tid)
+            self._check_old_server(customer.tid)
         with file.placing():
             InputError.raise_if_any([*file.problems, *self._secrets.refusals()])
-            placed, remarks = self._place(customer, written)
+            placed, remarks = self._place_workloads(customer, written)
             made = finish(manager, file, self._secrets, placed, self._sources, self._now)
             data = made.reservation[DATA]
             InputError.raise_if_any(made.problems)
             nodes = sorted({each["node_id"] for each in data["containers"]} - {""})
             if not self._knows_names:
-                remarks.append(f"Warning: {_EARLIER_SERVER}. To change it, you will have to delete it, with its data.")
+                remarks.append(f"Warning: {_OLD_SERVER}. To change it, you will have to delete it, with its data.")
                 remarks += ["Without a network, up does not find it again there."] * (not data["networks"])
             else:
-                data["name"], is_earlier_node = self.name, not self._changes_later(nodes)
-                remarks += ["Warning: its node cannot change what runs until its farmer upgrades it."] * is_earlier_node
-                self._keep(customer, made, None, only_with_options=is_earlier_node)
-            foreseen = self._foresee(customer.tid, data)
+                data["name"], is_old_node = self.name, not self._changes_later(nodes)
+                remarks += ["Warning: its node cannot change what runs until its farmer upgrades it."] * is_old_node
+                self._keep_secrets(customer, made, None, only_with_options=is_old_node)
+            foreseen = self._dry_run(customer.tid, data)
             if foreseen.status and foreseen.status.prices and not file.has(f"{DATA}.expiration_provisioning"):
-                data["expiration_provisioning"] = min(self._now + PAYING, data["expiration_reservation"])  # to pay it
-                foreseen = self._foresee(customer.tid, data)
+                data["expiration_provisioning"] = min(self._now + PAYING, data["expiration_reservation"])  # time to pay
+                foreseen = self._dry_run(customer.tid, data)
         texts = (foreseen.reservation.json, json_of(data))
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
-            raise Conflict("the server answers with another order than that of the file; nothing is signed")
+            raise Conflict("the server answers with a reservation that differs from the file; nothing is signed")
         return NewOrder(foreseen, [*made.remarks, *remarks], file.fields.get("metadata") or "")
 
-    def _check_earlier_server(self, tid: int) -> None:
-        """Refuse what a server without names cannot take. Only the name of the network leads back to an order there."""
+    def _check_old_server(self, tid: int) -> None:
+        """Refuse what a server without reservation names cannot take: options, or a network name in use."""
         if self._secrets.options:
             refuse_old_server(self._manager, tid)
-        for reservation, _ in self._namesakes(tid):
+        for reservation, _ in self._with_same_name(tid):
             raise Unavailable(f"reservation {reservation.id} has the network {self.name} until it is deleted")
 
     def _changes_later(self, node_ids: list[str]) -> bool:
-        with suppress(NotFound):  # which the registration reports
+        with suppress(NotFound):  # the registration reports it
             return can_change(self._manager, node_ids)
         return True
 
-    def _place(self, customer: Customer, written: Fields) -> tuple[Fields, list[str]]:
-        """Choose a node and make a network. A node that can change what runs comes first."""
-        wish = replace(self._sources.wish, network=self.name, seed=customer.seed)
-        about = self._manager, customer.tid, written, self._whole, self._secrets.options
+    def _place_workloads(self, customer: Customer, written: Fields) -> tuple[Fields, list[str]]:
+        """Choose a node and create a network. Prefer a node that supports revisions."""
+        requirements = replace(self._sources.wish, network=self.name, seed=customer.seed)
+        about = self._manager, customer.tid, written, self._with_defaults, self._secrets.options
         try:
-            draft = place(*about, replace(wish, features=frozenset({"change"})), self._defaults)
+            draft = place_workloads(*about, replace(requirements, features=frozenset({"change"})), self._defaults)
         except Unavailable:
-            draft = place(*about, wish, self._defaults)
+            draft = place_workloads(*about, requirements, self._defaults)
         return draft.data, draft.remarks
 
-    def _foresee(self, tid: int, data: Fields) -> Any:  # noqa: ANN401 - as above
+    def _dry_run(self, tid: int, data: Fields) -> Any:  # noqa: ANN401 - as above
         fields = {
             "customer_tid": tid,
             DATA: {name: value for name, value in data.items() if value or name != "options"},
@@ -204,7 +208,7 @@ class App:
         try:
             return self._manager.reservation_register(reservation=fields, dry_run=True, status=True)
         except InputError as error:
-            if all(each.path != "status" for each in error.problems):  # which earlier servers do not know
+            if all(each.path != "status" for each in error.problems):  # older servers do not know this argument
                 raise
         return SimpleNamespace(
             reservation=self._manager.reservation_register(reservation=fields, dry_run=True), status=None
@@ -219,24 +223,22 @@ class App:
         unpublish: Sequence[str] = (),
         pull: bool = False,
     ) -> Change:
-        """Make the revision after which a reservation is as the file says. What the file does not say stays.
+        """Build the revision that makes a reservation match the file. Fields that the file omits keep their values.
 
-        ``delete_data`` and ``unpublish`` have the volumes and the names that go; ``pull`` looks up all tags again.
+        ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
         """
         manager, file = self._manager, self._file
         if not self._knows_names:
-            message = (
-                f"reservation {reservation_id} is {self.name}, and {_EARLIER_SERVER}: ask its operator to upgrade it"
-            )
+            message = f"reservation {reservation_id} is {self.name}, and {_OLD_SERVER}: ask its operator to upgrade it"
             raise Unavailable(f"{message}, or delete the reservation and its data with down, and order it again")
         present = read_present(manager, reservation_id, customer)
-        if not present.reply.reservation.customer_signature:  # so anybody may have written it
+        if not present.reply.reservation.customer_signature:  # anybody can register an unsigned one
             message = f"reservation {reservation_id} is {self.name}, and you have not signed it; check it, then sign it"
             raise Conflict(f"{message}, or take it back with down", next_step=f"reservation get {reservation_id}")
         with file.placing():
             InputError.raise_if_any(file.problems)
-            matching = Matching(manager, file, self._whole, present)
-            InputError.raise_if_any([*matching.problems, *self._lacking_images(matching)])
+            matching = Matching(manager, file, self._with_defaults, present)
+            InputError.raise_if_any([*matching.problems, *self._missing_images(matching)])
             containers = matching.data["containers"]
             republish(manager, present, containers, self._sources.wish.gateway, self._defaults, unpublish)
             needs = self._logins(matching)
@@ -246,21 +248,21 @@ class App:
             made = finish(manager, file, self._secrets, matching.data, sources, self._now, taken=present.addresses)
             InputError.raise_if_any(made.problems)
             data = made.reservation[DATA] | {kind: present.counting.data[kind] for kind in FIXED_KINDS}
-            kept = self._keep(customer, made, present, more=needs)
+            kept = self._keep_secrets(customer, made, present, more=needs)
             data["options"] = made.reservation[DATA]["options"]
-            self._count(data, matching, present, pull=pull)
+            self._carry_over_options(data, matching, present, pull=pull)
             staying = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
             change = propose(manager, present, data, ids_to_delete(present, delete_data, staying), self._now)
         remarks = [*(made.remarks if change.text else ()), *self._remarks(present, kept), *change.remarks]
         return replace(change, remarks=remarks, sites=sites_after(manager, change))
 
-    def _lacking_images(self, matching: Matching) -> Iterator[Problem]:
+    def _missing_images(self, matching: Matching) -> Iterator[Problem]:
         for at, container in enumerate(matching.data["containers"]):
             needs = () if container.get("flist") else self._secrets.needs["containers", at]
             yield from (each.refusal for each in needs if each.label == "image" and each.refusal)
 
     def _logins(self, matching: Matching) -> dict[int, list[Need]]:
-        """Let containers that have a login keep one. Return those for which this computer has none."""
+        """Keep the registry logins of containers. Return a `Need` for each login that this computer lacks."""
         needs, logins = {}, self._sources.logins
         for (kind, at), old in matching.pairs.items():
             image = matching.data[kind][at].get("flist", "")
@@ -273,7 +275,7 @@ class App:
                     needs[at] = [] if own.sends_login else [Need("registry_login", lacking, {}, (lacking,))]
         return needs
 
-    def _keep(
+    def _keep_secrets(
         self,
         customer: Customer,
         made: Finished,
@@ -282,7 +284,7 @@ class App:
         more: dict[int, list[Need]] | None = None,
         only_with_options: bool = False,
     ) -> list[str]:
-        """Add the digests of secrets, and reuse what is sealed. Return what this computer lacks, and stays."""
+        """Add the digests of secrets, and reuse sealed values. Return the missing inputs whose values were kept."""
         data, kept, problems = made.reservation[DATA], list[str](), list[Problem]()
         were_set = variables_set([each.options for each in present.latest("containers").values()] if present else ())
         listed = {each.get("workload_id"): each for each in data.get("options", ())}
@@ -299,8 +301,8 @@ class App:
         data["options"] = [each for each in listed.values() if present or len(each) > 1]
         return list(dict.fromkeys(kept))
 
-    def _count(self, data: Fields, matching: Matching, present: Present, *, pull: bool) -> None:
-        """Carry over the options that no file has. A container that failed gets a new attempt, unless it changes."""
+    def _carry_over_options(self, data: Fields, matching: Matching, present: Present, *, pull: bool) -> None:
+        """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
         listed, counting = {each["workload_id"]: each for each in data["options"]}, present.counting.of("containers")
         for at, container in enumerate(data["containers"]):
             if (latest := matching.pairs.get(("containers", at))) is None:

@@ -1,9 +1,10 @@
-"""Recognises sealed values by their digests, so that a revision keeps those that do not change.
+"""Recognises sealed values by their digests, so that a revision keeps those that did not change.
 
-Sealing is random, and a customer cannot open what she sealed. So the option ``secrets`` of a container has a digest of
-each sealed value, keyed from her private key, under a label such as ``environment.TOKEN``, ``command`` or
-``files./etc/app.conf``. If the value reads variables, a digest of what the file says follows it, and each variable that
-was set has one under ``variable.NAME``. By these, a computer that lacks a variable knows that nothing else differs.
+Sealing is randomised, and only the node can unseal. So the option ``secrets`` of a container has a digest of each
+sealed value, keyed with the customer's private key. Its label is like ``environment.TOKEN``, ``command`` or
+``files./etc/app.conf``. If the value uses variables, a second digest follows, of the string before interpolation, and
+each variable that was set has a digest under ``variable.NAME``. With these, a computer that lacks a variable can still
+tell that nothing else changed.
 """
 
 import hashlib
@@ -21,17 +22,17 @@ _ENVIRONMENT, _VARIABLE, _WITHOUT = "environment.", "variable.", "without."
 
 
 class Need(NamedTuple):
-    """A part of a container that reads what another computer may lack."""
+    """A part of a container that depends on a variable or a file, which another computer may lack."""
 
     label: str  # as in ``secrets``; or ``image``, or ``env_file``
-    written: str  # what the file says, which is the same at each computer
+    written: str  # the string before interpolation, which is the same on every computer
     given: Mapping[str, str]  # the variables that are set
     unset: tuple[str, ...]  # the variables that are not, or the file that is missing
-    refusal: Problem | None = None  # why it cannot be ordered, unless a reservation has it
+    refusal: Problem | None = None  # the error to raise unless the reservation has the value already
 
 
 class Entry(NamedTuple):
-    """A workload in a text."""
+    """A workload with its options, as plain data."""
 
     fields: dict[str, Any]  # those of the model
     options: dict[str, Any]
@@ -43,25 +44,25 @@ class Entry(NamedTuple):
         return digests
 
     def orders(self) -> object:
-        """Return what its node would run, for comparing it with another version."""
+        """Return what the node would run, in a form that can be compared with another version."""
         (options,), _ = read_options([{**self.options, "secrets": None, "workload_id": 1}])
         return {**self.fields, "farmer_tid": 0}, options
 
 
 def variables_set(options: Collection[Mapping[str, Any]]) -> set[str]:
-    """Return the variables that were set when the containers with some options were sealed."""
+    """Return the variables that were set when the containers with these options were sealed."""
     labels = (label for each in options for label in each.get("secrets", ()))
     return {label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE)}
 
 
 class Keeper:
-    """Gives a container that was just sealed its digests, and the earlier sealed texts of what is the same.
+    """Adds digests to a newly sealed container, and restores the earlier ciphertext of each unchanged value.
 
-    ``earlier`` has its versions in the reservation, the latest first.
+    ``earlier`` has the container's versions in the reservation, the latest first.
 
     Attributes:
-        kept: the variables and files that this computer lacks, and whose values stay.
-        problems: those that it lacks, and that are needed.
+        kept: the variables and files that this computer lacks, and whose sealed values were kept.
+        problems: an error for each missing one that is needed.
     """
 
     def __init__(self, key: Key, new: Entry, earlier: Sequence[Entry], path: str) -> None:
@@ -71,7 +72,7 @@ class Keeper:
         self.kept, self.problems = list[str](), list[Problem]()
 
     def keep(self, values: Mapping[str, object], needs: Sequence[Need], were_set: Collection[str]) -> None:
-        """Change the container. ``values`` are the open ones by label; ``were_set`` is from `variables_set`."""
+        """Update the container. ``values`` has the plaintexts by label; ``were_set`` is from `variables_set`."""
         self._digests = {label: self._digest(label, value) for label, value in values.items()}
         for need in needs:
             self._digests |= {f"{_VARIABLE}{name}": self._digest(name, text) for name, text in need.given.items()}
@@ -88,7 +89,7 @@ class Keeper:
             self._new.options["secrets"] = self._digests
 
     def _digest(self, label: str, value: object) -> str:
-        """Return a digest. Equal values of two containers have different ones."""
+        """Return a keyed digest. The same value has different digests in different containers."""
         parts = (self._new.fields["node_id"], self._new.options.get("name", ""), label, value)
         text = msgspec.json.encode(parts, order="sorted")
         return hashlib.blake2b(text, digest_size=_DIGITS // 2, key=self._seed, person=b"secrets").hexdigest()
@@ -102,7 +103,7 @@ class Keeper:
                     hidden[name] = old.fields["secret_environment"][name]
 
     def _keep(self, need: Need, were_set: Collection[str]) -> None:
-        """Keep the value of a part that this computer cannot make, if the file says the same of it as before."""
+        """Keep a sealed value that this computer cannot rebuild, if its definition in the file is unchanged."""
         old, name = self._old, need.label.removeprefix(_ENVIRONMENT)
         is_variable, is_local = name != need.label, need.unset == (need.written,)
         labels = [each for each in old.digests if f"{each}/".startswith(f"{need.label}/")]  # also of a folder
@@ -132,7 +133,7 @@ class Keeper:
         return is_same and all(old.get(label) == self._digests[label] for label in labels)
 
     def _keep_env_file(self, need: Need) -> None:
-        """Keep the variables that the project does not set, unless the file was missing before, too."""
+        """Keep the variables that came from a missing ``env_file``, unless it was missing before, too."""
         mark, new, old = f"{_WITHOUT}{need.written}", self._new.fields, self._old.fields
         if not self._earlier or (mark in self._old.digests and not need.refusal):
             self.problems += [need.refusal] if need.refusal else []
@@ -153,7 +154,7 @@ class Keeper:
         self._digests |= {label: self._old.digests[label] for label in labels if label in self._old.digests}
 
     def _reuse_box(self) -> None:
-        """Reuse the sealed options. They are one text, so nothing in it can change while a part has to be kept."""
+        """Reuse the sealed options. They are one ciphertext, so none can change while another has to be kept."""
         wanted = _of_box(self._digests)
         for old in self._earlier[:1] if self._in_box else self._earlier:
             if (wanted or self._in_box) and "sealed" in old.options and _of_box(old.digests) == wanted:

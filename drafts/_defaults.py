@@ -1,4 +1,4 @@
-"""Fills in what a reservation leaves out: workload ids, quorums, networks, addresses and a deadline."""
+"""Fills in the defaults of a reservation: workload ids, quorums, networks, addresses and the signing deadline."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -8,14 +8,15 @@ from typing import Any
 
 from ..errors import InputError, NotFound, Problem
 from ..schema import NOT_SET, Registry, near_miss, to_dict
-from ._names import gwid_of
-from ._nodes import Manager
-from ._publication import Publication
+from ..words import DAY
+from ._lookup import gwid_of
+from ._site_syntax import Publication
+from ._types import Manager
 
-DATA = "data_reservation"
+DATA, DATA_MODEL = "data_reservation", "tfgrid.workloads.reservation.data.1"
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")
-PROVISIONING = 86400  # the default number of seconds until a reservation has to be signed
-PAYING = 7 * 86400  # the same for one with a price, which has to be paid as well
+PROVISIONING = DAY  # the default deadline for the signatures of a reservation, in seconds
+PAYING = 7 * DAY  # the default deadline if it has to be paid, too
 
 _NO_ADDRESS = "0.0.0.0"  # noqa: S104 - nothing listens on it
 
@@ -25,14 +26,14 @@ def complete(
 ) -> dict[str, Any]:
     """Fill in the fields that the data of a reservation leaves out.
 
-    Workloads are numbered in the order of the fields. A reservation with a ``json`` text, which is signed, stays as it
-    is. No workload gets an address that is ``taken``, each after the name of its network. The names of containers
-    become the list ``publish``.
+    Workloads are numbered in the order of the fields. A reservation with signed ``json`` is returned unchanged.
+    ``taken`` has the ``(network name, address)`` pairs that are in use. The public names of containers become the list
+    ``publish``.
     """
     if reservation.get("json"):
         return dict(reservation)
     written, names = _without_names(reservation.get(DATA, {}))
-    data = registry.get("tfgrid.workloads.reservation.data.1").convert(written, path=DATA, now=now)
+    data = registry.get(DATA_MODEL).convert(written, path=DATA, now=now)
     kinds = sorted(KINDS, key=[*reservation.get(DATA, ()), *KINDS].index)
     workloads = [workload for kind in kinds for workload in getattr(data, kind)]
     ids = {workload.workload_id for workload in workloads}
@@ -55,7 +56,7 @@ def complete(
 
 
 def names_in(written: Mapping[str, Any]) -> list[tuple[int, Publication]]:
-    """Return the names of containers, each after the position of its container, in the order of ``publish``."""
+    """Return ``(container index, public name)`` pairs, in the order of the list ``publish``."""
     containers = enumerate(written.get("containers") or ())
     return [(at, name) for at, each in containers if isinstance(each, Mapping) for name in each.get("publish", ())]
 
@@ -68,14 +69,14 @@ def _without_names(written: Mapping[str, Any]) -> tuple[Mapping[str, Any], list[
 
 
 def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, int]) -> list[Problem]:
-    """Replace the names of volumes in the mounts of completed data by ids, and return the names that nothing has.
+    """Replace the volume names in the mounts of completed data by ids. Return an error for each unknown name.
 
-    ``names`` has the positions of its volumes. ``7/data`` is a volume of another reservation.
+    ``names`` has the index of each volume by its name. ``7/data`` is a volume of reservation 7.
     """
     ids, problems = {name.lower(): f"-{data['volumes'][at]['workload_id']}" for name, at in names.items()}, []
     for position, container in enumerate(data["containers"]):
-        for place, mount in enumerate(container["volumes"]):
-            name, path = mount["volume_id"], f"{DATA}.containers[{position}].volumes[{place}].volume_id"
+        for index, mount in enumerate(container["volumes"]):
+            name, path = mount["volume_id"], f"{DATA}.containers[{position}].volumes[{index}].volume_id"
             try:
                 mount["volume_id"] = ids.get(name.lower()) or gwid_of(manager, name)
             except (InputError, NotFound) as error:
@@ -87,7 +88,7 @@ def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, in
 
 
 def _mount(data: Any) -> None:  # noqa: ANN401 - as above
-    """Give mounts without a volume the only volume on their node."""
+    """Let mounts that name no volume use the only volume on their node."""
     for container in data.containers:
         volumes = [each for each in data.volumes if each.node_id == container.node_id]
         for mount in container.volumes:

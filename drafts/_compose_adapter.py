@@ -1,16 +1,16 @@
-"""A Compose project in the form of an order file, so that both take the same way to a reservation."""
+"""Presents a Compose project as an `OrderFile`, so that both take the same steps to a reservation."""
 
 from collections import defaultdict
 
 from ..errors import Problem
-from ._file import OrderFile
-from ._filling import DATA
-from ._keeping import Need
+from ._defaults import DATA
+from ._order_file import OrderFile
+from ._secret_digests import Need
 from .compose import Project
 
 
 class ProjectFile(OrderFile):
-    """The fields of a project. It names no customer, end, node or network."""
+    """The fields of a Compose project, which names no customer, expiry, node or network."""
 
     def __init__(self, project: Project) -> None:
         self.project, self.name, self.fields = project, project.name, {DATA: project.data()}
@@ -19,11 +19,11 @@ class ProjectFile(OrderFile):
 
     @property
     def is_json(self) -> bool:
-        """It is not."""
+        """Always false."""
         return False
 
     def states(self, kind: str, position: int, field: str) -> bool:
-        """Tell whether a size is no default."""
+        """Tell whether the customer set a size, rather than leaving the default."""
         if kind == "volumes":
             return list(self.project.volumes.values())[position].is_stated
         return field in list(self.project.services.values())[position].stated
@@ -36,7 +36,7 @@ class ProjectFile(OrderFile):
         return list(filter(None, (volume.name, volume.other_name)))
 
     def needs(self) -> dict[tuple[str, int], list[Need]]:
-        """Return what each container reads that another computer may lack."""
+        """Return the variables and files that each container depends on."""
         found, services = defaultdict[tuple[str, int], list[Need]](list), list(self.project.services)
         for each in self.project.readings:
             label = f"{each.field}.{each.name}" if each.name else each.field
@@ -44,5 +44,5 @@ class ProjectFile(OrderFile):
             found["containers", services.index(each.service)].append(need)
         return found
 
-    def _placed(self, problem: Problem) -> Problem:
-        return self.project.placed(self._at_workload(problem))
+    def _located(self, problem: Problem) -> Problem:
+        return self.project.located(self._at_workload(problem))

@@ -1,4 +1,4 @@
-"""The names that a reservation gives to disks. A later version of the file has to find each disk by its name."""
+"""Derives the names of volumes. They must be stable: a later `up` finds each volume by its name."""
 
 import hashlib
 import re
@@ -8,7 +8,7 @@ from ...rules import MAX_NAME, name_problem
 
 
 def volume_names(written: str, services: Iterable[str]) -> tuple[str, str]:
-    """Return the name of a disk, and the one that it has if a service of that name comes or goes.
+    """Return the name of a volume, and its name if a service of the same name is added or removed.
 
     Containers and volumes share their names in a reservation, but not in Compose.
     """
@@ -22,7 +22,7 @@ def volume_names(written: str, services: Iterable[str]) -> tuple[str, str]:
 
 
 def _valid(stem: str, kind: str, written: str) -> str:
-    """Return ``stem.kind``. Where that is no valid name, a digest stands for what is left out."""
+    """Return ``stem.kind``. If that is not a valid name, shorten it and add a hash."""
     if not name_problem(name := f"{stem}.{kind}", MAX_NAME):
         return name
     short = re.sub("[^A-Za-z0-9]+", "-", stem)[-40:].strip("-")

@@ -1,6 +1,6 @@
-"""Revisions without a file: other fields for some workloads, or another device. All else stays, and no data goes.
+"""Revisions without a file: edit some workloads, or add or remove a device. They never delete data.
 
-They need no private key, so a server can write them for a customer who signs in her browser.
+They need no private key, so the dashboard can write them for a customer who signs in the browser.
 """
 
 import json
@@ -13,46 +13,46 @@ from ..errors import Conflict, InputError, NotFound
 from ..rules import Site, registry_of
 from ._devices import MAX_DEVICE_NAME, Device, remove_peer
 from ._gateways import Gateways
-from ._keeping import Entry
-from ._network import add_guest, entrance_of, sealed
-from ._nodes import Manager
-from ._placing import members_in
-from ._present import Fields, Present
-from ._publication import Publication
-from ._publishing import Defaults, publish
+from ._network import add_peer, entrance_of, sealed
+from ._placement import members_in
 from ._revision import Change, propose, with_devices
+from ._revision_base import Present
+from ._secret_digests import Entry
+from ._site_syntax import Publication
+from ._sites import Defaults, publish
+from ._types import Fields, Manager
 
 _REWRITTEN = {"options", "publish", "devices", "prices", "revision", "base", "issued", "delete_data"}
-"""The fields beside the model that each revision writes itself."""
-_FIXED = "the network of this app, which cannot get another machine"
+"""The fields outside the model that each revision writes again."""
+_FIXED_NETWORK = "the network of this app, which cannot get another machine"
 
 
 @dataclass(kw_only=True)
 class Edit:
-    """What changes about a container. What is None stays."""
+    """The changes to a container. None keeps the current value."""
 
     image: str | None = None  # its full address
     millicores: int | None = None
     memory: int | None = None  # MiB
-    command: Sequence[str] | None = None  # empty for that of the image
-    environment: Mapping[str, str] | None = None  # all of it
-    secret_environment: Mapping[str, str] | None = None  # all of it, sealed
-    publish: Sequence[Publication] | None = None  # all its names
+    command: Sequence[str] | None = None  # empty for the image's default
+    environment: Mapping[str, str] | None = None  # replaces all variables
+    secret_environment: Mapping[str, str] | None = None  # likewise; already sealed
+    publish: Sequence[Publication] | None = None  # replaces all public names
 
 
 @dataclass
 class Edits:
-    """What changes about a reservation, by workload id."""
+    """The changes to a reservation, by workload id."""
 
     containers: dict[int, Edit] = field(default_factory=dict)
     sizes: dict[int, int] = field(default_factory=dict)  # of volumes, in GiB
 
 
 def edit(manager: Manager, present: Present, edits: Edits, now: int) -> Change:
-    """Make the revision that differs from the one that counts by some edits.
+    """Build the revision that applies some edits to the current one.
 
     Raises:
-        InputError: with the path of each mistake in the text, or the place of a name.
+        InputError: with the path of each invalid field, or the location of an invalid public name.
     """
     data = _unchanged(present)
     options = {each["workload_id"]: each for each in data["options"]}
@@ -68,20 +68,20 @@ def edit(manager: Manager, present: Present, edits: Edits, now: int) -> Change:
 
 
 def seal_for(manager: Manager, container: Entry, text: str) -> str:
-    """Return a secret that only the node of a container can read."""
+    """Seal a secret to the node of a container."""
     if hidden := sealed(manager.directory.get_node(container.fields["node_id"]), text):
         return hidden
     raise InputError("no password can be sealed, as no key of its machine is known")
 
 
 def may_be_sealed(container: Entry, option: str) -> bool:
-    """Tell whether an option of a container can be among its sealed ones. Without digests, only its node knows."""
+    """Tell whether an option may be among a container's sealed ones. Without digests, only the node knows."""
     is_unknown = all(label.startswith("environment.") for label in container.digests)
     return "sealed" in container.options and (option in container.digests or is_unknown)
 
 
 def _unchanged(present: Present) -> Fields:
-    """Return the data of the revision that counts, with the fields that a customer's program has added to its text."""
+    """Return a copy of the current data, with any extra fields that the customer's program put into the JSON."""
     counting = present.counting
     others = {name: value for name, value in json.loads(counting.text).items() if name not in _REWRITTEN}
     return deepcopy(others | counting.data | {"options": [*counting.options.values()]})
@@ -92,7 +92,7 @@ def _listed(sites: Sequence[Site]) -> Fields:
 
 
 def _check_login(container: Entry, own: Edit, path: str) -> None:
-    """Refuse an image of another registry, to which the node would send a sealed login."""
+    """Refuse an image from another registry, because the node would send the sealed login there."""
     registry = registry_of(container.fields["flist"])
     if own.image and registry_of(own.image) != registry and may_be_sealed(container, "registry_login"):
         reason = f"it may have a sealed login for {registry}, which {registry_of(own.image)} must not get"
@@ -126,7 +126,7 @@ def _set(options: Fields, name: str, value: object) -> None:
 
 
 def _sites(manager: Manager, present: Present, edits: Edits) -> list[Site]:
-    """Return the names after some edits. A name keeps its gateway."""
+    """Return the public names after some edits. An existing name keeps its gateway."""
     wanted = {number: each.publish for number, each in edits.containers.items() if each.publish is not None}
     kept, containers = [each for each in present.counting.sites if each.workload_id not in wanted], list[Fields]()
     for number, names in wanted.items():
@@ -139,7 +139,7 @@ def _sites(manager: Manager, present: Present, edits: Edits) -> list[Site]:
                 new.append(name)
         containers.append({**present.counting.of("containers")[number].fields, "publish": new})
     if any(each["publish"] for each in containers):
-        gateways = Gateways(manager, members_in(present.counting.data), "", _FIXED)
+        gateways = Gateways(manager, members_in(present.counting.data), "", _FIXED_NETWORK)
         publish(containers, gateways, Defaults(present.counting.name, present.ports_of))
         for container in containers:
             for each in container.get("publish", ()):
@@ -150,7 +150,7 @@ def _sites(manager: Manager, present: Present, edits: Edits) -> list[Site]:
 
 
 def entrance(manager: Manager, present: Present) -> tuple[int, str]:
-    """Return the workload id of the network that a new device joins, and its endpoint if only a LAN reaches that.
+    """Return the workload id of the network that a new device joins, and its endpoint if that is in a LAN.
 
     Raises:
         Conflict: there is no network, or no device can reach it.
@@ -165,7 +165,7 @@ def entrance(manager: Manager, present: Present) -> tuple[int, str]:
 
 
 def add_device(manager: Manager, present: Present, name: str, public_key: str, now: int) -> Change:
-    """Make the revision that adds a device with an address of its own.
+    """Build the revision that adds a device with its own address.
 
     Raises:
         InputError: the ``name`` is empty, too long or taken; or the key is in the network already.
@@ -182,13 +182,13 @@ def add_device(manager: Manager, present: Present, name: str, public_key: str, n
         raise InputError("this device is added already", path="public_key")
     number, data = entrance(manager, present)[0], with_devices(present, _unchanged(present))
     network = next(each for each in data["networks"] if each["workload_id"] == number)
-    add_guest(network, public_key, manager.directory.get_node)
+    add_peer(network, public_key, manager.directory.get_node)
     data["devices"].append(Device(public_key, "", (), name, now).as_dict())
     return propose(manager, present, data | _listed(present.counting.sites), (), now)
 
 
 def remove_device(manager: Manager, present: Present, public_key: str, now: int) -> Change:
-    """Make the revision after which a device is no peer; raise `NotFound` if it is none."""
+    """Build the revision that removes a device. Raise `NotFound` if there is no such device."""
     devices = (*present.counting.devices, *(present.waiting.devices if present.waiting else ()))
     if (device := next((each for each in devices if each.public_key == public_key), None)) is None:
         raise NotFound("this app has no such device")
