@@ -302,12 +302,12 @@ def test_the_name_of_a_project_is_one_that_a_reservation_can_have():
 
 
 def test_a_mistake_that_a_server_finds_gets_its_place_in_the_file():
-    placed = project_of(APP).placed
-    assert placed(Problem("no", "data_reservation.containers[1].flist")) == Problem(
+    located = project_of(APP).located
+    assert located(Problem("no", "data_reservation.containers[1].flist")) == Problem(
         "no", "services.db.image", "compose.yaml", 14
     )
-    assert placed(Problem("no", "data_reservation.volumes[0].size")).line == 22
-    assert placed(Problem("no", "customer_tid")) == Problem("no", "customer_tid")
+    assert located(Problem("no", "data_reservation.volumes[0].size")).line == 22
+    assert located(Problem("no", "customer_tid")) == Problem("no", "customer_tid")
 
 
 def doubling(form, levels=40):

@@ -101,7 +101,7 @@ def test_a_string_entrypoint_stays_in_the_model_and_reads_no_variable(shared):
         ("shm_size: 256", "shm_size", "has no unit"),
         ("restart: on-failure:3", "restart", "is none of always, unless-stopped, no and on-failure"),
         ("init: perhaps", "init", "must be yes or no"),
-        ("capacity: {cpu: 0.001}", "capacity.cpu", "less than 0.01"),
+        ("capacity: {cpu: 0.001}", "capacity.cpu", "less than the minimum"),
         ("capacity: {cpu: 0.3333}", "capacity.cpu", "write 0.333"),
         ("healthcheck: {intervall: 5s}", "healthcheck.intervall", "did you mean 'interval'?"),
         ("healthcheck: {interval: soon}", "healthcheck.interval", "is not a duration"),
