@@ -4,7 +4,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from ..released import Counts, Together, once_together
-from ._check import REBUILD as REBUILD  # for the command line alone
+from ._check import REBUILD as REBUILD  # only for the command line
 from ._clock import Timekeeper, stored_clock
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE
@@ -30,7 +30,7 @@ from ._records import (
 )
 from ._store import Store
 from ._transaction import Transaction
-from ._writer import Change, Hear, next_origin, origin_name
+from ._writer import Change, Hear, Listener, next_origin, origin_name
 
 if TYPE_CHECKING:
     from ._backup import Backup, Contents, Pruned, newest_backup, prune_backups
@@ -48,23 +48,25 @@ if TYPE_CHECKING:
     from ._maintenance import Compacted, Copy, compact_store, copy_store, restore_store, upgrade_store
 
 # Opening a store, and its state:
-__all__ = ["MAP_SIZE", "Histogram", "Room", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]
+__all__ = ["MAP_SIZE", "Histogram", "Statistics", "Store", "StoreSize", "Timekeeper", "Vitals", "WriterFigures"]
 __all__ += ["is_database", "is_folder", "open_store", "processes_of", "store_exists", "without_password"]
 # Reading and writing:
-__all__ += ["EVERYTHING", "Appended", "Change", "Changed", "Expected", "Filter", "Hear", "Key", "Reader", "Record"]
+__all__ += ["EVERYTHING", "Appended", "Change", "Changed", "Expected", "Filter", "Key", "Listener", "Reader", "Record"]
 __all__ += ["SignatureUse", "Transaction", "next_origin", "origin_name", "stored_clock"]
 # Maintenance:
 __all__ += ["LAYOUT", "Backup", "Compacted", "Contents", "Copy", "DatabaseExamination", "Examination", "Examined"]
 __all__ += ["OldReader", "OldWork", "Progress", "Promise", "Recognised", "Upgraded", "compact_store", "copy_store"]
 __all__ += ["examine_database", "examine_store", "recognise_store", "restore_store", "upgrade_store"]
 __all__ += ["Pruned", "newest_backup", "prune_backups"]
+# Released names of `Listener` and `StoreSize`:
+__all__ += ["Hear", "Room"]
 # Without effect, for programs that were written for version 0.1.0:
 __all__ += ["Counts", "Together", "once_together"]
 
 
 def __getattr__(name: str) -> object:
     """Import maintenance functions on first use, so that programs start faster."""
-    for home in ("._backup", "._examine", "._maintenance") if name in __all__ else ():
-        if found := getattr(import_module(home, __name__), name, None):
+    for module in ("._backup", "._examine", "._maintenance") if name in __all__ else ():
+        if found := getattr(import_module(module, __name__), name, None):
             return globals().setdefault(name, found)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -10,7 +10,7 @@ import msgspec
 
 from ..errors import Conflict, InputError, Unavailable
 from . import _keys as keys
-from ._check import misplaced
+from ._check import orphan_problems
 from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode, encode
 from ._tables import COUNTERS, DOCUMENTS, HISTORY, PENDING, RESERVATIONS, SIGNATURES, View
 from ._transaction import Transaction
@@ -18,9 +18,9 @@ from ._transaction import Transaction
 ARCHIVE = 1  # the version of the archive's format
 _NAME = "workloadmanager.bcdb"
 _LAYOUT = 3
-"""The layout in the header. Entries are the same in later ones, and released versions refuse a higher number."""
+"""The layout in the header. It stays 3: later layouts have the same entries, and old versions refuse a higher one."""
 
-_CHUNK = 64 * 1024
+_CHUNK_SIZE = 64 * 1024
 
 
 class Entry(msgspec.Struct, array_like=True, frozen=True):
@@ -61,11 +61,11 @@ class DocumentEntry(Entry, frozen=True, tag="document"):
     indexed: dict[str, Key]
 
 
-Placed = tuple[tuple[int, bytes], Entry]
-"""An entry after its sort key: the number of its kind, and its key in the table."""
+KeyedEntry = tuple[tuple[int, bytes], Entry]
+"""A pair of sort key and entry. The sort key is the number of the entry's kind, and its key in the table."""
 
 
-def entries_of(view: View) -> Iterator[Placed]:
+def entries_of(view: View) -> Iterator[KeyedEntry]:
     """Yield all entries of a store, in the order of an archive."""
     for key, stored in view.scan(RESERVATIONS):
         yield (1, key), ReservationEntry(decode(Record, stored, f"reservation {keys.number(key)}"))
@@ -93,12 +93,12 @@ class _End(msgspec.Struct, array_like=True, frozen=True, tag="end"):
 _Any = ReservationEntry | HistoryEntry | PendingEntry | SignatureEntry | CounterEntry | DocumentEntry | _End
 
 
-def write_archive(stream: BinaryIO, entries: Iterable[Placed], total: int, progress: Progress | None = None) -> int:
+def write_archive(stream: BinaryIO, entries: Iterable[KeyedEntry], total: int, progress: Progress | None = None) -> int:
     """Write an archive, and return the number of entries. ``total`` is the expected number, for the progress."""
     digest, counts = hashlib.sha256(), Counter[str]()
 
-    def write(thing: object) -> None:
-        packed = encode(thing)
+    def write(item: object) -> None:
+        packed = encode(item)
         digest.update(packed)
         stream.write(packed)
 
@@ -126,7 +126,7 @@ def read_archive(stream: BinaryIO, store: Callable[[Entry], object], progress: P
 
 
 def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[Entry]:
-    """Yield the entries of an archive, and count them. The header before them and the end have to be right."""
+    """Yield the entries of an archive, and count them. Raise `InputError` for an invalid header or end marker."""
     objects = _objects(stream)
     try:
         name, version, layout = msgspec.convert(next(objects, (None, b""))[0], tuple[str, int, int])
@@ -155,10 +155,10 @@ def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[Entry]:
 
 
 def _objects(stream: BinaryIO) -> Iterator[tuple[object, bytes]]:
-    """Yield the objects of a stream, each with the SHA-256 of all bytes before it. The last one must be complete."""
+    """Yield the objects of a stream, each with the SHA-256 of all bytes before it. Refuse a truncated stream."""
     unpacker, digest, unhashed, hashed = msgpack.Unpacker(), hashlib.sha256(), bytearray(), 0
     try:
-        while chunk := stream.read(_CHUNK):
+        while chunk := stream.read(_CHUNK_SIZE):
             unhashed += chunk
             unpacker.feed(chunk)  # raises an error if an object is larger than any entry
             for unpacked in unpacker:
@@ -181,14 +181,14 @@ def store_entry(transaction: Transaction, entry: Entry) -> None:
         case ReservationEntry(record):
             transaction.insert(record)
         case HistoryEntry(reservation_id, body):
-            _refuse_misplaced(transaction, "a history", reservation_id)
+            _refuse_orphan(transaction, "a history", reservation_id)
             transaction.append_history(reservation_id, body)
         case PendingEntry(node_id, reservation_id, workload_id):
             what = f"workload {workload_id} in the queue of node {node_id!r}"
-            _refuse_misplaced(transaction, what, reservation_id, node_id)
+            _refuse_orphan(transaction, what, reservation_id, node_id)
             transaction.enqueue(node_id, reservation_id, workload_id)
         case SignatureEntry(tid, digest, use):
-            _refuse_misplaced(transaction, "the use of a signature", use.reservation_id)
+            _refuse_orphan(transaction, "the use of a signature", use.reservation_id)
             transaction.use_signature(tid, digest, use)
         case CounterEntry(name, value):
             transaction.raise_number(name, value)
@@ -196,7 +196,7 @@ def store_entry(transaction: Transaction, entry: Entry) -> None:
             transaction.put_document(collection, key, body, unique=unique, indexed=indexed)
 
 
-def _refuse_misplaced(transaction: Transaction, what: str, reservation_id: int, node_id: str = "") -> None:
+def _refuse_orphan(transaction: Transaction, what: str, reservation_id: int, node_id: str = "") -> None:
     """Refuse an entry without its reservation. Reservations come first in an archive."""
-    for sentence in misplaced(transaction, what, reservation_id, node_id):
-        raise InputError(sentence)
+    for problem in orphan_problems(transaction, what, reservation_id, node_id):
+        raise InputError(problem)

@@ -1,4 +1,4 @@
-"""Backups: copies of the file of a store, which are checked, and described in a file beside them."""
+"""Backups. A backup is a folder with a verified copy of a store's data file, and its metadata in ``backup.json``."""
 
 import hashlib
 import os
@@ -23,19 +23,19 @@ from ._reader import TablesReader
 from ._records import Progress
 from ._tables import DOCUMENTS, RESERVATIONS, TABLES
 
-_DESCRIPTION = "backup.json"  # the file that describes a backup
-_FILES = (DATA_FILE, LOCK_FILE, _DESCRIPTION)  # in the order in which they are deleted
+_METADATA_FILE = "backup.json"
+_FILES = (DATA_FILE, LOCK_FILE, _METADATA_FILE)  # in the order in which they are deleted
 _FORMAT = "workloadmanager.backup"
 _VERSION = 1
-_CHUNK = 1024 * 1024
+_CHUNK_SIZE = 1024 * 1024
 
 
 class Backup(msgspec.Struct, frozen=True, kw_only=True):
-    """The facts about a backup."""
+    """The metadata of a backup."""
 
     layout: int  # the layout of the store
-    made: int  # when it was made, in seconds since 1970
-    size: int  # the bytes of its file
+    made: int  # when it was made, in Unix time
+    size: int  # of its data file, in bytes
     sha256: str  # the SHA-256 of its file, in hex
     reservations: int  # how many reservations it has
     last_id: int  # the highest reservation id; 0 if there is none
@@ -43,7 +43,7 @@ class Backup(msgspec.Struct, frozen=True, kw_only=True):
     verified: bool  # whether the copy was checked
     store_id: str = ""  # the same for all backups of one store in one folder; earlier versions left it out
     format: str = _FORMAT  # identifies the file
-    version: int = _VERSION  # the version of this description
+    version: int = _VERSION  # the version of the metadata format
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +59,7 @@ class Pruned(NamedTuple):
     """What `prune_backups` did."""
 
     deleted: list[Path]
-    unnamed: list[Path]  # backups of earlier versions. They stay, as they do not say of which store they are.
+    unnamed: list[Path]  # backups of earlier versions. They have no store id, so they are kept.
 
 
 @contextmanager
@@ -72,11 +72,11 @@ def backed_up(
     progress: Progress | None = None,
     number: int = 0,
 ) -> Iterator[Backup]:
-    """Copy the file of a store into a new folder, as `Store.backup` does. The folder gets its name after the block.
+    """Implement `Store.backup`. The folder is renamed into place when the block ends.
 
-    The store is named by its ``number`` and its folder, as a restored copy has the same number.
+    The store id is a hash of the store's random ``number`` and its path, because a restored copy has the same number.
     """
-    place = os.fsencode(Path(tables.environment.path()).resolve())
+    store_path = os.fsencode(Path(tables.environment.path()).resolve())
     with made_beside(target) as folder:
         data = folder / DATA_FILE
         with new_private_file(data) as output:
@@ -88,10 +88,10 @@ def backed_up(
             size=data.stat().st_size,
             sha256=_copy_file(data, lambda _: None, progress),
             verified=verify,
-            store_id=hashlib.sha256(keys.ID.pack(number) + place).hexdigest()[:32] if number else "",
+            store_id=hashlib.sha256(keys.ID.pack(number) + store_path).hexdigest()[:32] if number else "",
             **asdict(contents),
         )
-        with new_private_file(folder / _DESCRIPTION) as output:
+        with new_private_file(folder / _METADATA_FILE) as output:
             output.write(msgspec.json.format(msgspec.json.encode(backup)) + b"\n")
         yield backup
 
@@ -101,7 +101,7 @@ def _copy_file(source: Path, write: Callable[[bytes], object], progress: Progres
     digest, done = hashlib.sha256(), 0
     with source.open("rb") as stream:
         size = os.fstat(stream.fileno()).st_size
-        while chunk := stream.read(_CHUNK):
+        while chunk := stream.read(_CHUNK_SIZE):
             digest.update(chunk)
             write(chunk)
             done += len(chunk)
@@ -123,7 +123,10 @@ def verify_pages(directory: Path) -> None:
 
 
 def read_copy(directory: Path, progress: Progress | None = None, *, checks: bool) -> tuple[int, Contents]:
-    """Return the layout and the contents of a store that is not open. Indexes of the current layout can be checked."""
+    """Return the layout and contents of a closed store. ``checks`` verifies its pages and indexes.
+
+    Indexes of earlier layouts are not checked.
+    """
     if checks:
         verify_pages(directory)
     with opened(directory, reading=True, shared=False) as tables:
@@ -148,11 +151,11 @@ def _more(problems: list[str]) -> str:
 
 
 def read_backup(source: Path) -> Backup:
-    """Return the description of the backup in a folder. Raise `InputError` if this version knows no such backup."""
+    """Return the metadata of a backup. Raise `InputError` if it is missing, or has an unknown format."""
     try:
-        backup = msgspec.json.decode((source / _DESCRIPTION).read_bytes(), type=Backup)
+        backup = msgspec.json.decode((source / _METADATA_FILE).read_bytes(), type=Backup)
     except (OSError, msgspec.MsgspecError, UnicodeDecodeError) as error:
-        message = f"{source} is not a backup: it has no {_DESCRIPTION} that can be read"
+        message = f"{source} is not a backup: it has no {_METADATA_FILE} that can be read"
         raise InputError(f"{message}; make a backup of a store with `bcdb backup`") from error
     if backup.format != _FORMAT or backup.version != _VERSION:
         raise InputError(f"{source} is a backup of another version; restore it with the version that made it")
@@ -160,9 +163,9 @@ def read_backup(source: Path) -> Backup:
 
 
 def prune_backups(newest: Path, others: Iterable[Path], keep: int) -> Pruned:
-    """Delete backups of the same store as the ``newest``, until only so many are left with it.
+    """Delete old backups of the same store as ``newest``, until ``keep`` are left, including ``newest``.
 
-    ``others`` are the folders that may be deleted, the newest first. One with anything else in it stays.
+    ``others`` are the candidates, newest first. A folder that also contains other files is kept.
     """
     store, own, unnamed = read_backup(newest).store_id, [], []
     for folder in others:
@@ -183,7 +186,7 @@ def prune_backups(newest: Path, others: Iterable[Path], keep: int) -> Pruned:
 
 
 def newest_backup(folders: Sequence[Path]) -> Path:
-    """Return the backup that was made last. Raise `InputError` unless all are backups, and of one store."""
+    """Return the most recent backup. Raise `InputError` unless all folders are backups of the same store."""
     backups = {folder: read_backup(folder) for folder in folders}
     stores = {each.store_id: folder for folder, each in backups.items() if each.store_id}
     if len(stores) > 1:

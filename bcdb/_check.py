@@ -4,25 +4,32 @@ import logging
 from collections import Counter
 from collections.abc import Iterator
 from random import Random
+from typing import NamedTuple
 
 from ..errors import InputError, Internal
 from . import _keys as keys
 from ._reader import Reader, TablesReader
-from ._records import Document, Progress, Record, SignatureUse, counted, decode
+from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode
 from ._tables import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View, WritableView
 from ._transaction import TablesTransaction
 
-Indexed = tuple[str, Record | Document | None, dict[bytes, bytes]]
-"""The name of a document in messages, the document (None if it is damaged), and its index rows."""
-
 REBUILD = "rebuild the indexes"
-"""The end of each problem that `Store.rebuild` repairs."""
+"""The suffix of the message of each problem that `Store.rebuild` repairs."""
 
 _log = logging.getLogger(__name__)
 
 
+class Indexed(NamedTuple):
+    """A reservation or a document of a collection, with the index rows that it should have."""
+
+    key: Key
+    label: str  # its name in messages
+    stored: Record | Document | None  # None if it is damaged
+    rows: dict[bytes, bytes]
+
+
 def check_tables(view: View, reader: TablesReader, progress: Progress | None = None) -> list[str]:
-    """Return one sentence for each problem. A damaged key ends only the check that finds it."""
+    """Return a message for each problem. A damaged key aborts only the check that finds it."""
 
     def found() -> Iterator[list[str]]:
         for check in (_check_indexed, _check_pending, _check_signatures, _check_history):
@@ -32,26 +39,26 @@ def check_tables(view: View, reader: TablesReader, progress: Progress | None = N
                 yield [f"{error.message}; the rows after it were not checked"]
 
     total = sum(map(view.count, (RESERVATIONS, DOCUMENTS, PENDING, SIGNATURES, HISTORY)))
-    return [sentence for sentences in counted(found(), progress, total) for sentence in sentences]
+    return [problem for problems in counted(found(), progress, total) for problem in problems]
 
 
 def check_sample(view: View, reader: TablesReader, size: int, random: Random) -> tuple[int, list[str]]:
-    """Check a random sample of reservations. Return its size, and a sentence for each problem."""
+    """Check a random sample of reservations. Return its size, and a message for each problem."""
     last = keys.number(view.last(RESERVATIONS) or b"")
-    places = (keys.ID.pack(random.randint(1, last)) for _ in range(size if last else 0))
-    drawn = {key for place in places if (key := view.first(RESERVATIONS, place))}
+    starts = (keys.ID.pack(random.randint(1, last)) for _ in range(size if last else 0))
+    drawn = {key for start in starts if (key := view.first(RESERVATIONS, start))}
     rows = (_indexed(RESERVATIONS, key, stored or b"") for key, stored in view.fetch(RESERVATIONS, drawn))
-    return len(drawn), [sentence for row in rows for sentence in _problems_of(view, reader, row)]
+    return len(drawn), [problem for row in rows for problem in _problems_of(view, reader, row)]
 
 
 def rebuild_tables(view: WritableView, transaction: TablesTransaction, progress: Progress | None = None) -> int:
-    """Rebuild the indexes, without damaged documents, and return the number of all documents."""
+    """Rebuild the indexes, skipping damaged documents. Return the number of documents, including the skipped ones."""
     view.clear(INDEX)
     for key, _ in view.scan(COUNTERS, keys.total(0), keys.total(255) + b"\0"):
         view.delete(COUNTERS, key)
     states, last, documents = Counter[int](), (0, 0), 0
     total = view.count(RESERVATIONS) + view.count(DOCUMENTS)
-    for what, stored, rows in counted(_each_indexed(view), progress, total):
+    for _, what, stored, rows in counted(_each_indexed(view), progress, total):
         documents += 1
         if stored is None:
             _log.warning("the indexes leave out %s, which is damaged", what)
@@ -78,21 +85,21 @@ def _indexed(table: str, key: bytes, stored: bytes) -> Indexed:
     try:
         if collection:
             document = decode(Document, stored, what)
-            return what, document, keys.document_rows(collection, own, document)
+            return Indexed(own, what, document, keys.document_rows(collection, own, document))
         record = decode(Record, stored, what)
-        return what, record, keys.reservation_rows(record)
+        return Indexed(own, what, record, keys.reservation_rows(record))
     except (Internal, InputError):
-        return what, None, {}
+        return Indexed(own, what, None, {})
 
 
 def _problems_of(view: View, reader: TablesReader, indexed: Indexed) -> list[str]:
-    """Return a sentence for each thing that is wrong with a document and its index rows."""
-    what, stored, rows = indexed
+    """Return a message for each problem of a document and its index rows."""
+    key, what, stored, rows = indexed
     if stored is None:
         return [f"{what} cannot be read: its stored bytes are damaged"]
     problem = reader.index_problem(stored, rows)
     found = [f"{what} {problem}; {REBUILD}"] if problem else []
-    if isinstance(stored, Record) and what != f"reservation {stored.id}":
+    if isinstance(stored, Record) and stored.id != key:
         found.append(f"{what} says that it is reservation {stored.id}")
     for prefix, row in ((keys.value_of(row), row) for row, mark in rows.items() if mark == keys.UNIQUE):
         if view.last(INDEX, prefix, prefix + keys.HIGHEST) not in (row, None):
@@ -101,10 +108,10 @@ def _problems_of(view: View, reader: TablesReader, indexed: Indexed) -> list[str
 
 
 def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
-    """Compare every document with its index rows, and reservations with their order and the counters."""
+    """Check the index rows of every document, the order of the reservations' epochs, and the counters."""
     states, last_id, last_epoch, needed = Counter[int](), 0, 0, 0
     for indexed in _each_indexed(view):
-        what, stored, rows = indexed
+        _, what, stored, rows = indexed
         found = _problems_of(view, reader, indexed)
         needed += len(rows)
         if isinstance(stored, Record):
@@ -119,12 +126,12 @@ def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
     if reader.totals() != dict(states):
         yield [f"the numbers of reservations in each state are wrong; {REBUILD}"]
     for name, lowest in (("reservation", last_id), ("epoch", last_epoch)):
-        if (stands := reader.number(name)) < lowest:
-            yield [f"the counter {name} is {stands}, below the stored {lowest}; {REBUILD}"]
+        if (value := reader.number(name)) < lowest:
+            yield [f"the counter {name} is {value}, below the stored {lowest}; {REBUILD}"]
 
 
-def misplaced(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:
-    """Return a sentence if something belongs to a reservation that does not exist, or that is not on a node."""
+def orphan_problems(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:
+    """Return a problem if a row refers to a reservation that does not exist, or that is not on ``node_id``."""
     try:
         record = reader.get(reservation_id)
     except Internal:
@@ -139,7 +146,9 @@ def misplaced(reader: Reader, what: str, reservation_id: int, node_id: str = "")
 def _check_pending(view: View, reader: TablesReader) -> Iterator[list[str]]:
     for key, _ in view.scan(PENDING):
         node_id, reservation_id, workload_id = keys.read_pending(key)
-        yield misplaced(reader, f"workload {workload_id} in the queue of node {node_id!r}", reservation_id, node_id)
+        yield orphan_problems(
+            reader, f"workload {workload_id} in the queue of node {node_id!r}", reservation_id, node_id
+        )
 
 
 def _check_signatures(view: View, reader: TablesReader) -> Iterator[list[str]]:
@@ -147,7 +156,7 @@ def _check_signatures(view: View, reader: TablesReader) -> Iterator[list[str]]:
         tid, digest = keys.read_signature(key)
         what = f"the use of signature {digest.hex()[:16]} by {tid}"
         try:
-            yield misplaced(reader, what, decode(SignatureUse, stored, what).reservation_id)
+            yield orphan_problems(reader, what, decode(SignatureUse, stored, what).reservation_id)
         except Internal:
             yield [f"{what} cannot be read: its stored bytes are damaged"]
 
@@ -160,7 +169,7 @@ def _check_history(view: View, reader: TablesReader) -> Iterator[list[str]]:
         found = []
         if reservation_id != owner:
             owner, sequence = reservation_id, 0
-            found = misplaced(reader, "a history", owner)
+            found = orphan_problems(reader, "a history", owner)
         if number != sequence + 1:
             found.append(f"the history of reservation {owner} lacks entry {sequence + 1}")
         sequence = number

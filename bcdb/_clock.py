@@ -1,4 +1,4 @@
-"""Follows the clock, so that a wrong one does not end reservations (``docs/operating.md``, "The clock")."""
+"""Detects clock jumps, so that a wrong clock expires no reservations (``docs/operating.md``, "The clock")."""
 
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -16,43 +16,43 @@ from ._store import Store
 from ._transaction import Transaction
 
 _COLLECTION, _KEY = "deadline_clock", 0
-_SMALLEST = 3600  # seconds that the clock may differ from the stored time
-_STORED_EVERY, _READ_EVERY = 600, 10  # seconds
+_TOLERANCE = 3600  # seconds; smaller jumps are ignored
+_STORE_INTERVAL, _READ_INTERVAL = 600, 10  # seconds
 
 
 class StoredClock(msgspec.Struct, frozen=True, array_like=True):
-    """What the store knows about the clock."""
+    """The stored state of the clock."""
 
-    time: int = 0  # when nodes polled last, in seconds since 1970; 0 for never
-    gap: int = 0  # the seconds by which deadlines wait; earlier versions stored `back` as a negative gap
+    time: int = 0  # the Unix time of the last poll that was stored; 0 for never
+    gap: int = 0  # the seconds by which deadlines are delayed; earlier versions stored `back` as a negative gap
     confirmed: int = 0  # how often the operator confirmed the clock
-    since: int = 0  # when it was first stored, which version 0.1.0 did not do
-    back: int = 0  # the seconds by which the clock was set back beyond that. Deadlines followed it.
+    since: int = 0  # when this state was first stored; version 0.1.0 left it out
+    back: int = 0  # the seconds by which the clock was set back beyond the gap; deadlines follow such a jump
 
     @property
     def difference(self) -> int:
-        """The gap; without one, a negative number if the clock was set back."""
+        """The gap in seconds. If there is none and the clock was set back, that jump as a negative number."""
         return self.gap or -self.back
 
     def at(self, now: int) -> "StoredClock":
-        """Return what is known if the clock shows ``now`` after a pause of unknown length."""
+        """Return the state if the clock shows ``now`` after a downtime of unknown length."""
         return self.after(now - self.time if self.time else 0)
 
     def after(self, jump: int) -> "StoredClock":
-        """Return what is known after a jump.
+        """Return the state after the clock jumped by ``jump`` seconds.
 
-        Deadlines never run ahead of the clock, as a clock that goes back may have been set right. If it comes forward
-        again by as much, it was not, and that is no gap.
+        Deadlines never run ahead of the clock, because a backward jump may be a correction. A later forward jump of the
+        same size only undoes the backward one, so it does not count as a gap.
         """
-        gap, back, jump = max(self.gap, 0), self.back + max(-self.gap, 0), jump * (abs(jump) > _SMALLEST)
-        if jump > 0 and jump + _SMALLEST >= back:
+        gap, back, jump = max(self.gap, 0), self.back + max(-self.gap, 0), jump * (abs(jump) > _TOLERANCE)
+        if jump > 0 and jump + _TOLERANCE >= back:
             jump, back = max(jump - back, 0), 0
         gap, back = max(gap + jump, 0), back + max(-gap - jump, 0)
-        return replace(self, gap=gap * (gap > _SMALLEST), back=back * (back > _SMALLEST))
+        return replace(self, gap=gap * (gap > _TOLERANCE), back=back * (back > _TOLERANCE))
 
 
 def stored_clock(reader: Reader) -> StoredClock:
-    """Return what a store knows about the clock."""
+    """Return the stored state of the clock."""
     stored = reader.document(_COLLECTION, _KEY)
     return StoredClock() if stored is None else msgspec.msgpack.decode(stored, type=StoredClock)
 
@@ -65,54 +65,54 @@ def _write_clock(transaction: Transaction, clock: StoredClock) -> None:
 class Timekeeper:
     """Returns the time that deadlines follow: the clock minus its gaps.
 
-    A gap is more than an hour for which the manager was off, or by which its clock jumped forwards: nobody can tell
-    which. It counts until the clock is set back, or `confirm` is called. The time of deadlines is never later than the
-    clock, so a clock that is right ends nothing early. Servers that share a database use its clock.
+    A gap is a downtime or a forward jump of the clock of more than an hour; the two cannot be told apart. It counts
+    until the clock is set back, or `confirm` is called. The time of deadlines is never ahead of the clock, so with a
+    correct clock nothing expires early. Servers that share a database use the database's clock.
     """
 
     def __init__(
         self,
-        store: Store,  # keeps the time while nodes poll
-        clock: Callable[[], int],  # returns seconds since 1970
+        store: Store,  # persists the time while nodes poll
+        clock: Callable[[], int],  # returns Unix time
         *,
-        steady: Callable[[], float] = monotonic,  # returns seconds that never jump
+        steady: Callable[[], float] = monotonic,  # a monotonic clock, in seconds
         found: Callable[[int], object] = lambda _: None,  # is called with each new gap, in seconds
     ) -> None:
         self._store, self._clock, self._steady, self._found = store, clock, steady, found
         self._lock = Lock()
         self._known: StoredClock | None = None
-        self._looked_at = 0.0  # the steady seconds of the last look
+        self._refreshed_at = 0.0  # the monotonic time of the last `_refresh`
         self._read_at = self._stored_at = float("-inf")
-        self._shared: int | None = None  # the clock of the database when it was read
+        self._database_time: int | None = None  # the clock of the database when it was read
 
     def deadline_time(self) -> int:
-        """Return the time that deadlines follow, in seconds since 1970."""
+        """Return the time that deadlines follow, in Unix time."""
         now, gap = self.look()
         return now - max(gap, 0)
 
     def look(self) -> tuple[int, int]:
-        """Return the current time, and the sum of the gaps; a negative number if the clock was set back instead."""
+        """Return the current time and the sum of the gaps, which is negative if the clock was set back."""
         known = self._current()
         return known.time, known.difference
 
     def _current(self) -> StoredClock:
         with self._lock:
             before = self._known.difference if self._known else 0
-            known = self._look()
+            known = self._refresh()
         if known.difference not in (0, before):
             self._found(known.difference)
         return known
 
     def note_poll(self) -> None:
         """Store the time, with the first poll and then every ten minutes."""
-        if self._steady() - self._stored_at >= _STORED_EVERY:
+        if self._steady() - self._stored_at >= _STORE_INTERVAL:
             self._stored_at = self._steady()
             known = self._current()
             with suppress(Overloaded, Unavailable):
-                self._store.submit(lambda transaction: _keep(transaction, known))
+                self._store.submit(lambda transaction: _write_unless_confirmed(transaction, known))
 
     def confirm(self, answer: Callable[[int], T]) -> Future[T]:
-        """Take the clock as right. The future has the answer for the sum of the gaps that counted before."""
+        """Accept the clock as correct, and clear the gaps. The future resolves to ``answer(sum of the gaps)``."""
         now, gap = self.look()
 
         def change(transaction: Transaction) -> T:
@@ -120,36 +120,36 @@ class Timekeeper:
             return answer(gap)
 
         confirmed = self._store.submit(change)
-        confirmed.add_done_callback(lambda _: self._forget())
+        confirmed.add_done_callback(lambda _: self._invalidate())
         return confirmed
 
-    def _forget(self) -> None:
-        """Read the store at the next look."""
+    def _invalidate(self) -> None:
+        """Make the next `_refresh` read the store."""
         self._read_at = float("-inf")
 
-    def _look(self) -> StoredClock:
+    def _refresh(self) -> StoredClock:
         steady, known = self._steady(), self._known
-        if known is None or steady - self._read_at >= _READ_EVERY:
-            self._shared = self._store.clock()
+        if known is None or steady - self._read_at >= _READ_INTERVAL:
+            self._database_time = self._store.clock()
             with self._store.read() as reader:
                 stored = stored_clock(reader)
             self._read_at = steady
         else:
             stored = known
-        now = self._clock() if self._shared is None else int(self._shared + steady - self._read_at)
+        now = self._clock() if self._database_time is None else int(self._database_time + steady - self._read_at)
         if known is None or stored.confirmed != known.confirmed:
             found = stored.at(now)
         else:
-            jump = int(now - known.time - (steady - self._looked_at))
-            found = known if abs(jump) <= _SMALLEST else known.after(jump)
+            jump = int(now - known.time - (steady - self._refreshed_at))
+            found = known if abs(jump) <= _TOLERANCE else known.after(jump)
         if found.difference and (known is None or found.difference != known.difference):
             with self._store.read() as reader:
-                if not reader.next_deadline():  # nothing can end too early
+                if not reader.next_deadline():  # nothing can expire early
                     found = replace(found, gap=0, back=0)
-        self._known, self._looked_at = replace(found, time=now), steady
+        self._known, self._refreshed_at = replace(found, time=now), steady
         return self._known
 
 
-def _keep(transaction: Transaction, known: StoredClock) -> None:
+def _write_unless_confirmed(transaction: Transaction, known: StoredClock) -> None:
     if stored_clock(transaction).confirmed == known.confirmed:  # else the operator just confirmed the clock
         _write_clock(transaction, known)

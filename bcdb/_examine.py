@@ -1,4 +1,4 @@
-"""Examines stores without changing them, while other processes can use them."""
+"""Read-only diagnostics for `doctor`. Other processes can keep using the store."""
 
 import os
 import time
@@ -21,9 +21,9 @@ from ._reader import TablesReader
 from ._records import Progress, Promise
 from ._tables import DOCUMENTS, RESERVATIONS, View
 
-_SMALL = 50_000  # up to this number, all documents are checked; of more, a sample is
-_SMALL_FILE = 256 * 1024**2  # the largest file whose pages are verified by default, in bytes
-_SAMPLE = 2_000
+_MAX_FULL_CHECK = 50_000  # documents; in larger stores, only a sample is checked
+_MAX_VERIFIED_SIZE = 256 * 1024**2  # the largest file whose pages are verified by default, in bytes
+_SAMPLE_SIZE = 2_000
 
 
 class Recognised(NamedTuple):
@@ -53,12 +53,12 @@ class OldWork(NamedTuple):
 class Examined:
     """The result of examining a store of any kind."""
 
-    problems: tuple[str, ...] = ()  # a sentence for each thing that does not agree
+    problems: tuple[str, ...] = ()  # a message for each inconsistency
     looked_at: int = 0  # how many documents were checked
     documents: int = 0  # how many there are, reservations included
-    last_epoch: int = 0  # when the last one was registered, in seconds since 1970; 0 if there is none
+    last_epoch: int = 0  # when the last reservation was registered, in Unix time; 0 if there is none
     overdue: int = 0  # how many deadlines have passed
-    oldest_deadline: int = 0  # the earliest of them, in seconds since 1970; 0 if there is none
+    oldest_deadline: int = 0  # the earliest of them, in Unix time; 0 if there is none
     clock_gap: int = 0  # how many seconds the clock is ahead of the time that deadlines follow
     work: tuple[OldWork, ...] = ()  # the first row of each node's queue
 
@@ -67,13 +67,13 @@ class Examined:
 class Examination(Examined):
     """The result of examining a store on disk."""
 
-    size: int  # the bytes of its file
+    size: int  # of its data file, in bytes
     in_use: int  # the bytes of the pages that are in use
     map_size: int  # the bytes that the file may grow to
     killed: int  # how many readers of killed processes were removed
     readers: tuple[OldReader, ...]  # the processes that read an older state
-    last_backup: int = 0  # in seconds since 1970; 0 for never
-    backup_failed: int = 0  # when a later one failed; 0 if none did
+    last_backup: int = 0  # in Unix time; 0 for never
+    backup_failed: int = 0  # when a later backup failed; 0 if none did
     first_epoch: int = 0  # when the first reservation was registered; 0 if there is none
 
 
@@ -83,8 +83,8 @@ class DatabaseExamination(Examined):
 
     layout: int  # the version of its tables; 0 if there are none
     newest: int  # the version that this package reads and writes
-    promises: tuple[Promise, ...]  # what the settings of the database promise
-    connections: int = 0  # how many connections of servers are open; 0 if the database does not tell
+    promises: tuple[Promise, ...]  # the durability that the settings of the database guarantee
+    connections: int = 0  # how many connections of servers are open; 0 if unknown
 
 
 def recognise_store(path: str | Path, *, full: bool | None = False) -> Recognised:
@@ -94,7 +94,7 @@ def recognise_store(path: str | Path, *, full: bool | None = False) -> Recognise
     files are verified only if ``full`` is true, and none if it is None.
     """
     with _shared(path) as directory:
-        wanted = full or (full is False and (directory / DATA_FILE).stat().st_size <= _SMALL_FILE)
+        wanted = full or (full is False and (directory / DATA_FILE).stat().st_size <= _MAX_VERIFIED_SIZE)
         pages = wanted and not processes_of(directory)
         if pages:
             verify_pages(directory)
@@ -107,8 +107,7 @@ def examine_store(
 ) -> Examination:
     """Examine a store of the current layout. Other processes can keep using it.
 
-    Of a large one, it checks a sample, unless ``full`` is set. ``now`` is in seconds since 1970; by default, it is the
-    time of the system's clock.
+    In a large store, only a sample is checked unless ``full`` is set. ``now`` is Unix time, by default the system's.
     """
     with _shared(path) as directory, opened(directory, reading=True) as tables:
         known_layout(tables)
@@ -116,7 +115,7 @@ def examine_store(
         environment, size = tables.environment, tables.size()
         killed, last = environment.reader_check(), environment.info()["last_txnid"]
         lines = [line.split() for line in environment.readers().splitlines()[1:]]
-        seen = [OldReader(int(words[0]), last - int(words[-1])) for words in lines if words[-1].isdecimal()]
+        seen = [OldReader(int(columns[0]), last - int(columns[-1])) for columns in lines if columns[-1].isdecimal()]
         with LmdbView(tables) as view:
             reader = TablesReader(view)
             return Examination(
@@ -137,10 +136,10 @@ def examine_database(
 ) -> DatabaseExamination:
     """Examine a store in a database, as `examine_store` does. Servers can keep using it."""
     database = import_postgres()
-    with database.examining(url) as (facts, view):
+    with database.examining(url) as (fields, view):
         if view is not None:
-            facts.update(_examined(view, database.PostgresReader(view), full=full, now=now, progress=progress))
-        return DatabaseExamination(**facts)
+            fields.update(_examined(view, database.PostgresReader(view), full=full, now=now, progress=progress))
+        return DatabaseExamination(**fields)
 
 
 def _examined(
@@ -148,10 +147,10 @@ def _examined(
 ) -> dict[str, Any]:
     """Return the fields of `Examined`."""
     documents = view.count(RESERVATIONS) + view.count(DOCUMENTS)
-    if full or documents <= _SMALL:
+    if full or documents <= _MAX_FULL_CHECK:
         looked_at, problems = documents, check_tables(view, reader, progress)
     else:
-        looked_at, problems = check_sample(view, reader, _SAMPLE, Random())  # noqa: S311 - not for secrets
+        looked_at, problems = check_sample(view, reader, _SAMPLE_SIZE, Random())  # noqa: S311 - not for secrets
     now = int(time.time()) if now is None else now
     gap = stored_clock(reader).at(now).gap if reader.next_deadline() else 0
     overdue = sum(1 for _ in reader.due(now - gap))
@@ -169,7 +168,7 @@ def _examined(
 
 @contextmanager
 def _shared(path: str | Path) -> Iterator[Path]:
-    """Share the directory of a store with other processes, for a block."""
+    """Hold a shared lock on the directory of a store, for a block."""
     directory = closed_store(path)
-    with translated(str(directory)), locked(directory, patience=0):
+    with translated(str(directory)), locked(directory, timeout=0):
         yield directory

@@ -1,4 +1,4 @@
-"""The path of a store, which can be an address with a password, and its files: locks, rights, atomic replacement."""
+"""Store paths and database URLs, and the files of a store: locks, permissions, atomic replacement."""
 
 import fcntl
 import logging
@@ -19,7 +19,7 @@ _SCHEME = re.compile(r"\s*([A-Za-z][A-Za-z0-9+.-]*)://")
 _DATABASE = re.compile(r"\s*postgres(ql)?:/|.*\bpassword\s*=", re.DOTALL)  # a Path keeps one slash of two
 _USER_AND_PASSWORD = re.compile(r"(:/+[^:]*:).*@", re.DOTALL)
 _PASSWORD_OPTION = re.compile(r"([\w%]*(?:password|%)[\w%]*\s*=).*", re.DOTALL)
-_IN_NO_PATH = re.compile("[\0\ud800-\udc7f\udd00-\udfff]")  # the other surrogates stand for bytes that are no UTF-8
+_INVALID_IN_PATH = re.compile("[\0\ud800-\udc7f\udd00-\udfff]")  # other surrogates escape bytes that are not UTF-8
 
 DATA_FILE = "data.mdb"  # the file of a store's directory that holds everything
 LOCK_FILE = "lock.mdb"  # the file beside it with LMDB's locks
@@ -41,29 +41,29 @@ def store_exists(path: str | Path) -> bool:
     except FileNotFoundError:
         return not (str(path) and is_folder(path))
     except (OSError, ValueError):
-        pass  # opening it says what is wrong
+        pass  # opening the store reports the error
     return True
 
 
 def is_database(path: str | Path) -> bool:
-    """Return whether a store's path is the address of a database."""
+    """Return whether a store's path is a PostgreSQL URL."""
     return re.match(r"postgres(ql)?://", str(path)) is not None
 
 
 def require_folder(path: str | Path) -> None:
     """Raise `InputError` unless a path is a folder. The message leaves out the path, which can have a password."""
-    if _IN_NO_PATH.search(str(path)):
+    if _INVALID_IN_PATH.search(str(path)):
         raise InputError("a store needs a path without null characters and lone surrogates")
     if is_folder(path):
         return
     scheme = _SCHEME.match(str(path))
     if scheme and not _DATABASE.match(str(path)):
         raise InputError(f"this version has no {scheme[1]} store; name a directory, or {MEMORY}")
-    raise InputError("give the address of a database as a text of the form postgresql://user@host/name")
+    raise InputError("give the address of a database as a string of the form postgresql://user@host/name")
 
 
 def without_password(path: str | Path) -> str:
-    """Return a store's path without the password of a database, and without what may belong to the password."""
+    """Return a store's path with a database password masked, including anything that could be part of it."""
     if is_folder(path):
         return str(path)
     address, mark, options = _USER_AND_PASSWORD.sub(r"\1***@", str(path)).partition("?")
@@ -71,49 +71,49 @@ def without_password(path: str | Path) -> str:
 
 
 @contextmanager
-def locked(directory: Path, *, alone: bool = False, patience: float = float("inf")) -> Iterator[None]:
-    """Lock the directory of a store for a block; the lock ends with the process at the latest.
+def locked(directory: Path, *, exclusive: bool = False, timeout: float = float("inf")) -> Iterator[None]:
+    """Hold an ``flock`` on the directory of a store, for a block.
 
-    All processes that have a store open share the lock. A process that replaces the file takes it ``alone``. If others
-    hold it for longer than ``patience`` seconds, that is a `Conflict`.
+    Each process that has the store open holds a shared lock. Replacing the data file needs an ``exclusive`` one.
+    Raise `Conflict` if the lock is not free within ``timeout`` seconds.
     """
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    deadline = time.monotonic() + patience
+    deadline = time.monotonic() + timeout
     try:
         while True:
             try:
-                fcntl.flock(descriptor, (fcntl.LOCK_EX if alone else fcntl.LOCK_SH) | fcntl.LOCK_NB)
+                fcntl.flock(descriptor, (fcntl.LOCK_EX if exclusive else fcntl.LOCK_SH) | fcntl.LOCK_NB)
                 break
             except BlockingIOError:
                 if time.monotonic() >= deadline:
-                    raise _in_use(directory, alone=alone) from None
+                    raise _in_use(directory, exclusive=exclusive) from None
             time.sleep(0.01)
         yield
     finally:
         os.close(descriptor)
 
 
-def _in_use(directory: Path, *, alone: bool) -> Conflict:
+def _in_use(directory: Path, *, exclusive: bool) -> Conflict:
     found = processes_of(directory)
     holders = f"process{'es' if len(found) > 1 else ''} {', '.join(map(str, found))}" if found else "another process"
-    if alone:
+    if exclusive:
         return Conflict(f"the store {directory} is open in {holders}; stop it and try again")
     return Conflict(f"the store {directory} is being compacted or upgraded by {holders}; try again when that is done")
 
 
 def processes_of(directory: Path) -> tuple[int, ...]:
-    """Return the other processes that have a store open, as far as the system tells."""
+    """Return the PIDs of the other processes that have a store open, as far as ``/proc/locks`` shows them."""
     with suppress(OSError):
         found = directory.stat()
         wanted = f"{os.major(found.st_dev):02x}:{os.minor(found.st_dev):02x}:{found.st_ino}"
         lines = [line.split() for line in Path("/proc/locks").read_text(encoding="ascii").splitlines()]
-        # The second word is an arrow if a process waits for the lock. Processes of other containers have the number 0.
-        holders = {int(words[4]) for words in lines if words[1] != "->" and words[5] == wanted}
+        # The second column is an arrow if a process waits for the lock. Processes of other containers have PID 0.
+        holders = {int(columns[4]) for columns in lines if columns[1] != "->" and columns[5] == wanted}
         return tuple(sorted(holders - {0, os.getpid()}))
     return ()
 
 
-def keep_standard_files() -> None:
+def reserve_standard_descriptors() -> None:
     """Occupy the file descriptors 0 to 2 if they are free. Else output to stderr could go into the store."""
     while (number := os.open(os.devnull, os.O_RDWR)) < 3:
         pass
@@ -128,17 +128,17 @@ def make_directory(directory: Path) -> None:
         sync(folder.parent)
 
 
-def warn_of_rights(directory: Path) -> None:
+def warn_of_permissions(directory: Path) -> None:
     """Log a warning if other users can access a store."""
-    for name, unwanted, rights in (("", 0o022, "700"), (DATA_FILE, 0o077, "600"), (LOCK_FILE, 0o077, "600")):
+    for name, unwanted, advised in (("", 0o022, "700"), (DATA_FILE, 0o077, "600"), (LOCK_FILE, 0o077, "600")):
         path = directory / name
         mode = path.stat().st_mode & 0o7777 if path.exists() else 0
         if mode & unwanted:
-            _log.warning("other users can access %s, as its mode is %04o: chmod %s %s", path, mode, rights, path)
+            _log.warning("other users can access %s, as its mode is %04o: chmod %s %s", path, mode, advised, path)
 
 
-def give_to_owner(path: Path, directory: Path) -> None:
-    """Give a file that root created to the user of the store, who owns its data, or its directory."""
+def chown_to_owner(path: Path, directory: Path) -> None:
+    """If root owns a file, chown it to the owner of the store's data file, or else of its directory."""
     with suppress(OSError):  # only root can, and not on every file system
         owners = [each.stat() for each in (path, directory / DATA_FILE, directory) if each.exists()]
         user = next((each for each in owners if each.st_uid), owners[0])
@@ -148,14 +148,14 @@ def give_to_owner(path: Path, directory: Path) -> None:
 
 @contextmanager
 def made_inside(directory: Path) -> Iterator[Path]:
-    """Create a folder in a directory that is locked ``alone``. A data file in it replaces that of the store at last."""
+    """Create a staging folder in an exclusively locked store. At the end, its data file replaces the store's."""
     remove_unfinished(directory)
     folder = directory / _UNFINISHED
     folder.mkdir(mode=0o700)
     try:
         yield folder
         if (folder / DATA_FILE).exists():
-            give_to_owner(folder / DATA_FILE, directory)
+            chown_to_owner(folder / DATA_FILE, directory)
             sync(folder / DATA_FILE)
             (folder / DATA_FILE).replace(directory / DATA_FILE)
             sync(directory)
@@ -164,27 +164,27 @@ def made_inside(directory: Path) -> Iterator[Path]:
 
 
 def remove_unfinished(directory: Path) -> None:
-    """Remove the unfinished folder of a killed process from the directory of a store."""
+    """Remove the staging folder that a killed process left in a store."""
     shutil.rmtree(directory / _UNFINISHED, ignore_errors=True)
 
 
 @contextmanager
 def made_beside(target: Path) -> Iterator[Path]:
-    """Create a folder for a block, and rename it to ``target`` at the end. Folders of killed processes are removed."""
+    """Create a staging folder for a block, then rename it to ``target``. Leftovers of killed processes are removed."""
     require_folder(target)
-    around = target.parent / f".{target.name}.{_UNFINISHED}"
+    staging = target.parent / f".{target.name}.{_UNFINISHED}"
     try:
         if not target.parent.is_dir():
-            raise InputError(f"there is no folder {target.parent}; make it, or name another place")
-        around.mkdir(mode=0o700, exist_ok=True)
+            raise InputError(f"there is no folder {target.parent}; make it, or name another path")
+        staging.mkdir(mode=0o700, exist_ok=True)
         with ExitStack() as cleaning:
             try:
-                cleaning.enter_context(locked(around, alone=True, patience=0))
+                cleaning.enter_context(locked(staging, exclusive=True, timeout=0))
             except Conflict as error:
-                raise Conflict(f"another process is creating {target}; wait for it, or name another place") from error
-            cleaning.callback(shutil.rmtree, around, ignore_errors=True)
+                raise Conflict(f"another process is creating {target}; wait for it, or name another path") from error
+            cleaning.callback(shutil.rmtree, staging, ignore_errors=True)
             _refuse_taken(target)
-            folder = Path(mkdtemp(dir=around))
+            folder = Path(mkdtemp(dir=staging))
             yield folder
             for path in (*folder.iterdir(), folder):
                 sync(path)

@@ -1,7 +1,7 @@
 """The keys of the store: bytes that sort like their values, and the index rows of a document.
 
-Numbers are big-endian. A text has its length in front, unless it comes last. The index rows of a document are a
-function of the document alone, for writing, checking and rebuilding. ``docs/store.md`` lists the tables.
+Numbers are big-endian. A string is length-prefixed, unless it comes last. Index rows depend only on their document, so
+writing, checking and rebuilding use the same functions. ``docs/store.md`` lists the tables.
 """
 
 import struct
@@ -17,11 +17,11 @@ ID = Struct(">Q")
 PAIR = Struct(">QQ")
 
 HIGHEST = b"\xff" * 8  # after a prefix, it sorts above all numbers, and below the next prefix
-OWN = b"\xff"  # the first byte of the store's own counters, which no UTF-8 text has
-BACKED_UP = OWN + OWN  # the key of the counter with the time of the last backup
-BACKUP_FAILED = OWN * 3  # the same for the last one that failed
-LAST_COMMIT = OWN + b"\xfe"  # the same for the number of the last commit that changed reservations
-BACKUP_NAME = OWN + b"\xfd"  # the same for a random number, by which the store knows its backups
+OWN = b"\xff"  # the prefix of the store's internal counters; this byte never occurs in UTF-8
+BACKED_UP = OWN + OWN  # counter: the time of the last backup
+BACKUP_FAILED = OWN * 3  # counter: the time of the last backup that failed
+LAST_COMMIT = OWN + b"\xfe"  # counter: the number of the last commit that changed reservations
+BACKUP_NAME = OWN + b"\xfd"  # counter: a random number that identifies the store in its backups
 RING = OWN * 4  # the prefix of the rows with the ids that recent commits changed; it sorts after all counters
 
 BY_STATE, BY_NODE, BY_CUSTOMER, BY_EPOCH, BY_DEADLINE, BY_VALUE = (letter.encode() for letter in "sncedv")
@@ -29,8 +29,8 @@ BY_STATE, BY_NODE, BY_CUSTOMER, BY_EPOCH, BY_DEADLINE, BY_VALUE = (letter.encode
 
 UNIQUE = b"\x01"  # the value of an index row if the indexed value is unique
 _TID_SHIFT = 2**63
-_DIGEST = 32
-_REMEMBERED = 4096  # texts, as every change uses the same names of nodes, counters and collections
+_DIGEST_SIZE = 32
+_CACHE_SIZE = 4096  # encoded strings; every change uses the same names of nodes, counters and collections
 
 
 class DamagedKeyError(Internal):
@@ -40,32 +40,32 @@ class DamagedKeyError(Internal):
 def _reads_key(read: Callable[[bytes], T]) -> Callable[[bytes], T]:
     """Decorate a function that reads a key, to raise `DamagedKeyError` for invalid bytes."""
 
-    def read_sound(key: bytes) -> T:
+    def checked_read(key: bytes) -> T:
         try:
             return read(key)
         except (struct.error, IndexError, UnicodeDecodeError) as error:
             message = f"the key {key.hex()} is damaged; check the store, and load the last archive into a new directory"
             raise DamagedKeyError(message) from error
 
-    return read_sound
+    return checked_read
 
 
-@lru_cache(_REMEMBERED)
-def text(value: str, what: str, longest: int = 255) -> bytes:
-    """Return a text as key bytes. If it is empty, too long or invalid Unicode, the error names it as ``what``."""
+@lru_cache(_CACHE_SIZE)
+def text(value: str, what: str, max_length: int = 255) -> bytes:
+    """Encode a string for a key. If it is empty, too long or invalid Unicode, the error names it as ``what``."""
     try:
         encoded = value.encode()
     except UnicodeEncodeError as error:
         raise InputError(f"{what} is not valid Unicode text") from error
-    if not 0 < len(encoded) <= longest:
-        raise InputError(f"{what} has {len(encoded)} bytes; it must have 1 to {longest}")
+    if not 0 < len(encoded) <= max_length:
+        raise InputError(f"{what} has {len(encoded)} bytes; it must have 1 to {max_length}")
     return encoded
 
 
-@lru_cache(_REMEMBERED)
-def prefixed(value: str, what: str, longest: int = 64) -> bytes:
-    """Return a text with its length in front, so that none is a prefix of another."""
-    encoded = text(value, what, longest)
+@lru_cache(_CACHE_SIZE)
+def prefixed(value: str, what: str, max_length: int = 64) -> bytes:
+    """Encode a string with a length prefix, so that no encoded string is a prefix of another."""
+    encoded = text(value, what, max_length)
     return bytes((len(encoded),)) + encoded
 
 
@@ -121,20 +121,20 @@ def customer(tid: int) -> bytes:
 
 
 def signature(tid: int, digest: bytes) -> bytes:
-    if len(digest) != _DIGEST:
-        raise InputError(f"the digest of a signature has {len(digest)} bytes; it must have {_DIGEST}")
+    if len(digest) != _DIGEST_SIZE:
+        raise InputError(f"the digest of a signature has {len(digest)} bytes; it must have {_DIGEST_SIZE}")
     return customer(tid) + digest
 
 
 @_reads_key
 def read_signature(key: bytes) -> tuple[int, bytes]:
     """Return threebot id and digest of a key that `signature` made."""
-    raised, digest = struct.unpack(f">Q{_DIGEST}s", key)
-    return raised - _TID_SHIFT, digest
+    shifted, digest = struct.unpack(f">Q{_DIGEST_SIZE}s", key)
+    return shifted - _TID_SHIFT, digest
 
 
 def document_key(key: Key) -> bytes:
-    """Return a document's own key; numbers sort before texts."""
+    """Encode the key of a document within its collection. Numbers sort before strings."""
     if isinstance(key, str):
         return b"\x02" + text(key, "a document's key")
     if not 0 <= key <= MAXIMUM_NUMBER:
@@ -151,7 +151,7 @@ def document(collection: str, key: Key) -> bytes:
     return prefixed(collection, "the collection's name") + document_key(key)
 
 
-@lru_cache(_REMEMBERED)
+@lru_cache(_CACHE_SIZE)
 def document_if_valid(collection: str, key: Key) -> bytes:
     """Return the stored key of a document, or empty bytes if no document can have this key."""
     try:
@@ -167,9 +167,9 @@ def read_document(encoded: bytes) -> tuple[str, Key]:
     return encoded[1:end].decode(), read_document_key(encoded[end:])
 
 
-def value(collection: str, index: str, carried: Key) -> bytes:
-    """Return the prefix of the index rows of a value. It has a digest of the value, which always has the same size."""
-    digest = blake2b(document_key(carried), digest_size=_DIGEST).digest()
+def value(collection: str, index: str, held: Key) -> bytes:
+    """Return the prefix of the index rows of a value. The value is hashed, so that its size is fixed."""
+    digest = blake2b(document_key(held), digest_size=_DIGEST_SIZE).digest()
     names = prefixed(collection, "the collection's name") + prefixed(index, "the index's name")
     return BY_VALUE + names + digest
 
@@ -177,7 +177,7 @@ def value(collection: str, index: str, carried: Key) -> bytes:
 def value_of(row: bytes) -> bytes:
     """Return the prefix of an index row that `value` returned, without the key of the document."""
     index = 2 + row[1]
-    return row[: index + 1 + row[index] + _DIGEST]
+    return row[: index + 1 + row[index] + _DIGEST_SIZE]
 
 
 def reservation_rows(record: Record) -> dict[bytes, bytes]:
@@ -192,5 +192,5 @@ def reservation_rows(record: Record) -> dict[bytes, bytes]:
 
 def document_rows(collection: str, key: Key, stored: Document) -> dict[bytes, bytes]:
     end = document_key(key)
-    rows = {value(collection, index, carried) + end: b"" for index, carried in stored.indexed.items()}
-    return rows | {value(collection, index, carried) + end: UNIQUE for index, carried in stored.unique.items()}
+    rows = {value(collection, index, held) + end: b"" for index, held in stored.indexed.items()}
+    return rows | {value(collection, index, held) + end: UNIQUE for index, held in stored.unique.items()}

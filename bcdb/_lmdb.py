@@ -1,4 +1,4 @@
-"""Ordered tables on LMDB. Each one is a database of the environment."""
+"""The ordered tables on LMDB. Each table is a named database of one environment."""
 
 from __future__ import annotations
 
@@ -48,23 +48,23 @@ _REASONS: dict[type[Exception] | int, str] = {
     ),
     errno.EMFILE: "cannot be opened: this process has too many open files; raise the limit",
 }
-"""What is wrong with a store and what to do, by errors of LMDB and of the operating system."""
+"""The message for each LMDB exception and errno: what is wrong with the store, and what to do."""
 
 
 class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
-    """The tables of an LMDB environment, which they close."""
+    """The tables of an LMDB environment. Closing them closes the environment."""
 
-    def __init__(self, environment: lmdb.Environment, place: str) -> None:
+    def __init__(self, environment: lmdb.Environment, location: str) -> None:
         self.environment = environment
-        self.place = place
+        self.location = location
         self.process = os.getpid()
         self.handles: dict[str, lmdb._Database] = {}
         self.release: Callable[[], object] = lambda: None  # unlocks the directory
         self.file: int | None = None  # the open data file, to detect its removal before writes
         self.views: set[LmdbView] = set()
-        self._one_writes, self._one_copies = Lock(), Lock()
+        self._write_lock, self._copy_lock = Lock(), Lock()
         self.closed = False
-        self._last_and_others = environment.info()["last_txnid"], 0  # our last transaction, and the count of others
+        self._last_and_others = environment.info()["last_txnid"], 0  # our last txn id; others' commits so far
         _opened.add(self)
 
     def __exit__(self, *_: object) -> None:
@@ -79,8 +79,8 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
     @contextmanager
     def writing(self) -> Iterator[LmdbView]:
         """Open the only writable view for a block. It commits at the end, or rolls back if the block raises."""
-        with self._one_writes:
-            with translated(self.place):
+        with self._write_lock:
+            with translated(self.location):
                 self.environment.reader_check()  # killed readers would prevent the reuse of freed pages
                 if self.file is not None and not os.fstat(self.file).st_nlink:  # writes would be lost
                     raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
@@ -103,12 +103,12 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
 
     def copy(self, descriptor: int, *, compact: bool) -> None:
         """Copy a consistent state to an open file, and sync it. Others can read and write meanwhile."""
-        with self._one_copies, LmdbView(self), translated(self.place):  # the view tells a fork that a copy is running
+        with self._copy_lock, LmdbView(self), translated(self.location):  # the view marks it as in use for a fork
             self.environment.copyfd(descriptor, compact=compact)
             os.fsync(descriptor)
 
     def size(self) -> StoreSize:
-        with LmdbView(self) as view, translated(self.place):
+        with LmdbView(self) as view, translated(self.location):
             stats = [view.transaction.stat(), *(view.transaction.stat(self.handles[table]) for table in TABLES)]
             pages = 2 + sum(stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"] for stat in stats)
             information, block = self.environment.info(), self.environment.stat()["psize"]
@@ -119,12 +119,12 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
     def changes_elsewhere(self) -> int:
         """Return how many transactions other processes have committed since this one opened the file."""
         last, others = self._last_and_others
-        with translated(self.place):
+        with translated(self.location):
             return others + max(self.environment.info()["last_txnid"] - last, 0)
 
     def close(self) -> None:
         """Wait for a running change and copy, then close the environment. Closing twice is no error."""
-        with self._one_writes, self._one_copies:
+        with self._write_lock, self._copy_lock:
             if not self.closed:
                 self.closed = True
                 self.environment.close()
@@ -138,7 +138,7 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
 
 
 class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
-    """A transaction, which can be nested in another one."""
+    """An LMDB transaction, which can be nested in another one."""
 
     transaction: lmdb.Transaction[bytes]
 
@@ -149,17 +149,17 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
         self._writes = writes or outer is not None
         parent = None if outer is None else outer.transaction
         if outer is None:
-            tables.views.add(self)  # first, so that a fork knows of it
+            tables.views.add(self)  # before it begins, so that a fork sees the tables as in use
         try:
             try:
                 self.transaction = tables.environment.begin(parent=parent, write=self._writes)
             except lmdb.ReadersFullError:
-                if not tables.environment.reader_check():  # retry if killed processes had left entries
+                if not tables.environment.reader_check():  # retry if it freed stale reader slots
                     raise
                 self.transaction = tables.environment.begin()
         except lmdb.Error as error:
             tables.views.discard(self)
-            raise refusal(error, tables.place) from error
+            raise refusal(error, tables.location) from error
 
     def __exit__(self, raised: object, *_: object) -> None:
         """Commit, unless the block raised an error."""
@@ -167,7 +167,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
             if self._writes and raised is None:
                 self.transaction.commit()
         except (lmdb.Error, OSError) as error:
-            raise refusal(error, self._tables.place) from error
+            raise refusal(error, self._tables.location) from error
         finally:
             if not self._tables.closed:  # after a fork, the transaction belongs to the parent
                 self.transaction.abort()
@@ -177,7 +177,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
         try:
             return self.transaction.get(key, None, self._handles[table])
         except lmdb.Error as error:
-            raise refusal(error, self._tables.place) from error
+            raise refusal(error, self._tables.location) from error
 
     def scan(
         self, table: str, start: bytes = b"", stop: bytes = b"", *, backwards: bool = False
@@ -197,7 +197,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
                         return
                     found = _before(cursor, key) if backwards else cursor.set_range(key + b"\0")
         except lmdb.Error as error:
-            raise refusal(error, self._tables.place) from error
+            raise refusal(error, self._tables.location) from error
 
     def first(self, table: str, start: bytes = b"", stop: bytes = b"") -> bytes | None:
         try:
@@ -205,7 +205,7 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
             key = cursor.key() if cursor.set_range(start) else None
             return key if key is not None and (not stop or key < stop) else None
         except lmdb.Error as error:
-            raise refusal(error, self._tables.place) from error
+            raise refusal(error, self._tables.location) from error
 
     def last(self, table: str, start: bytes = b"", stop: bytes = b"") -> bytes | None:
         try:
@@ -213,10 +213,10 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
             key = cursor.key() if _before(cursor, stop) else b""
             return key if key and key >= start else None
         except lmdb.Error as error:
-            raise refusal(error, self._tables.place) from error
+            raise refusal(error, self._tables.location) from error
 
     def count(self, table: str) -> int:
-        with translated(self._tables.place):
+        with translated(self._tables.location):
             return self.transaction.stat(self._handles[table])["entries"]
 
     def put(self, table: str, key: bytes, value: bytes = b"") -> None:
@@ -224,18 +224,18 @@ class LmdbView(WritableView, AbstractContextManager["LmdbView"]):
         try:
             self.transaction.put(key, value, db=self._handles[table])
         except lmdb.Error as error:
-            raise refusal(error, self._tables.place) from error
+            raise refusal(error, self._tables.location) from error
 
     def delete(self, table: str, key: bytes) -> None:
         self._changes += 1
         try:
             self.transaction.delete(key, db=self._handles[table])
         except lmdb.Error as error:
-            raise refusal(error, self._tables.place) from error
+            raise refusal(error, self._tables.location) from error
 
     def clear(self, table: str) -> None:
         self._changes += 1
-        with translated(self._tables.place):
+        with translated(self._tables.location):
             self.transaction.drop(self._handles[table], delete=False)
 
 
@@ -244,26 +244,26 @@ def _before(cursor: lmdb.Cursor[bytes], stop: bytes) -> bool:
     return cursor.prev() if stop and cursor.set_range(stop) else cursor.last()
 
 
-def refusal(error: lmdb.Error | OSError, place: str) -> WorkloadManagerError:
-    """Return the error to raise for one of LMDB or the operating system, about the store at ``place``."""
+def refusal(error: lmdb.Error | OSError, location: str) -> WorkloadManagerError:
+    """Translate an error of LMDB or the operating system to ours, for the store at ``location``."""
     if isinstance(error, lmdb.ReadersFullError):
         return Overloaded("the store has too many readers at once; try again after a moment")
-    if isinstance(error, lmdb.Error) and "closed/deleted/dropped" in str(error):
+    if isinstance(error, lmdb.Error) and "closed/deleted/dropped" in str(error):  # py-lmdb has no class for it
         return Unavailable(ENDED)
     code = error.errno if isinstance(error, OSError) else getattr(error, "code", None)
     known = _REASONS.get(type(error)) or _REASONS.get(code or 0)
     # Only callers on this machine see the path; clients get the message without it.
-    outside = Problem(f"the store {known or 'failed; the log of the host has the details'}", source=place)
-    return Unavailable(f"the store {place} {known or f'failed: {error}'}", errors=[outside])
+    outside = Problem(f"the store {known or 'failed; the log of the host has the details'}", source=location)
+    return Unavailable(f"the store {location} {known or f'failed: {error}'}", errors=[outside])
 
 
 @contextmanager
-def translated(place: str) -> Iterator[None]:
+def translated(location: str) -> Iterator[None]:
     """Translate errors of LMDB and the operating system in a block to our own."""
     try:
         yield
     except (lmdb.Error, OSError) as error:
-        raise refusal(error, place) from error
+        raise refusal(error, location) from error
 
 
 _opened: WeakSet[LmdbTables] = WeakSet()

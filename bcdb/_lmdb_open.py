@@ -26,14 +26,14 @@ from ._writer import wait_for_closing
 
 LAYOUT = 9
 """The version of the tables, their keys and their values. Stores with a newer one are refused."""
-_UPGRADABLE = ("3", "4", "5", "6", "7", "8")  # from 4 on, the tables are the same, but reservations lack some facts
+_UPGRADABLE = ("3", "4", "5", "6", "7", "8")  # from 4 on, the tables are the same, but reservations lack some fields
 _DROPPED_TABLES = ("states", "node_lanes", "customer_lanes", "epochs", "deadlines", "values", "nodes", "node_names")
 """The tables of layout 3 that are dropped: indexes, and short numbers for node ids."""
 
 MAP_SIZE = 1024**4
 """The default maximum size of a store, in bytes: 1 TiB, which uses only address space."""
 _FORMAT = b"workloadmanager.bcdb"
-_PATIENCE = 5.0  # seconds to wait for other processes that use the directory, when a store is created or upgraded
+_LOCK_TIMEOUT = 5.0  # seconds to wait for other processes that use the directory, when a store is created or upgraded
 
 _log = logging.getLogger(__name__)
 
@@ -41,11 +41,11 @@ _log = logging.getLogger(__name__)
 def open_directory(directory: Path, map_size: int = MAP_SIZE, *, allow_read_only: bool = False) -> LmdbTables:
     """Open a store on disk. A missing one is created, and one with an earlier layout is upgraded.
 
-    It waits while another process compacts or upgrades the store. With ``allow_read_only``, the store is opened for
-    reading if this user cannot write there.
+    Blocks while another process compacts or upgrades the store. With ``allow_read_only``, the store is opened
+    read-only if this user cannot write to it.
     """
     with translated(str(directory)):
-        files.keep_standard_files()
+        files.reserve_standard_descriptors()
         if directory.exists() and not directory.is_dir():
             raise InputError(f"{directory} is a file; name the directory that holds the store, or a new one")
         files.make_directory(directory)
@@ -53,9 +53,9 @@ def open_directory(directory: Path, map_size: int = MAP_SIZE, *, allow_read_only
         writes = not allow_read_only or all(os.access(path, os.W_OK) for path in paths if path.exists())
         if writes:
             _make_files(directory, map_size)
-        files.warn_of_rights(directory)
-        while (tables := _share(directory, map_size, writes=writes)) is None:
-            with open_exclusively(directory, map_size=map_size, patience=_PATIENCE) as (earlier, layout):
+        files.warn_of_permissions(directory)
+        while (tables := _open_shared(directory, map_size, writes=writes)) is None:
+            with open_exclusively(directory, map_size=map_size, timeout=_LOCK_TIMEOUT) as (earlier, layout):
                 if layout != LAYOUT:  # else another process was faster
                     _log.warning("upgrading the store %s to layout %s, which may take minutes", directory, LAYOUT)
                     upgrade_tables(earlier)
@@ -88,10 +88,10 @@ def closed_store(path: str | Path) -> Path:
 
 
 def opened(directory: Path, map_size: int = 0, *, reading: bool = False, shared: bool = True) -> LmdbTables:
-    """Open a store of any layout; the caller closes it. Raises `Unavailable` if the file is cut short.
+    """Open a store of any layout; the caller closes it. Raises `Unavailable` if the file is truncated.
 
-    A ``map_size`` of 0 stands for the one that is stored in the file. With ``shared``, LMDB's locks are taken, as other
-    processes may have it open.
+    A ``map_size`` of 0 keeps the one in the file. ``shared`` enables LMDB's locking, which is needed if other
+    processes can have the store open.
     """
     for path in (directory / files.DATA_FILE, directory / files.LOCK_FILE):
         if path.is_symlink():  # LMDB would write to its target
@@ -99,23 +99,23 @@ def opened(directory: Path, map_size: int = 0, *, reading: bool = False, shared:
     with translated(str(directory)):
         environment = _environment(directory, map_size, readonly=reading, create=not reading, lock=shared)
         if shared:
-            files.give_to_owner(directory / files.LOCK_FILE, directory)
+            files.chown_to_owner(directory / files.LOCK_FILE, directory)
         expected = (environment.info()["last_pgno"] + 1) * environment.stat()["psize"]
         found = (directory / files.DATA_FILE).stat().st_size
         if found < expected:
             environment.close()  # as reading past the end of the file would kill the process
-            raise _cut(directory, f"{found} bytes of {expected}")
+            raise _truncated(directory, f"{found} bytes of {expected}")
         return LmdbTables(environment, str(directory))
 
 
 @contextmanager
 def open_exclusively(
-    directory: Path, *, map_size: int = MAP_SIZE, patience: float = 0
+    directory: Path, *, map_size: int = MAP_SIZE, timeout: float = 0
 ) -> Iterator[tuple[LmdbTables, int]]:
-    """Open a store for a block, which gets its tables and layout. Processes that open it meanwhile wait."""
+    """Lock and open a store, and yield its tables and layout. Other processes that open it meanwhile wait."""
     with (
         translated(str(directory)),
-        files.locked(directory, alone=True, patience=patience),
+        files.locked(directory, exclusive=True, timeout=timeout),
         opened(directory, map_size) as tables,
     ):
         yield tables, int(known_layout(tables, *_UPGRADABLE))
@@ -137,7 +137,7 @@ def upgrade_tables(
 
 
 def _upgrade_from_3(environment: lmdb.Environment, view: LmdbView) -> None:
-    """Convert the queues of nodes, which had a number of four bytes for each node id, and drop old tables."""
+    """Convert the queue keys, which had a four-byte number instead of the node id, and drop the obsolete tables."""
     transaction = view.transaction
     names = environment.open_db(b"node_names", transaction)
     queued = [key for key, _ in view.scan(PENDING)]
@@ -154,7 +154,9 @@ def known_layout(tables: LmdbTables, *others: str) -> str:
     """Return the layout of a store. Raises `InputError` unless it is the current one or one of ``others``."""
     layout = read_layout(tables)
     if layout not in (str(LAYOUT), *others):
-        message = f"the store {tables.place} has layout {layout or 'unknown'}, and this version reads layout {LAYOUT}"
+        message = (
+            f"the store {tables.location} has layout {layout or 'unknown'}, and this version reads layout {LAYOUT}"
+        )
         raise InputError(f"{message}; install the version that wrote it, or load an archive of it into a new directory")
     return layout
 
@@ -167,15 +169,15 @@ def read_layout(tables: LmdbTables) -> str:
         except (lmdb.NotFoundError, lmdb.IncompatibleError):
             meta = None
         if meta is None or transaction.get(b"format", db=meta) != _FORMAT:
-            raise InputError(f"{tables.place} holds an LMDB database of another program; name another directory")
+            raise InputError(f"{tables.location} holds an LMDB database of another program; name another directory")
         return (transaction.get(b"layout", db=meta) or b"").decode(errors="replace")
 
 
-def _share(directory: Path, map_size: int, *, writes: bool) -> LmdbTables | None:
-    """Open a store, and share its directory with other processes. Return None if it has an earlier layout."""
+def _open_shared(directory: Path, map_size: int, *, writes: bool) -> LmdbTables | None:
+    """Open a store under a shared lock. Return None if it has an earlier layout."""
     with ExitStack() as held:
-        # Without the right to write, LMDB cannot keep writers from reusing what is being read. So others wait then.
-        held.enter_context(files.locked(directory, alone=not writes, patience=inf if writes else _PATIENCE))
+        # A read-only user cannot register in LMDB's lock file, so writers could reuse its pages. It locks them out.
+        held.enter_context(files.locked(directory, exclusive=not writes, timeout=inf if writes else _LOCK_TIMEOUT))
         wait_for_closing()
         refuse_open(directory)
         files.remove_unfinished(directory)
@@ -196,10 +198,10 @@ def _share(directory: Path, map_size: int, *, writes: bool) -> LmdbTables | None
 def _make_files(directory: Path, map_size: int) -> None:
     """Create the files of a store if they are missing. If several processes try, one of them does it."""
     data, lock = directory / files.DATA_FILE, directory / files.LOCK_FILE
-    deadline = time.monotonic() + _PATIENCE
+    deadline = time.monotonic() + _LOCK_TIMEOUT
     while not (data.exists() and lock.exists()):
         try:
-            with files.locked(directory, alone=True, patience=0):
+            with files.locked(directory, exclusive=True, timeout=0):
                 if not data.exists() or not data.stat().st_size:
                     with (
                         files.made_inside(directory) as folder,
@@ -214,7 +216,7 @@ def _make_files(directory: Path, map_size: int) -> None:
                 raise Conflict(f"a file of the store was removed, and {error.message}") from error
             time.sleep(0.01)
     if not data.stat().st_size:
-        raise _cut(directory, "0 bytes")
+        raise _truncated(directory, "0 bytes")
 
 
 def _write_layout(environment: lmdb.Environment, transaction: lmdb.Transaction[bytes]) -> None:
@@ -223,13 +225,13 @@ def _write_layout(environment: lmdb.Environment, transaction: lmdb.Transaction[b
     transaction.put(b"layout", str(LAYOUT).encode(), db=meta)
 
 
-def _cut(directory: Path, found: str) -> Unavailable:
+def _truncated(directory: Path, found: str) -> Unavailable:
     message = f"the store {directory} is cut short: {files.DATA_FILE} has {found}"
     return Unavailable(f"{message}; load the last archive into a new directory")
 
 
 def _address_space(parts: int) -> int:
-    """Return a part of the address space that the process may use (``ulimit -v``), in bytes; 0 if there is no limit."""
+    """Return the address space limit (``ulimit -v``) divided by ``parts``, in bytes; 0 if there is no limit."""
     limit, _ = resource.getrlimit(resource.RLIMIT_AS)
     return 0 if limit == resource.RLIM_INFINITY else limit // parts // 2**20 * 2**20
 

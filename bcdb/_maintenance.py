@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ..errors import Conflict, InputError, NotFound, Unavailable
 from ..private_files import new_private_file
-from ._archive import CounterEntry, DocumentEntry, Entry, PendingEntry, Placed, ReservationEntry, store_entry
+from ._archive import CounterEntry, DocumentEntry, Entry, KeyedEntry, PendingEntry, ReservationEntry, store_entry
 from ._backup import Contents, backed_up, copy_backup, read_copy, refuse_problems
 from ._check import check_tables
 from ._files import DATA_FILE, is_database, made_beside, made_inside, require_folder
@@ -24,13 +24,13 @@ from ._records import Progress, Upgraded, counted
 from ._store import Store
 from ._transaction import Transaction, fixed_fields
 
-Difference = tuple[Entry | None, Entry | None]  # an entry as the source of a copy has it, and as the target has it
-_TOGETHER = 200  # how many differences are written to a copy in one change
+Difference = tuple[Entry | None, Entry | None]  # an entry in the source of a copy, and in the target
+_COPY_BATCH_SIZE = 200  # how many differences are written to a copy in one change
 
 
 @dataclass(frozen=True, slots=True)
 class Compacted:
-    """The result of compacting a store: the bytes of its file before, and after."""
+    """The result of compacting a store: the size of its file before and after, in bytes."""
 
     before: int
     after: int
@@ -67,7 +67,7 @@ def compact_store(path: str | Path, progress: Progress | None = None) -> Compact
     """Shrink the file of a store to the size of its contents.
 
     No process may have it open; a process that opens it meanwhile waits. The disk needs space for both files. The new
-    file is checked before it replaces the old one in one step.
+    file is checked before it atomically replaces the old one.
     """
     directory = closed_store(path)
     with open_exclusively(directory) as (tables, layout), made_inside(directory) as folder:
@@ -104,7 +104,7 @@ def upgrade_store(path: str | Path, *, keep: str | Path | None = None, progress:
 
         def before_commit(view: LmdbView) -> None:
             refuse_problems(check_tables(view, TablesReader(view), progress))
-            backup.close()  # the backup gets its name
+            backup.close()  # renames the backup into place
 
         upgrade_tables(tables, progress, before_commit)
         return Upgraded(before, LAYOUT)
@@ -120,18 +120,18 @@ class Copy(NamedTuple):
 def copy_store(source: Store, target: Store, progress: Progress | None = None, *, replace: bool = False) -> Copy:
     """Copy a store to another one, as it was when the copy began.
 
-    It writes only differences. So copy once while the source is in use, and once more, quickly, after the last change.
+    Only differences are written: copy once while the source is in use, and again after its last change, which is fast.
     If the target is not an earlier state of the source, it is replaced in one transaction. A target with reservations
     of another grid is a `Conflict`, unless ``replace`` is set. Others cannot use the target meanwhile.
     """
     if not replace:
-        _refuse_others(source, target)
+        _refuse_foreign_target(source, target)
     try:
         with source.entries() as (total, wanted), target.entries() as (_, found):
             changed, differences = 0, _differences(counted(wanted, progress, total), found)
-            while together := list(islice(differences, _TOGETHER)):
-                target.write(partial(_write, together))
-                changed += len(together)
+            while batch := list(islice(differences, _COPY_BATCH_SIZE)):
+                target.write(partial(_write, batch))
+                changed += len(batch)
             return Copy(total, changed)
     except Conflict:
         with source.entries() as (total, wanted), target.rewriting(replace=True) as transaction:
@@ -140,10 +140,10 @@ def copy_store(source: Store, target: Store, progress: Progress | None = None, *
             return Copy(total, total)
 
 
-def _refuse_others(source: Store, target: Store) -> None:
+def _refuse_foreign_target(source: Store, target: Store) -> None:
     """Raise `Conflict` if the target has data that the source does not have: the two may have been swapped."""
     with source.entries() as (ours_total, _), target.entries() as (theirs_total, _):
-        if theirs_total and not ours_total:  # documents count only then, as they can be removed
+        if theirs_total and not ours_total:  # otherwise, extra documents may have been deleted from the source
             message = "the source is empty, and the target is not: swap the two, or empty the target with --replace"
             raise Conflict(message)
     with source.read() as ours, target.read() as theirs:
@@ -156,7 +156,7 @@ def _refuse_others(source: Store, target: Store) -> None:
 
 def _write(differences: Sequence[Difference], transaction: Transaction) -> None:
     """Write differences. Raises `Conflict` if the target has other data, or a unique value moved between batches."""
-    for _, found in differences:  # first of all, as it can free unique values
+    for _, found in differences:  # delete first, which can free unique values
         if isinstance(found, PendingEntry):
             transaction.dequeue(found.node_id, found.reservation_id, found.workload_id)
         elif isinstance(found, DocumentEntry):
@@ -175,10 +175,10 @@ def _write(differences: Sequence[Difference], transaction: Transaction) -> None:
                 raise Conflict("the target has data that the source never had")
 
 
-def _differences(wanted: Iterable[Placed], found: Iterable[Placed]) -> Iterator[Difference]:
+def _differences(wanted: Iterable[KeyedEntry], found: Iterable[KeyedEntry]) -> Iterator[Difference]:
     """Yield what differs between two stores, whose entries come in the same order."""
-    ours = ((place, "wanted", entry) for place, entry in wanted)
-    theirs = ((place, "found", entry) for place, entry in found)
+    ours = ((key, "wanted", entry) for key, entry in wanted)
+    theirs = ((key, "found", entry) for key, entry in found)
     for _, rows in groupby(heapq.merge(ours, theirs), key=itemgetter(0)):
         sides = {side: entry for _, side, entry in rows}
         if sides.get("wanted") != sides.get("found"):

@@ -1,4 +1,4 @@
-"""Opens a store of any kind by its path. The store on disk and in memory is here too."""
+"""`open_store`, which chooses the backend by the path, and the LMDB backend."""
 
 from contextlib import AbstractContextManager
 from importlib import import_module
@@ -22,7 +22,7 @@ class LmdbStore(Store):
 
     def __init__(self, tables: LmdbTables, waiting: int) -> None:
         self._tables = tables
-        self._on_disk = None if tables.place == MEMORY else tables
+        self._on_disk = None if tables.location == MEMORY else tables
         self._start_writer(tables, waiting)
 
     def changes_elsewhere(self) -> int:

@@ -1,4 +1,4 @@
-"""Reads a store over a view of its tables."""
+"""The read API of a store, implemented on a `View` of its tables."""
 
 import heapq
 import logging
@@ -17,10 +17,10 @@ _log = logging.getLogger(__name__)
 
 @with_released
 class Reader:
-    """A consistent view of the store, as it was when the reader was opened.
+    """A snapshot of the store, taken when the reader was opened.
 
-    Use a reader and its iterators only in the thread that opened it, and in its ``with`` block. A key that cannot be
-    stored is not found.
+    Use a reader and its iterators only in the thread that opened it, and in its ``with`` block. An invalid key finds
+    nothing.
     """
 
     _view: View
@@ -38,7 +38,7 @@ class Reader:
         return records(self._view.fetch(RESERVATIONS, wanted))
 
     def find(self, wanted: Filter = EVERYTHING) -> Iterator[Record]:
-        """Yield the records that match a filter, by rising or falling id. It reads no others."""
+        """Yield the records that match a filter, sorted by id. No other records are read."""
         if wanted.node_id or wanted.states or wanted.customer_tid is not None:
             return self.get_each(self.find_ids(wanted))
         start, stop = map(keys.ID.pack, self._bounds(wanted))
@@ -68,11 +68,11 @@ class Reader:
             yield keys.pair(key[len(prefix) :])
 
     def count_pending(self, node_id: str, most: int = 1000) -> int:
-        """Return the length of the node's queue. Longer ones than ``most`` are not counted to the end."""
+        """Return the length of the node's queue, but at most ``most``."""
         return sum(1 for _ in islice(self.pending(node_id), most))
 
     def queues(self, after: str = "") -> Iterator[tuple[str, int, int]]:
-        """Yield ``(node id, reservation id, workload id)``, the first row of each queue, for all nodes after one."""
+        """Yield the head of each node's queue as ``(node id, reservation id, workload id)``, past node ``after``."""
         start = keys.node(after) + keys.HIGHEST if after else b""
         while row := self._view.first(PENDING, start):
             node_id, reservation_id, workload_id = keys.read_pending(row)
@@ -91,12 +91,12 @@ class Reader:
         return any(self._view.first(INDEX, prefix + start, prefix + keys.HIGHEST) is not None for prefix in prefixes)
 
     def next_deadline(self) -> int:
-        """Return the first deadline in seconds since 1970; 0 if there is none."""
+        """Return the first deadline in Unix time; 0 if there is none."""
         row = self._view.first(INDEX, keys.BY_DEADLINE, keys.BY_DEADLINE + keys.HIGHEST)
         return 0 if row is None else keys.pair(row[1:])[0]
 
     def due(self, now: int) -> Iterator[int]:
-        """Yield the ids whose deadline is at or before ``now`` (seconds since 1970), earliest first."""
+        """Yield the ids whose deadline is at or before ``now`` (Unix time), earliest first."""
         stop = keys.BY_DEADLINE + keys.ID.pack(min(max(now, 0), MAXIMUM_NUMBER) + 1)
         return (keys.number(row) for row, _ in self._view.scan(INDEX, keys.BY_DEADLINE, stop))
 
@@ -119,16 +119,17 @@ class Reader:
 
     def get_documents(self, collection: str, wanted: Iterable[Key]) -> dict[Key, bytes]:
         """Return documents of a collection by key, without missing ones. It takes one query to a database."""
-        places = {keys.document_if_valid(collection, key): key for key in wanted}
-        places.pop(b"", None)
+        by_encoded = {keys.document_if_valid(collection, key): key for key in wanted}
+        by_encoded.pop(b"", None)
         found = {}
-        for place, stored in self._view.fetch(DOCUMENTS, places) if places else ():
+        for encoded, stored in self._view.fetch(DOCUMENTS, by_encoded) if by_encoded else ():
             if stored is not None:
-                found[places[place]] = decode(Document, stored, f"document {places[place]!r} of {collection!r}").body
+                key = by_encoded[encoded]
+                found[key] = decode(Document, stored, f"document {key!r} of {collection!r}").body
         return found
 
     def documents(self, collection: str, *, after: Key | None = None) -> Iterator[tuple[Key, bytes]]:
-        """Yield ``(key, document)`` of a collection after a key, sorted: numbers before texts."""
+        """Yield ``(key, document)`` of a collection after a key, sorted: numbers before strings."""
         prefix = keys.prefixed(collection, "the collection's name")
         start = prefix if after is None else keys.document(collection, after) + b"\0"
         what = f"a document of {collection!r}"
@@ -163,28 +164,28 @@ class Reader:
     def changed_since(self, commit: int | None) -> Changed:
         """Return the reservations whose history grew after a commit, in any process, and the last commit.
 
-        Begin with None. The store knows the last 4,096 commits, and none before a `Store.load` or `Store.rebuild`.
+        Pass None the first time. The store keeps the last 4,096 commits; `Store.load` and `Store.rebuild` clear them.
         """
         return changed_since(self._view, commit)
 
     def appended_since(self, commit: int | None, most: int = 10_000) -> Appended:
         """Return the history entries that any process appended after a commit, unless they are more than ``most``.
 
-        It knows the same commits as `changed_since`, but not those that earlier versions made.
+        This covers the same commits as `changed_since`, except those of earlier versions.
         """
         return appended_since(self._view, commit, most)
 
     def last_backup(self) -> int:
-        """Return the time of the last `Store.backup`, in seconds since 1970; 0 for never. It is not exported."""
+        """Return the time of the last `Store.backup`, in Unix time; 0 for never. It is not exported."""
         return self._counter(keys.BACKED_UP)
 
     def backup_failed(self) -> int:
-        """Return the time of the last `Store.backup` that failed; 0 if a later one was made."""
+        """Return the time of the last `Store.backup` that failed; 0 if a later one succeeded."""
         failed = self._counter(keys.BACKUP_FAILED)
         return failed if failed > self.last_backup() else 0
 
     def first_epoch(self) -> int:
-        """Return when the first reservation was registered, in seconds since 1970; 0 if there is none."""
+        """Return when the first reservation was registered, in Unix time; 0 if there is none."""
         return next((record.epoch for record in self.find()), 0)
 
     def _counter(self, key: bytes) -> int:
@@ -192,8 +193,8 @@ class Reader:
         return 0 if stored is None else keys.number(stored)
 
     def _document(self, collection: str, key: Key) -> Document | None:
-        place = keys.document_if_valid(collection, key)
-        stored = self._view.get(DOCUMENTS, place) if place else None
+        encoded = keys.document_if_valid(collection, key)
+        stored = self._view.get(DOCUMENTS, encoded) if encoded else None
         return None if stored is None else decode(Document, stored, f"document {key!r} of {collection!r}")
 
     def _bounds(self, wanted: Filter) -> tuple[int, int]:
@@ -232,7 +233,7 @@ class TablesReader(Reader):
         self._view = view
 
     def index_problem(self, stored: Record | Document, rows: Mapping[bytes, bytes]) -> str:  # noqa: ARG002 - a database needs it
-        """Return what is wrong with the index rows of a document, as the end of a sentence; empty if nothing is."""
+        """Return the problem of a document's index rows as the end of a message, or "" if there is none."""
         if any(self._view.get(INDEX, row) != mark for row, mark in rows.items()):
             return "is not in each of its indexes"
         return ""

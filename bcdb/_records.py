@@ -1,4 +1,4 @@
-"""What a store takes and returns: records, filters and figures, with the limits of each value."""
+"""The value types of a store: records, filters and statistics, with the limits of each value."""
 
 from bisect import bisect_left
 from collections import deque
@@ -14,18 +14,35 @@ from ..released import with_released
 T = TypeVar("T")
 
 Key = int | str
-"""The key of a document in a collection: a whole number of 0 to 2^63-1, or a text of 1 to 255 UTF-8 bytes."""
+"""The key of a document in a collection: an integer from 0 to 2^63-1, or a string of 1 to 255 UTF-8 bytes."""
 
 Progress = Callable[[int, int], None]
 """Receives ``(done, total)`` during long work; total is 0 if unknown."""
 
 MAXIMUM_NUMBER = 2**63 - 1  # the highest id, epoch, deadline, counter or numeric document key
 MAXIMUM_BODY = 64 * 1024 * 1024  # the longest document, in bytes
-_STEPS = 512  # how many steps are between two calls of a `Progress`
+_PROGRESS_INTERVAL = 512  # items between two calls of a `Progress`
 
-_MINUTES = 60
-_BATCHES = (1, 2, 4, 8, 16, 32, 64, 128, 256)
-_SECONDS = (0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
+_TIMELINE_MINUTES = 60
+_BATCH_BUCKETS = (1, 2, 4, 8, 16, 32, 64, 128, 256)
+_DURATION_BUCKETS = (
+    0.0001,
+    0.00025,
+    0.0005,
+    0.001,
+    0.0025,
+    0.005,
+    0.01,
+    0.025,
+    0.05,
+    0.1,
+    0.25,
+    0.5,
+    1.0,
+    2.5,
+    5.0,
+    10.0,
+)
 
 
 class Record(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -33,9 +50,9 @@ class Record(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     id: int  # the reservation id, 1 or more
     state: int  # the number of its next action, 0 to 255
-    epoch: int  # seconds since 1970 at which it was registered
+    epoch: int  # when it was registered, in Unix time
     customer_tid: int  # the threebot id of its customer
-    deadline: int  # seconds since 1970 at which its next deadline falls; 0 for none
+    deadline: int  # its next deadline, in Unix time; 0 for none
     node_ids: tuple[str, ...]  # the nodes its workloads are on, each once
     body: bytes  # the document; the store never looks inside
 
@@ -78,7 +95,7 @@ EVERYTHING = Filter()
 
 
 class Expected(msgspec.Struct, frozen=True, kw_only=True):
-    """What a change will read, as far as known before it runs. It makes changes in a database faster."""
+    """A prefetch hint: what a change will read. It saves round trips to a database."""
 
     reservation_id: int = 0  # a reservation; 0 for none
     tid: int = 0  # the signer of ``digest``
@@ -86,7 +103,7 @@ class Expected(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Statistics(msgspec.Struct, frozen=True):
-    """The figures of a store."""
+    """The statistics of a store. Collecting them scans all documents."""
 
     layout: int  # the version of the stored layout
     reservations: Mapping[int, int]  # how many reservations there are, by state number; states without any are absent
@@ -96,7 +113,7 @@ class Statistics(msgspec.Struct, frozen=True):
 
 
 class Histogram:
-    """Counts values by their size. Only one thread at a time may count."""
+    """Counts values in buckets. It is not thread-safe."""
 
     __slots__ = ("bounds", "counts", "total")
 
@@ -116,7 +133,7 @@ class Timeline(Histogram):
 
     def __init__(self, bounds: tuple[float, ...]) -> None:
         super().__init__(bounds)
-        self._minutes: deque[tuple[int, float]] = deque(maxlen=_MINUTES)
+        self._minutes: deque[tuple[int, float]] = deque(maxlen=_TIMELINE_MINUTES)
 
     def note(self, value: float) -> None:
         super().note(value)
@@ -128,7 +145,7 @@ class Timeline(Histogram):
     def recent(self) -> list[float]:
         """Return the largest value of each minute of the last hour, the newest last; 0 for a minute without values."""
         known, now = dict(self._minutes.copy()), int(monotonic() // 60)
-        first = max(min(known, default=now + 1), now - _MINUTES + 1)
+        first = max(min(known, default=now + 1), now - _TIMELINE_MINUTES + 1)
         return [known.get(minute, 0.0) for minute in range(first, now + 1)]
 
 
@@ -146,20 +163,20 @@ Room = StoreSize
 
 
 class Promise(NamedTuple):
-    """Whether a database keeps acknowledged changes if its machine crashes, with the reason and what to do."""
+    """A durability guarantee of a database: whether acknowledged changes survive a crash of its machine."""
 
     is_kept: bool
-    sentence: str
-    following: str = ""
+    sentence: str  # the message
+    following: str = ""  # the next step for the operator
 
 
 class WriterFigures:
     """The metrics of a store's writer since its start."""
 
     def __init__(self) -> None:
-        self.batches = Histogram(_BATCHES)  # how many changes each transaction had
-        self.transactions = Histogram(_SECONDS)  # the seconds of each transaction, with its commit
-        self.commits = Timeline(_SECONDS)  # the seconds of each commit alone, which is mostly the disk's time
+        self.batches = Histogram(_BATCH_BUCKETS)  # how many changes each transaction had
+        self.transactions = Histogram(_DURATION_BUCKETS)  # the seconds of each transaction, with its commit
+        self.commits = Timeline(_DURATION_BUCKETS)  # the seconds of each commit alone, which is mostly the disk's time
         self.failed = 0  # how many transactions could not be stored
         self.refused_at = 0.0  # when that happened last, by `time.monotonic`; 0 for never
         self.busy_since = 0.0  # when it began with the current changes, by the same clock; 0 while it is idle
@@ -167,17 +184,17 @@ class WriterFigures:
 
 @with_released
 class Vitals(msgspec.Struct, frozen=True, kw_only=True):
-    """The quick figures of a store."""
+    """The statistics of a store that are cheap to collect, for health checks and metrics."""
 
     layout: int  # the version of the stored layout
     reservations: Mapping[int, int]  # how many reservations there are, by state number; states without any are absent
     pending: int  # how many rows wait in the queues of all nodes together
-    last_epoch: int  # when the last reservation was registered, in seconds since 1970; 0 if there is none
-    last_backup: int = 0  # when `Store.backup` made one last, in seconds since 1970; 0 for never
-    backup_failed: int = 0  # when a later one failed; 0 if none did
+    last_epoch: int  # when the last reservation was registered, in Unix time; 0 if there is none
+    last_backup: int = 0  # when `Store.backup` last succeeded, in Unix time; 0 for never
+    backup_failed: int = 0  # when a later backup failed; 0 if none did
     first_epoch: int = 0  # when the first reservation of a store on disk was registered; 0 if there is none
     overdue: int  # how many deadlines have passed and are not applied yet; at most 10,000
-    oldest_deadline: int  # the earliest of them, in seconds since 1970; 0 if there is none
+    oldest_deadline: int  # the earliest of them, in Unix time; 0 if there is none
     room: StoreSize  # the size of the file
     waiting: int  # how many changes wait to be stored
     most_waiting: int  # how many can wait
@@ -220,7 +237,7 @@ def check_body(body: bytes) -> None:
 
 
 def check_record(record: Record) -> None:
-    """Refuse a reservation that cannot be stored. Texts and threebot ids are checked when `_keys` encodes them."""
+    """Refuse a reservation that cannot be stored. Strings and threebot ids are checked when `_keys` encodes them."""
     check_range(record.id, 1, MAXIMUM_NUMBER, "the reservation id")
     check_range(record.state, 0, 255, "the state")
     check_range(record.epoch, 0, MAXIMUM_NUMBER, "the epoch")
@@ -235,7 +252,7 @@ def counted(items: Iterable[T], progress: Progress | None, total: int = 0) -> It
     done = 0
     for done, item in enumerate(items, 1):
         yield item
-        if progress is not None and done % _STEPS == 0:
+        if progress is not None and done % _PROGRESS_INTERVAL == 0:
             progress(done, total)
     if progress is not None:
         progress(done, total or done)

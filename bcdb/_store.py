@@ -1,4 +1,4 @@
-"""What stores of all kinds do."""
+"""The `Store` base class, which the LMDB and PostgreSQL backends share."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ from ._recent import changing_all
 from ._records import Expected, Key, Progress, Statistics, StoreSize, T, Vitals
 from ._tables import CLOSED, COUNTERS, DOCUMENTS, PENDING, TABLES, DraftView, View, WritableView
 from ._transaction import TablesTransaction, Transaction
-from ._writer import Change, Committer, Hear, Writer
+from ._writer import Change, Committer, Listener, Writer
 
 if TYPE_CHECKING:
-    from ._archive import Placed
+    from ._archive import KeyedEntry
     from ._backup import Backup
 
 
@@ -48,7 +48,7 @@ class Store(AbstractContextManager["Store"], ABC):
     _reader: ClassVar[type[TablesReader]] = TablesReader
     _transaction: ClassVar[type[TablesTransaction]] = TablesTransaction
     _writer: Writer
-    _alone_in: Thread | None = None
+    _writing_thread: Thread | None = None
     _on_disk: LmdbTables | None = None
 
     def _start_writer(self, committer: Committer, waiting: int) -> None:
@@ -72,7 +72,7 @@ class Store(AbstractContextManager["Store"], ABC):
             yield TablesTransaction(DraftView(view))
 
     def has_work(self, node_id: str, states: tuple[int, ...], from_id: int = 0, *, now: int = 0) -> bool:
-        """Return what `Reader.has_work` does, quickly; also true if a deadline has passed at ``now``."""
+        """Run `Reader.has_work` in a single query. Also true if a deadline has passed at ``now``."""
         with self._view() as view:
             reader = self._reader(view)
             return 0 < reader.next_deadline() <= now or reader.has_work(node_id, states, from_id)
@@ -89,15 +89,15 @@ class Store(AbstractContextManager["Store"], ABC):
         """Queue a change; the future has its result once the change is durable, or its error.
 
         If the change raises, only its own writes are dropped. Changes run one after another, in the order of
-        submission. ``origin`` is the number of its request for the log, from `next_origin`. A database reads what is
-        ``expected`` for all waiting changes at once. With ``more``, the change can wait a moment for the next
-        one, or for `wake`, so that they are stored together.
+        submission. ``origin`` is the request id for the log, from `next_origin`. A database prefetches what is
+        ``expected`` for a whole batch. ``more`` announces further changes: the writer waits briefly for them, or for
+        `wake`, so that they share a commit.
         """
         self._refuse_unusable()
         return self._writer.submit(change, origin, expected, more=more)
 
     def wake(self) -> None:
-        """Store the changes that wait for more."""
+        """Commit the changes that were submitted with ``more``, without waiting for further ones."""
         self._writer.wake()
 
     def write(self, change: Change[T]) -> T:
@@ -105,8 +105,8 @@ class Store(AbstractContextManager["Store"], ABC):
         self._refuse_deadlock()
         return self.submit(change).result()
 
-    def listen(self, hear: Hear) -> None:
-        """Call a quick function after each durable commit that appended to histories, in the writer's thread."""
+    def listen(self, hear: Listener) -> None:
+        """Add a listener for each durable commit that appends to histories. It must not block the writer's thread."""
         self._writer.listeners.append(hear)
 
     @abstractmethod
@@ -114,11 +114,11 @@ class Store(AbstractContextManager["Store"], ABC):
         """Return a number that rises when another process changes the store, which `listen` does not notice."""
 
     def clock(self) -> int | None:
-        """Return the time of a database, which its servers share, in seconds since 1970; None for other stores."""
+        """Return the time of a database, which its servers share, in Unix time; None for other stores."""
         return None
 
     def check(self, progress: Progress | None = None) -> list[str]:
-        """Compare every index row, queue row and counter with the documents; return a sentence for each difference."""
+        """Compare every index row, queue row and counter with the documents; return a message for each difference."""
         with self._view() as view:
             return check_tables(view, self._reader(view), progress)
 
@@ -146,7 +146,7 @@ class Store(AbstractContextManager["Store"], ABC):
     ) -> Backup:
         """Copy a consistent state of a store on disk into a new or empty folder. Others can keep using the store.
 
-        ``compact`` leaves out unused space; ``verify`` checks the copy before the folder gets its name.
+        ``compact`` leaves out unused space; ``verify`` checks the copy before the folder is renamed into place.
         """
         from ._backup import backed_up
 
@@ -154,7 +154,7 @@ class Store(AbstractContextManager["Store"], ABC):
         self._refuse_deadlock()
         if self._on_disk is None:
             raise InputError("only a store on disk has a file to copy; export an archive instead")
-        number = secrets.randbits(63)  # stays, if a full disk cannot store it: no store claims that backup later
+        number = secrets.randbits(63)  # if a full disk cannot store it, this backup is never pruned
         with suppress(Unavailable):
             number = self.write(lambda transaction: transaction.name_backups(number))
         options = {"compact": compact, "verify": verify}
@@ -174,7 +174,7 @@ class Store(AbstractContextManager["Store"], ABC):
         self._writer.stop(wait=True)
 
     def statistics(self) -> Statistics:
-        """Return the figures of the store."""
+        """Return the statistics of the store. This scans all documents."""
         with self._view() as view:
             collections = Counter(read_document(key)[0] for key, _ in view.scan(DOCUMENTS))
             return Statistics(
@@ -186,7 +186,7 @@ class Store(AbstractContextManager["Store"], ABC):
             )
 
     def vitals(self, now: int = 0) -> Vitals:
-        """Return the quick figures, including the deadlines that have passed at ``now`` unless it is 0."""
+        """Return the cheap statistics, including the deadlines that have passed at ``now`` unless it is 0."""
         writer = self._writer
         with self._view() as view:
             reader = self._reader(view)
@@ -203,13 +203,13 @@ class Store(AbstractContextManager["Store"], ABC):
                 oldest_deadline=reader.next_deadline() if overdue else 0,
                 room=self._size(view),
                 waiting=writer.waiting,
-                most_waiting=writer.most_waiting,
+                most_waiting=writer.max_waiting,
                 writer=writer.figures,
                 writes=writer.is_alive,
             )
 
     @contextmanager
-    def entries(self) -> Iterator[tuple[int, Iterator[Placed]]]:
+    def entries(self) -> Iterator[tuple[int, Iterator[KeyedEntry]]]:
         """Open a consistent view of everything for a ``with`` block: the number of entries, and an iterator."""
         from ._archive import entries_of
 
@@ -219,7 +219,7 @@ class Store(AbstractContextManager["Store"], ABC):
 
     @contextmanager
     def rewriting(self, *, replace: bool = False) -> Iterator[Transaction]:
-        """Write everything in one transaction, for a ``with`` block. ``replace`` first empties a store that is not."""
+        """Write everything in one transaction, for a ``with`` block. The store must be empty, unless ``replace``."""
         with self._writing() as view:
             if replace:
                 for table in TABLES:
@@ -242,15 +242,15 @@ class Store(AbstractContextManager["Store"], ABC):
 
     @contextmanager
     def _writing(self) -> Iterator[WritableView]:
-        """Write in this thread, in a ``with`` block. If it waited for a change, that would be a deadlock."""
+        """Write in the caller's thread, bypassing the writer. Waiting for a change inside the block would deadlock."""
         self._refuse_unusable()
         self._refuse_deadlock()
         with self._writable_view() as view, changing_all(view):
-            self._alone_in = current_thread()
+            self._writing_thread = current_thread()
             try:
                 yield view
             finally:
-                self._alone_in = None
+                self._writing_thread = None
 
     def _refuse_unusable(self) -> None:
         """Raise `Unavailable` in a forked process, or if the store is closed."""
@@ -260,5 +260,5 @@ class Store(AbstractContextManager["Store"], ABC):
             raise Unavailable(CLOSED if process == os.getpid() else forked)
 
     def _refuse_deadlock(self) -> None:
-        if self._writer.is_current() or self._alone_in is current_thread():
+        if self._writer.is_current() or self._writing_thread is current_thread():
             raise Internal("a change or its callback cannot wait for another change; submit that one, and do not wait")

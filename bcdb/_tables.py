@@ -16,7 +16,7 @@ ENDED = "this reader has ended or its store is closed; read inside its `with` bl
 
 
 class View(ABC):
-    """The tables as they were when it began. Raises `Unavailable` if it has ended, or the disk fails."""
+    """A snapshot of the tables. Its methods raise `Unavailable` after it has ended, or if the disk fails."""
 
     @abstractmethod
     def get(self, table: str, key: bytes) -> bytes | None:
@@ -64,7 +64,7 @@ class WritableView(View):
 
 
 class DraftView(WritableView):
-    """Shows the tables of another view with its own writes, which stay in memory."""
+    """An in-memory overlay: it reads through to another view, and keeps its own writes."""
 
     def __init__(self, stored: View) -> None:
         self._stored = stored

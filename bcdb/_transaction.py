@@ -1,4 +1,4 @@
-"""Changes a store over a view of its tables."""
+"""The write API of a store, implemented on a `WritableView` of its tables."""
 
 from collections.abc import Mapping
 
@@ -19,7 +19,7 @@ class Transaction(Reader):
     """
 
     appended: list[tuple[int, bytes]]  # the history entries that it appended: ``(reservation id, entry)``
-    places: list[tuple[int, int]]  # the same with their places in the history: ``(reservation id, place)``
+    positions: list[tuple[int, int]]  # the keys of those entries: ``(reservation id, sequence number)``
     _raised: set[str]  # the collections whose version was increased
     _view: WritableView
 
@@ -29,8 +29,8 @@ class Transaction(Reader):
 
     def raise_number(self, name: str, value: int) -> int:
         """Raise a counter to ``value`` if that is higher, and return its value."""
-        stands = self.number(name)
-        return self._set_number(name, value) if value > stands else stands
+        current = self.number(name)
+        return self._set_number(name, value) if value > current else current
 
     def insert(self, record: Record) -> None:
         """Store a new reservation. Its id has to be the highest, and its epoch not lower than the last one."""
@@ -86,7 +86,7 @@ class Transaction(Reader):
         sequence = 1 if last is None else keys.number(last) + 1
         self._view.put(HISTORY, keys.PAIR.pack(reservation_id, sequence), entry)
         self.appended.append((reservation_id, entry))
-        self.places.append((reservation_id, sequence))
+        self.positions.append((reservation_id, sequence))
 
     def put_document(
         self,
@@ -99,7 +99,7 @@ class Transaction(Reader):
     ) -> None:
         """Store a document of a collection under a key. It replaces an earlier one.
 
-        `Reader.lookup` finds it by the values in ``unique`` and ``indexed``, which are by the names of their indexes.
+        ``unique`` and ``indexed`` map index names to the values by which `Reader.lookup` finds the document.
         If another document has a value of ``unique``, that is a `Conflict` whose path is the name of the index.
         """
         check_body(body)
@@ -134,7 +134,7 @@ class Transaction(Reader):
         self._view.put(COUNTERS, keys.BACKUP_FAILED if has_failed else keys.BACKED_UP, keys.ID.pack(made))
 
     def name_backups(self, number: int) -> int:
-        """Store a number by which the store knows its backups, unless it has one. Return the one that counts."""
+        """Set the random number that identifies the store in its backups, unless it has one. Return the stored one."""
         if not self._counter(keys.BACKUP_NAME):
             self._view.put(COUNTERS, keys.BACKUP_NAME, keys.ID.pack(number))
         return self._counter(keys.BACKUP_NAME)
@@ -182,12 +182,12 @@ class Transaction(Reader):
         """Refuse a value that another document has, if it is unique in one of them."""
         for twice in document.unique.keys() & document.indexed.keys():
             raise InputError(f"the index {twice!r} cannot be both unique and shared")
-        for index, carried in (document.unique | document.indexed).items():
-            prefix = keys.value(collection, index, carried)
+        for index, value in (document.unique | document.indexed).items():
+            prefix = keys.value(collection, index, value)
             for row, mark in self._view.scan(INDEX, prefix, prefix + keys.HIGHEST):
                 other = keys.read_document_key(row[len(prefix) :])
                 if other != key and (index in document.unique or mark == keys.UNIQUE):
-                    raise Conflict(f"{carried!r} is taken by document {other!r} of {collection!r}", path=index)
+                    raise Conflict(f"{value!r} is taken by document {other!r} of {collection!r}", path=index)
                 if other != key:
                     break  # several documents share the value, so it is not unique
 
@@ -197,7 +197,7 @@ class TablesTransaction(TablesReader, Transaction):
 
     def __init__(self, view: WritableView) -> None:
         super().__init__(view)
-        self.appended, self.places = [], []
+        self.appended, self.positions = [], []
         self._raised = set()
 
     def index(self, stored: Record | Document | None, rows: dict[bytes, bytes]) -> None:  # noqa: ARG002 - a database needs it

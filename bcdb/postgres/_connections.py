@@ -17,10 +17,10 @@ from .._records import T
 Row = tuple[Any, ...]
 Parameters = Sequence[Any] | Mapping[str, Any]
 
-OUTAGE = 30.0  # seconds to wait for a database that is down: a failover can take as long
-ANSWER = 10.0  # seconds to wait for an answer
-PROMPT = 3.0  # seconds to wait for the first answer on a connection, which shows whether the server works
-LONG = 3600.0  # seconds to wait for a statement that reads a whole table
+OUTAGE_TIMEOUT = 30.0  # seconds to wait for a database that is down: a failover can take as long
+QUERY_TIMEOUT = 10.0  # seconds to wait for an answer
+FIRST_QUERY_TIMEOUT = 3.0  # seconds to wait for the first answer on a connection, which shows whether the server works
+SCAN_TIMEOUT = 3600.0  # seconds to wait for a statement that reads a whole table
 _DEFAULTS = {
     "target_session_attrs": "read-write",  # of several hosts, the primary, also after a failover
     "connect_timeout": "5",
@@ -45,41 +45,41 @@ _SETTINGS = (
 )
 
 _TIMELINE = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"  # rises whenever a standby takes over
-_READERS = 16
-_CHECKOUT = 2.0  # seconds that a reader waits for a free connection, before that counts as a failed try
+_MAX_READERS = 16
+_CHECKOUT_TIMEOUT = 2.0  # seconds that a reader waits for a free connection, before that counts as a failed attempt
 
 _log = logging.getLogger(__name__)
 
-logging.getLogger("psycopg").setLevel(logging.ERROR)  # it would log each try; `Patience` logs the outage
+logging.getLogger("psycopg").setLevel(logging.ERROR)  # it would log each retry; `Backoff` logs the outage
 
 
 class LostError(Unavailable):
     """The database has been down for too long."""
 
 
-class Patience:
-    """Waits between retries during a failover. In a longer outage, each further change or reader tries once."""
+class Backoff:
+    """Waits between retries during a failover. After `OUTAGE_TIMEOUT`, each further change or reader is tried once."""
 
     def __init__(self) -> None:
-        self._tries = 0
+        self._attempts = 0
         self._since = 0.0
 
-    def renew(self) -> None:
-        """Note that the database answers."""
-        if self._tries > 1:
+    def reset(self) -> None:
+        """Reset the backoff, because the database answered."""
+        if self._attempts > 1:
             _log.warning("the database answers again after %.1f s", time.monotonic() - self._since)
-        self._tries = 0
+        self._attempts = 0
 
     def wait(self, error: Exception, *, is_unsure: bool = False) -> None:
-        """Wait before the next try. After `OUTAGE`, raise `LostError`, which says whether the change may be stored."""
-        self._tries += 1
-        if self._tries == 1:  # often a single connection was lost, and is replaced at once
+        """Sleep before a retry, or raise `LostError` after the timeout. ``is_unsure``: the change may be stored."""
+        self._attempts += 1
+        if self._attempts == 1:  # often a single connection was lost, and is replaced at once
             self._since = time.monotonic()
             return
         reason = str(error).strip().partition("\n")[0]
-        if self._tries == 2:
+        if self._attempts == 2:
             _log.warning("the database does not answer; trying again: %s", reason)
-        if time.monotonic() - self._since > OUTAGE:
+        if time.monotonic() - self._since > OUTAGE_TIMEOUT:
             unsure = "it is not known whether this was stored; look before you try again"
             raise LostError(f"the database does not answer: {reason}; {unsure if is_unsure else 'nothing was stored'}")
         time.sleep(0.1)
@@ -90,9 +90,9 @@ class Connection(psycopg.Connection[Row]):
 
     def __init__(self, pgconn: psycopg.pq.abc.PGconn) -> None:
         super().__init__(pgconn)
-        self.limit = 0.0  # the seconds that the server may take for an answer; 0 for the usual limit
+        self.timeout = 0.0  # for each answer of the server, in seconds; 0 for `QUERY_TIMEOUT`
         self.warnings = 0  # how many the server sent
-        self.timeline = ""  # a number of the server that rises with each failover; empty if it has none
+        self.timeline = ""  # the WAL timeline, which rises with each failover; empty if the server has none
         self.add_notice_handler(self._count_warnings)
         # These cursors are reused, as a cursor caches how to convert each type.
         self._querying, self._sending = self.cursor(binary=True), self.cursor(binary=True)
@@ -110,7 +110,7 @@ class Connection(psycopg.Connection[Row]):
 
     @contextmanager
     def together(self) -> Iterator[None]:
-        """Collect the statements of `send` in a block, and send them with the next `query` or at the end."""
+        """Pipeline the statements of `send`: they go out with the next `query`, or at the end of the block."""
         with self.pipeline() as self._open_pipeline:
             try:
                 yield
@@ -119,19 +119,19 @@ class Connection(psycopg.Connection[Row]):
 
     def wait(self, gen: Any, *arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - it differs between versions
         """Wait for the server, with a timeout. All methods of psycopg call this."""
-        return super().wait(self._in_time(gen), *arguments, **options)
+        return super().wait(self._with_timeout(gen), *arguments, **options)
 
-    def _in_time(self, answering: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
+    def _with_timeout(self, answering: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
         """Wrap a generator of psycopg that waits for an answer, and close the connection after the timeout."""
-        limit = self.limit or ANSWER
-        end = time.monotonic() + limit
+        timeout = self.timeout or QUERY_TIMEOUT
+        end = time.monotonic() + timeout
         try:
             wanted = next(answering)
             while True:
                 ready = yield wanted
                 if not ready and time.monotonic() > end:
                     self.close()
-                    raise psycopg.OperationalError(f"no answer for {limit:.0f} s")
+                    raise psycopg.OperationalError(f"no answer for {timeout:.0f} s")
                 wanted = answering.send(ready)
         except StopIteration as answered:
             return cast("T", answered.value)
@@ -141,32 +141,32 @@ class Connection(psycopg.Connection[Row]):
 
 
 class Connections:
-    """Opens connections to the database at an address: a pool for readers, which is not open yet, and single ones."""
+    """The connections to one database: a pool for readers, which the caller opens, and single ones for changes."""
 
     def __init__(self, url: str) -> None:
-        given = _read(url)
-        self.place = f"postgresql://{given.get('host', '')}/{given.get('dbname', '')}"  # without a password
+        given = _parse_url(url)
+        self.location = f"postgresql://{given.get('host', '')}/{given.get('dbname', '')}"  # without a password
         self._options = {**_DEFAULTS, **given}
         self._timeline = ""
-        self._patience = Patience()
+        self._backoff = Backoff()
         self.pool: ConnectionPool[Connection] = ConnectionPool(
             make_conninfo(**self._options),
             connection_class=Connection,
             kwargs={"autocommit": True},
-            configure=self._admit,
+            configure=self._configure,
             min_size=1,
-            max_size=_READERS,
-            timeout=_CHECKOUT,
-            reconnect_timeout=_CHECKOUT,  # else its pauses between tries to connect get longer than a failover
+            max_size=_MAX_READERS,
+            timeout=_CHECKOUT_TIMEOUT,
+            reconnect_timeout=_CHECKOUT_TIMEOUT,  # else the pool's exponential backoff outlasts a failover
             open=False,
-            name=f"readers of {self.place}",
+            name=f"readers of {self.location}",
         )
 
-    def open(self, limit: float = 0) -> Connection:
-        """Open a connection for changes, with a limit in seconds for each answer; the caller closes it."""
+    def open(self, timeout: float = 0) -> Connection:
+        """Open a connection for changes, with a timeout in seconds for each answer; the caller closes it."""
         connection = Connection.connect(make_conninfo(**self._options), autocommit=True)
-        connection.limit = limit
-        self._admit(connection)
+        connection.timeout = timeout
+        self._configure(connection)
         return connection
 
     def refuse_replaced(self, connection: Connection) -> None:
@@ -175,14 +175,14 @@ class Connections:
             connection.close()
             raise psycopg.OperationalError("another server has taken over from this one")
 
-    def run(self, question: Callable[[Connection], T], *, waits: bool = True) -> T:
+    def run(self, query: Callable[[Connection], T], *, waits: bool = True) -> T:
         """Run a query, as `take` does, and return its answer."""
-        connection, answer = self.take(question, waits=waits)
-        self.give_back(connection)
+        connection, answer = self.take(query, waits=waits)
+        self.release(connection)
         return answer
 
-    def take(self, question: Callable[[Connection], T], *, waits: bool = True) -> tuple[Connection, T]:
-        """Take a connection for a reader, and return it with the answer to a first query, which is quick.
+    def take(self, query: Callable[[Connection], T], *, waits: bool = True) -> tuple[Connection, T]:
+        """Check out a connection for a reader, and return it with the result of a first query, which must be quick.
 
         A broken connection is replaced, and the query repeated, so callers do not notice when a server is lost. Raises
         `Unavailable` if the query fails, or no server answers for a long time; with ``waits`` unset, at once.
@@ -192,22 +192,22 @@ class Connections:
             try:
                 connection = self.pool.getconn()
                 self.refuse_replaced(connection)
-                connection.limit = PROMPT
-                answer = question(connection)
+                connection.timeout = FIRST_QUERY_TIMEOUT
+                answer = query(connection)
             except psycopg.Error as error:
                 is_refused = not waits if connection is None else not connection.closed
                 if connection is not None:
-                    self.give_back(connection)
+                    self.release(connection)
                 if is_refused:
                     raise translated(error) from error
                 if waits:
-                    self._patience.wait(error)
+                    self._backoff.wait(error)
             else:
-                connection.limit = 0
-                self._patience.renew()
+                connection.timeout = 0
+                self._backoff.reset()
                 return connection, answer
 
-    def give_back(self, connection: Connection) -> None:
+    def release(self, connection: Connection) -> None:
         """Return a connection to the pool. It is committed, as psycopg drops prepared statements at a rollback."""
         if connection.info.transaction_status != TransactionStatus.IDLE:
             try:
@@ -216,7 +216,7 @@ class Connections:
                 connection.close()
         self.pool.putconn(connection)
 
-    def _admit(self, connection: Connection) -> None:
+    def _configure(self, connection: Connection) -> None:
         """Set up a new connection."""
         for statement in _SETTINGS:
             with suppress(psycopg.errors.UndefinedObject):  # other engines do not have all of these settings
@@ -226,7 +226,7 @@ class Connections:
         try:
             self.refuse_replaced(connection)
         except psycopg.OperationalError:
-            for name in ("host", "hostaddr", "port"):  # the next try begins with the next host
+            for name in ("host", "hostaddr", "port"):  # the next attempt begins with the next host
                 first, comma, others = self._options.get(name, "").partition(",")
                 self._options[name] = f"{others}{comma}{first}"
             self.pool.conninfo = make_conninfo(**self._options)
@@ -234,15 +234,15 @@ class Connections:
         self._timeline = connection.timeline
 
 
-def _read(url: str) -> dict[str, str]:
-    """Return the parts of an address. Refuse passwords with a bare ``@`` or ``/``, which would be misread."""
+def _parse_url(url: str) -> dict[str, str]:
+    """Parse a database URL. Refuse passwords with a bare ``@`` or ``/``, which would be misread."""
     try:
         given = {name: str(value) for name, value in conninfo_to_dict(url).items()}
     except psycopg.ProgrammingError:  # the message of psycopg can have a part of the password
         given = {"port": "unreadable"}
     port = given.get("port", "").replace(",", "")
-    places = (given.get(option, "") for option in ("host", "dbname"))
-    if (port and not port.isdecimal()) or any("@" in place[1:] and place in url for place in places):
+    parts = (given.get(option, "") for option in ("host", "dbname"))
+    if (port and not port.isdecimal()) or any("@" in part[1:] and part in url for part in parts):
         raise InputError(
             "the address of the database cannot be read; write postgresql://user:password@host/name, "
             "and in the password %40 for @, %2F for / and %25 for %"
@@ -251,7 +251,7 @@ def _read(url: str) -> dict[str, str]:
 
 
 def translated(error: psycopg.Error) -> Unavailable:
-    """Return the error that the caller gets for one of psycopg."""
+    """Translate an error of psycopg to ours."""
     if isinstance(error, psycopg.errors.UndefinedTable):  # every layout has a table that no other has
         return Unavailable("the store has another layout now; restart this server with the version that upgraded it")
     reason = str(error).strip().partition("\n")[0] or type(error).__name__

@@ -1,7 +1,7 @@
 """Creates the tables of a store in a database.
 
 Reservations have columns for searches, and their documents as bytes, since signatures are over exact bytes. Tables that
-are read only by key use the keys of `_keys`. Texts are stored as UTF-8 bytes, so that every server sorts them alike.
+are read only by key use the keys of `_keys`. Strings are stored as UTF-8 bytes, so that no collation applies.
 There are no triggers, sequences, foreign keys or JSON columns, which other engines lack.
 """
 
@@ -9,7 +9,7 @@ import psycopg
 from psycopg import errors
 
 from ...errors import InputError
-from ._connections import LONG, Connection, Connections, translated
+from ._connections import SCAN_TIMEOUT, Connection, Connections, translated
 
 LAYOUT = 7  # the version of the tables
 WRITER = f"writer_{LAYOUT}"
@@ -63,7 +63,7 @@ _FROM_2 = """
 """Layout 2 had a table for the numbers of reservations in each state, columns for queues, and counters that are 0."""
 
 _UPGRADES = {2: _FROM_2, 3: "", 4: "", 5: "", 6: ""}
-"""What converts the tables of each earlier layout. From 3 on they are the same, but reservations lack some facts."""
+"""The migration from each earlier layout. From 3 on, the tables are the same, but reservations lack some fields."""
 
 _HAS_LAYOUT = """
     SELECT count(*) FROM information_schema.tables
@@ -76,7 +76,7 @@ def prepare(connections: Connections, *, upgrade: bool = False) -> int:
     With ``upgrade``, tables of an earlier layout are converted. It waits while another server rewrites the whole store.
     """
     try:
-        with connections.open(LONG) as connection:
+        with connections.open(SCAN_TIMEOUT) as connection:
             before = find_layout(connection, LOCK_LAYOUT) or _create(connection)
             if before in _UPGRADES and upgrade:
                 connection.execute(

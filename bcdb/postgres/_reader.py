@@ -1,4 +1,4 @@
-"""Reads the tables of a database as the ordered tables that all stores have, and searches reservations by columns."""
+"""Reading from PostgreSQL: its tables as a `View`, and SQL queries for searches of reservations."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .. import _keys as keys
 from .._reader import TablesReader, records
 from .._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Record
 from .._tables import COUNTERS, DOCUMENTS, ENDED, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
-from ._connections import LONG, Connection, Parameters, Row, translated
+from ._connections import SCAN_TIMEOUT, Connection, Parameters, Row, translated
 
 TABLES = {
     RESERVATIONS: ("reservation", "id", "record"),
@@ -122,9 +122,9 @@ class PostgresView(View):
 
     def count(self, table: str) -> int:
         connection = self.connection
-        before, connection.limit = connection.limit, LONG
+        before, connection.timeout = connection.timeout, SCAN_TIMEOUT
         number = int(self.search(_COUNT_INDEX if table == INDEX else f"SELECT count(*) FROM {TABLES[table][0]}")[0][0])
-        connection.limit = before
+        connection.timeout = before
         return number
 
     def _range(

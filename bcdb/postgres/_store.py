@@ -1,4 +1,4 @@
-"""The store in a database."""
+"""The PostgreSQL backend of `Store`, and the check of its durability settings."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .._reader import fits
 from .._records import Document, Key, Promise, StoreSize, Vitals, decode
 from .._store import Store
 from .._tables import View
-from ._connections import LONG, Connection, Connections, Row, translated
+from ._connections import SCAN_TIMEOUT, Connection, Connections, Row, translated
 from ._layout import LAYOUT, WRITER, find_layout, prepare
 from ._reader import PostgresReader, PostgresView, has_work
 from ._transaction import ChangingView, PostgresCommitter, PostgresTransaction, changing
@@ -32,7 +32,7 @@ _log = logging.getLogger(__name__)
 
 
 def open_postgres(url: str, waiting: int) -> PostgresStore:
-    """Open a store in a database, as `open_store` does, and log what the database promises."""
+    """Open a store in a database, as `open_store` does, and log its durability guarantees."""
     connections = Connections(url)
     prepare(connections)
     store = PostgresStore(connections, waiting)
@@ -62,10 +62,10 @@ class PostgresStore(Store):
 
     def get_documents(self, wanted: Mapping[str, Iterable[Key]]) -> dict[str, dict[Key, bytes]]:
         found: dict[str, dict[Key, bytes]] = {collection: {} for collection in wanted}
-        places = {keys.document(name, key): (name, key) for name, each in wanted.items() for key in each if fits(key)}
-        rows = self._query("SELECT key, value FROM document WHERE key = ANY(%b)", (list(places),)) if places else []
-        for place, value in rows:
-            collection, key = places[place]
+        lookup = {keys.document(name, key): (name, key) for name, each in wanted.items() for key in each if fits(key)}
+        rows = self._query("SELECT key, value FROM document WHERE key = ANY(%b)", (list(lookup),)) if lookup else []
+        for encoded, value in rows:
+            collection, key = lookup[encoded]
             found[collection][key] = decode(Document, value, f"document {key!r} of {collection!r}").body
         return found
 
@@ -103,12 +103,12 @@ class PostgresStore(Store):
         finally:
             self._views.discard(view)
             view.end()
-            self._connections.give_back(connection)
+            self._connections.release(connection)
 
     @contextmanager
     def _writable_view(self) -> Iterator[ChangingView]:
         try:
-            with self._connections.open(LONG) as connection, changing(connection, lock_timeout=0) as view:
+            with self._connections.open(SCAN_TIMEOUT) as connection, changing(connection, lock_timeout=0) as view:
                 view.refresh()
                 yield view
         except psycopg.Error as error:
@@ -121,16 +121,16 @@ class PostgresStore(Store):
 
 @contextmanager
 def examining(url: str) -> Iterator[tuple[dict[str, Any], PostgresView | None]]:
-    """Open a database for a block, which gets fields of `DatabaseExamination`, and a view if the layout is ours."""
+    """Connect to a database, and yield fields of `DatabaseExamination`, and a view if it has the current layout."""
     try:
-        with Connections(url).open(LONG) as connection:
-            facts = {"promises": tuple(promises(connection)), "layout": find_layout(connection), "newest": LAYOUT}
-            if facts["layout"] != LAYOUT:
-                yield facts, None
+        with Connections(url).open(SCAN_TIMEOUT) as connection:
+            fields = {"promises": tuple(promises(connection)), "layout": find_layout(connection), "newest": LAYOUT}
+            if fields["layout"] != LAYOUT:
+                yield fields, None
                 return
             servers = connection.query(_SERVERS)[0][0]
             _begin_view(connection)
-            yield {**facts, "connections": servers}, PostgresView(connection)
+            yield {**fields, "connections": servers}, PostgresView(connection)
     except psycopg.Error as error:
         raise translated(error) from error
 
@@ -141,13 +141,13 @@ def _begin_view(connection: Connection) -> object:
 
 
 def promises(connection: Connection) -> list[Promise]:
-    """Return what a database promises for acknowledged changes."""
+    """Return the durability guarantees of a database for acknowledged changes."""
     settings: dict[str, str] = dict(connection.execute(_SETTINGS).fetchall())
     return describe(settings, standbys=connection.execute(_STANDBYS).fetchall()[0][0])
 
 
 def describe(settings: dict[str, str], standbys: int) -> list[Promise]:
-    """Describe settings, given the number of standbys that confirm changes."""
+    """Return the guarantees that follow from some settings and the number of synchronous standbys."""
     lost = "is off: when the machine of the database stops, acknowledged changes can be lost"
     found = [
         Promise(is_kept=False, sentence=f"{name} {lost}", following=f"set {name} = on")

@@ -20,11 +20,11 @@ from .._records import Document, Record, encode
 from .._tables import COUNTERS, HISTORY, INDEX, RESERVATIONS, SIGNATURES, WritableView
 from .._transaction import TablesTransaction
 from .._writer import Batch, Committer
-from ._connections import Connection, Connections, LostError, Parameters, Patience, Row, translated
+from ._connections import Backoff, Connection, Connections, LostError, Parameters, Row, translated
 from ._layout import LOCK_LAYOUT, WRITER
 from ._reader import TABLES, PostgresReader, PostgresView, array, to_column
 
-_MOST = 1000  # how many rows of a table are collected before they are sent
+_MAX_BUFFERED_ROWS = 1000  # how many rows of a table are collected before they are sent
 _COLUMNS = {
     "reservation": "id state epoch customer_tid deadline record",
     "node_reservation": "node_id reservation_id state",
@@ -33,10 +33,10 @@ _COLUMNS = {
 
 _KEYS = {"node_reservation": 2}  # the number of key columns, if it is not 1
 
-LATEST = RESERVATIONS, b""  # the key in the cache for an id and an epoch that no stored reservation is above
+LATEST = RESERVATIONS, b""  # the cache key for upper bounds of the stored ids and epochs
 
 _CONFLICTS = (errors.SerializationFailure, errors.DeadlockDetected, errors.UniqueViolation, errors.LockNotAvailable)
-"""Other servers wrote at the same time. Nothing was stored, and the next try sees what they wrote."""
+"""Other servers wrote at the same time. Nothing was stored, and a retry sees what they wrote."""
 
 _MAX_CONFLICTS = 50
 
@@ -69,7 +69,7 @@ def _statements(table: str) -> tuple[str, str]:
 
 
 class ChangingView(PostgresView, WritableView):
-    """A view that writes, while no other server does. It sends its rows in one statement, before its next search."""
+    """The writable view; only one server has it at a time. It buffers its writes, and flushes them before a search."""
 
     def __init__(self, connection: Connection, outer: ChangingView | None = None) -> None:
         super().__init__(connection)
@@ -119,7 +119,7 @@ class ChangingView(PostgresView, WritableView):
         """Write a row of a database table. It replaces a row with the same key."""
         rows = self._unsent[table]
         rows[row[: _KEYS.get(table, 1)]] = row
-        if self._outer is None and len(rows) >= _MOST:  # a whole store is written, which may not fit in memory
+        if self._outer is None and len(rows) >= _MAX_BUFFERED_ROWS:  # a whole store may not fit in memory
             self.flush()
             self.refresh()
 
@@ -184,8 +184,8 @@ class PostgresTransaction(PostgresReader, TablesTransaction):
     def store(self, record: Record, *, moves: bool = True) -> None:
         """Write a reservation and its searchable columns. ``moves`` is set if it is new, or changes its state."""
         stored = encode(record)
-        facts = (record.id, record.state, record.epoch, record.customer_tid, record.deadline)
-        self._view.write("reservation", *facts, stored)
+        columns = (record.id, record.state, record.epoch, record.customer_tid, record.deadline)
+        self._view.write("reservation", *columns, stored)
         self._view.known[RESERVATIONS, keys.ID.pack(record.id)] = stored
         for node_id in record.node_ids if moves else ():
             self._view.write("node_reservation", node_id.encode(), record.id, record.state)
@@ -221,7 +221,7 @@ class UnconfirmedError(psycopg.OperationalError):
 def changing(connection: Connection, *, lock_timeout: int = 5000) -> Iterator[ChangingView]:
     """Write in one transaction, for a block that commits at its end. Other servers wait meanwhile.
 
-    After any other error of psycopg than `UnconfirmedError`, nothing was stored. ``lock_timeout`` is how long to wait
+    After any psycopg error except `UnconfirmedError`, nothing was stored. ``lock_timeout`` is how long to wait
     for each lock, in milliseconds; 0 for no limit.
     """
     view, is_committing = ChangingView(connection), False
@@ -249,15 +249,15 @@ def changing(connection: Connection, *, lock_timeout: int = 5000) -> Iterator[Ch
 
 
 class PostgresCommitter(Committer):
-    """Commits changes. Each transaction stores its number, which shows later whether an unanswered one was stored."""
+    """Commits changes. Each transaction stores a sequence number, which shows whether an unanswered commit happened."""
 
     def __init__(self, connections: Connections) -> None:
-        self.place = connections.place
+        self.location = connections.location
         self.id = uuid4().bytes
         self._number = 0
         self._connections = connections
         self._connection: Connection | None = None
-        self._patience = Patience()
+        self._backoff = Backoff()
 
     def commit(self, batch: Batch) -> None:
         try:
@@ -274,24 +274,24 @@ class PostgresCommitter(Committer):
 
     def _store(self, batch: Batch) -> None:
         """Retry until the changes are stored, or fail for good."""
-        for tries in count(1):
+        for attempt in count(1):
             try:
                 self._run(batch)
             except UnconfirmedError as error:
                 if self._was_stored(error):
                     break
             except _CONFLICTS as error:
-                if tries == _MAX_CONFLICTS:
+                if attempt == _MAX_CONFLICTS:
                     raise translated(error) from error
             except psycopg.Error as error:
                 if self._connection is not None and isinstance(error, errors.ReadOnlySqlTransaction):
                     self._connection.close()  # it is a standby now
                 if self._connection is not None and not self._connection.closed:
                     raise translated(error) from error
-                self._patience.wait(error)
+                self._backoff.wait(error)
             else:
                 break
-        self._patience.renew()
+        self._backoff.reset()
 
     def _run(self, batch: Batch) -> None:
         self._number += 1
@@ -326,7 +326,7 @@ class PostgresCommitter(Committer):
                     stored = int(rows[0][0]) if rows else 0
                     connection.send(_PUT_NUMBER, (self.id, stored))  # a standby with this has all earlier ones
             except psycopg.Error as another:
-                self._patience.wait(another, is_unsure=True)
+                self._backoff.wait(another, is_unsure=True)
             else:
                 return stored == self._number
 

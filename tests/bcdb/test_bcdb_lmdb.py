@@ -77,7 +77,7 @@ def test_a_path_that_is_none_is_refused(directory):
     directory.write_text("a file")
     for path, error, says in (
         ("mysql://localhost/grid", InputError, "this version has no mysql store"),
-        (Path("postgresql://host/grid"), InputError, "give the address of a database as a text"),
+        (Path("postgresql://host/grid"), InputError, "give the address of a database as a string"),
         ("", InputError, "a store needs a path"),
         ("a\0b", InputError, "a store needs a path"),
         (directory, InputError, "is a file; name the directory"),

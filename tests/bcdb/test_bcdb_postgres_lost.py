@@ -66,11 +66,11 @@ def test_changes_are_refused_together_when_the_database_stays_away(store, way, m
     """None waits as long again as the one before it; and the figures, which are asked for now, wait for nothing."""
     assert store.vitals().writes
     way.close()
-    with monkeypatch.context() as impatient:
-        impatient.setattr(_connections.Patience, "wait", lambda *_: pytest.fail("it was waited for"))
+    with monkeypatch.context() as patched:
+        patched.setattr(_connections.Backoff, "wait", lambda *_: pytest.fail("it was waited for"))
         with pytest.raises(Unavailable, match="does not answer"):
             store.vitals()
-    monkeypatch.setattr(_connections, "OUTAGE", 0.2)
+    monkeypatch.setattr(_connections, "OUTAGE_TIMEOUT", 0.2)
     waiting = [store.submit(count) for _ in range(3)]
     for future in waiting:
         with pytest.raises(Unavailable, match=r"does not answer: .*; nothing was stored"):
@@ -148,9 +148,9 @@ def frozen(folder):
 
 @pytest.mark.slow
 def test_a_server_that_hangs_is_given_up(start_postgres, monkeypatch):
-    monkeypatch.setattr(_connections, "ANSWER", 0.5)
-    monkeypatch.setattr(_connections, "PROMPT", 0.5)
-    monkeypatch.setattr(_connections, "OUTAGE", 1.0)
+    monkeypatch.setattr(_connections, "QUERY_TIMEOUT", 0.5)
+    monkeypatch.setattr(_connections, "FIRST_QUERY_TIMEOUT", 0.5)
+    monkeypatch.setattr(_connections, "OUTAGE_TIMEOUT", 1.0)
     with (
         TemporaryDirectory(prefix="workloadmanager-") as folder,
         start_postgres(Path(folder), ""),

@@ -183,7 +183,7 @@ def test_a_lock_that_is_never_given_back_does_not_keep_a_process_alive(tmp_path,
 import atexit
 from workloadmanager.bcdb import _writer
 
-_writer._PATIENCE_AT_EXIT = 0.1
+_writer._EXIT_TIMEOUT = 0.1
 store = open_store(sys.argv[1])
 atexit.register(store.close)
 tell_and_wait("open")
