@@ -1,4 +1,7 @@
-"""Converts texts, numbers, amounts and dates (in UTC), and collects mistakes; with helpers for messages."""
+"""Converts strings, numbers, amounts and dates (in UTC), and collects validation errors; with helpers for messages.
+
+The messages of validation errors reach clients of the released calls, which may match them: keep their wording.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +21,12 @@ from ..errors import InputError, Problem, printable
 
 MAXIMUM_DEPTH = 64  # how deep objects, and the lists and objects of free data, may be nested
 _MAX_BYTES = 128 * 1024**2
-_DEEPEST = 10_000
+_MAX_ENCODER_DEPTH = 10_000
 _SIMPLE = (str, int, float, bytes, type(None))
 _MAX_PROBLEMS = 50
-_SHOWN = 40
+_MAX_QUOTED = 40
 _MAX_NAME_LENGTH = 80
-_SHORTEST_WORD = 3
+_MIN_WORD_LENGTH = 3
 _WORDS = re.compile(r"[a-z0-9]+")
 _CLAUSE = re.compile("[,;:]")
 
@@ -40,7 +43,7 @@ class Refusal(Exception):
 
 
 class Conversion:
-    """The conversion of a value and everything in it: options, limits, and the mistakes so far."""
+    """The conversion of a value and everything in it: options, limits, and the validation errors so far."""
 
     def __init__(
         self, *, unknown: Literal["refuse", "ignore"] = "refuse", clock: Callable[[], int] | None = None, depth: int = 0
@@ -57,24 +60,24 @@ class Conversion:
             raise Refusal("must be a full date", f"; {shown(text)} counts from the current time")
         return self._clock()
 
-    def part(self, read: Callable[[Any, Conversion, str], Value], value: object, place: str) -> Value:
-        """Convert a part of the value. If ``read`` refuses it, record the mistake and return `UNSET`."""
+    def part(self, read: Callable[[Any, Conversion, str], Value], value: object, path: str) -> Value:
+        """Convert a part of the value. If ``read`` refuses it, record the error and return `UNSET`."""
         if len(self.problems) > _MAX_PROBLEMS:
             return UNSET  # without reading it, as a list can contain itself
         try:
-            return read(value, self, place)
+            return read(value, self, path)
         except Refusal as refusal:
             message = str(refusal) if self.quotes else refusal.message
-            self.problems.append(Problem(message, path=place.removeprefix(".")))
+            self.problems.append(Problem(message, path=path.removeprefix(".")))
             if len(self.problems) == _MAX_PROBLEMS:
                 self.problems.append(Problem(f"there are more mistakes; these are the first {_MAX_PROBLEMS}"))
             return UNSET
 
 
 def check_size(value: object, *, path: str = "") -> None:
-    """Refuse data that is small in memory, but huge when it is written out, as its parts occur many times in it."""
+    """Refuse data that is small in memory but huge when serialized, because it refers to the same parts many times."""
     size, level = 0, {id(value): (1, value)}  # how often each part occurs
-    for _ in range(_DEEPEST):  # encoders refuse what is deeper
+    for _ in range(_MAX_ENCODER_DEPTH):  # encoders refuse what is deeper
         inner: dict[int, tuple[int, object]] = {}
         for times, each in level.values():
             parts = _parts_of(each)
@@ -105,22 +108,22 @@ def closest(name: str, known: Iterable[str], *, cutoff: float = 0.6) -> str:
     return by_folded[close[0]] if close else ""
 
 
-def meant(name: str, fields: dict[str, str]) -> str:
+def closest_field(name: str, fields: dict[str, str]) -> str:
     """Guess which field an unknown name means; empty if none fits.
 
-    Names are compared first, also shortened or misspelled ones, then the words of the help texts. ``fields`` has these
-    by the paths of the fields, as ``capacity.memory``; the first match counts.
+    Names are compared first, also shortened or misspelled ones, then the words of the help texts. ``fields`` maps paths
+    such as ``capacity.memory`` to help texts. The first match wins.
     """
     names = {path.rpartition(".")[2]: path for path in reversed(fields)}
     word = name.casefold()[:_MAX_NAME_LENGTH]
-    if word in names or len(word) < _SHORTEST_WORD:
+    if word in names or len(word) < _MIN_WORD_LENGTH:
         return names.get(word, "")
     stem = word.removesuffix("s")
     if begins := [known for known in names if known.startswith(stem)]:
         return names[min(begins, key=len)]
-    said = {path: _WORDS.findall(_CLAUSE.split(text.casefold(), maxsplit=1)[0]) for path, text in fields.items()}
-    if fits := [path for path, words in said.items() if any(_is_short_for(stem, each) for each in words)]:
-        return min(fits, key=lambda path: len(said[path]))  # the shortest help text is the closest
+    help_words = {path: _WORDS.findall(_CLAUSE.split(text.casefold(), maxsplit=1)[0]) for path, text in fields.items()}
+    if fits := [path for path, words in help_words.items() if any(_is_short_for(stem, each) for each in words)]:
+        return min(fits, key=lambda path: len(help_words[path]))  # the shortest help text is the closest
     return names.get(closest(word, names, cutoff=0.7), "")
 
 
@@ -133,13 +136,13 @@ def _is_short_for(word: str, whole: str) -> bool:
 
 
 def near_miss(name: str, known: Iterable[str]) -> str:
-    """Return ``; did you mean 'x'?`` for the most similar known name, or an empty text."""
+    """Return ``; did you mean 'x'?`` for the most similar known name, or an empty string."""
     guess = closest(name, known)
     return f"; did you mean '{guess}'?" if guess else ""
 
 
 def brief(text: str, most: int = 300) -> str:
-    """Return a text for quoting in a message: printable, and shortened in the middle."""
+    """Make a string printable for a message. If it is longer than ``most`` characters, cut out its middle."""
     return printable(text if len(text) <= most else f"{text[: most // 2]} … {text[-most // 2 :]}")
 
 
@@ -151,15 +154,15 @@ def field_name(key: object) -> str:
 
 
 def shown(value: object) -> str:
-    """Return a value for quoting in a message: its text if short, else its type."""
+    """Describe a value for a message: quote it if it is short, else name its type."""
     if value is None:
         return "null"
     if isinstance(value, str):
-        return f"the text '{printable(value)}'" if len(value) <= _SHOWN else f"a text of {len(value)} characters"
+        return f"the text '{printable(value)}'" if len(value) <= _MAX_QUOTED else f"a text of {len(value)} characters"
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, int | float):
-        return str(value) if not isinstance(value, int) or abs(value) < 10**_SHOWN else "a very large number"
+        return str(value) if not isinstance(value, int) or abs(value) < 10**_MAX_QUOTED else "a very large number"
     for kind, name in ((bytes, "bytes"), (dict, "an object"), (list | tuple, "a list")):
         if isinstance(value, kind):
             return name
@@ -169,7 +172,7 @@ def shown(value: object) -> str:
 
 _AMOUNT = re.compile(r"(-?[0-9]+(?:\.[0-9]+)?)\s*([kKmM](?=\s|$))?\s*(%|[A-Za-z]{3,5})?")
 _SCALES = {"": Decimal(1), "k": Decimal(1000), "m": Decimal(1_000_000)}
-_MAX_DIGITS, _MAX_DIGITS_SCALED, _LONGEST = 28, 20, 60
+_MAX_DIGITS, _MAX_DIGITS_SCALED, _MAX_AMOUNT_LENGTH = 28, 20, 60
 _DAY = 86400
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": _DAY, "w": 7 * _DAY, "M": 30 * _DAY, "Y": 365 * _DAY}
 _DIGITS = re.compile(r"(?!(?:19|20)[0-9]{2}(?:[0-9]{4})?$)[0-9]{1,20}")  # but not a year, or a day such as 20281231
@@ -196,7 +199,7 @@ class Numeric(NamedTuple):
 
 
 def checked_text(value: object) -> str:
-    """Return a text as a plain `str`, as msgspec does not encode subclasses. Refuse one that is not valid Unicode."""
+    """Return a string as a plain `str`, as msgspec does not encode subclasses. Refuse invalid Unicode."""
     if not isinstance(value, str):
         raise Refusal("must be a text", f", not {shown(value)}")
     text = str.__str__(value)
@@ -242,7 +245,7 @@ def normalized_amount(value: object) -> str:
 
 
 def _parse_amount(text: str) -> Numeric:
-    match = _AMOUNT.fullmatch(text.strip()) if len(text.strip()) <= _LONGEST else None
+    match = _AMOUNT.fullmatch(text.strip()) if len(text.strip()) <= _MAX_AMOUNT_LENGTH else None
     number, scale, unit = match.groups(default="") if match else ("", "", "")
     if not number or len(number) > (_MAX_DIGITS_SCALED if scale else _MAX_DIGITS) or (scale and unit == "%"):
         raise Refusal("must be a number, or an amount such as '10 USD', '1k' or '10%'", f", not {shown(text)}")
@@ -250,7 +253,7 @@ def _parse_amount(text: str) -> Numeric:
 
 
 def read_date(text: str, conversion: Conversion) -> int:
-    """Return the seconds since 1970 of a date text (``docs/schema.md``, "Types")."""
+    """Parse a date string to Unix time (``docs/schema.md``, "Types")."""
     text = checked_text(text).strip()
     if _DIGITS.fullmatch(text):
         return int(text)
@@ -270,7 +273,7 @@ def read_date(text: str, conversion: Conversion) -> int:
 
 
 def _read_slashed(match: re.Match[str], text: str, conversion: Conversion) -> int:
-    """Return the second of a date with slashes: the year is the part of four digits, else the first."""
+    """Return the Unix time of a date with slashes. The year is the part with four digits, or else the first part."""
     first, last = match["first"], match["last"]
     if first is None and len(last) < 4:
         first = str(datetime.fromtimestamp(conversion.now(text), UTC).year)

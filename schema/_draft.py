@@ -1,6 +1,6 @@
 """Reads schemas from TOML and from the original text form, without parsing their properties.
 
-The parser of Python knows no lines and comments of TOML, so these are searched here.
+`tomllib` drops line numbers and comments, so this module finds them with regular expressions.
 """
 
 from __future__ import annotations
@@ -22,21 +22,21 @@ if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
 
 _URL = re.compile(r"@url\s*=\s*(.*)", re.IGNORECASE)
-_LARGEST = 2**18  # characters
+_MAX_TOML_LENGTH = 2**18  # characters
 _MAX_DOTS = 100
-_TEXTS = re.compile(
+_STRINGS = re.compile(
     r"""#[^\n]*|\"{3}(?:[^\\]|\\[\s\S])*?\"{3}|'{3}[\s\S]*?'{3}|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'"""  # and comments
 )
 _PARTS = re.compile(r""""(?:[^"\\]|\\.)*"|'[^']*'|[\w-]+""")
 _NAMED = re.compile(
     rf"\s*(?P<opens>\[{{0,2}})\s*(?P<key>(?:{_PARTS.pattern})(?:\s*\.\s*(?:{_PARTS.pattern}))*)\s*(?:=|\]{{1,2}}\s*(?:#|$))"
 )
-_PLACE = re.compile(r" \(at (?:line (\d+), column \d+|end of document)\)$")
+_ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column \d+|end of document)\)$")
 _NO_TABLE = 'a model file holds one table per schema, with its url in quotes: ["some.url.1"]'
-_NO_TEXT = "the value is the text of an expression, such as '(I)' or '\"\" (S)'"
+_NO_STRING = "the value is the text of an expression, such as '(I)' or '\"\" (S)'"
 
 
-@dataclass(eq=False, repr=False)
+@dataclass(frozen=True, repr=False)
 class Entry:
     """One line of a schema: a property, or a directive such as ``@acl = false``."""
 
@@ -108,13 +108,13 @@ def read_text_form(text: str, source: str, *, url: str = "", lines_before: int =
     drafts = [Draft(url, source, lines_before + 1, "")] if url else []
     problems = []
     for number, line in enumerate(map(str.strip, lines), 1):
-        place, path = lines_before + number, ""
+        source_line, path = lines_before + number, ""
         key, equals, value = (part.strip() for part in line.partition("="))
         if not line or line.startswith("#"):
             continue
         if named := _URL.fullmatch(line):
             comments = comments_at(lines, number, named[1].partition("#")[2])
-            drafts.append(Draft(named[1], source, place, comments))
+            drafts.append(Draft(named[1], source, source_line, comments))
             continue
         if key.lower().startswith("@url"):
             message = "write an @url line as: @url = some.url.1"
@@ -123,14 +123,14 @@ def read_text_form(text: str, source: str, *, url: str = "", lines_before: int =
         elif not drafts:
             message, path = "is before the first @url line", field_name(key)
         else:
-            drafts[-1].entries.append(Entry(key, value, comments_at(lines, number), place))
+            drafts[-1].entries.append(Entry(key, value, comments_at(lines, number), source_line))
             continue
-        problems.append(Problem(message, path, source, place))
+        problems.append(Problem(message, path, source, source_line))
     return drafts[1:] if url and len(drafts) > 1 and not drafts[0].entries else drafts, problems
 
 
 def comments_at(lines: Sequence[str], number: int, beside: str = "") -> str:
-    """Return the comments right above a line, and the one beside it, as one text."""
+    """Return the comments right above a line, and the one beside it, as one string."""
     first = number - 1
     while first > 0 and lines[first - 1].lstrip().startswith("#"):
         first -= 1
@@ -139,14 +139,14 @@ def comments_at(lines: Sequence[str], number: int, beside: str = "") -> str:
 
 
 class TomlText:
-    """A TOML text: its ``tables`` as plain data, with their lines and comments. Raises `SchemaError` for other texts.
+    """A parsed TOML document: its ``tables``, with line numbers and comments. Raises `SchemaError` if it is invalid.
 
-    ``source`` is its name in messages. ``quote`` allows them to quote it; not for files with secrets.
+    ``source`` is its name in messages. ``quote`` lets messages quote the document; unset it for files with secrets.
     """
 
     def __init__(self, text: str, source: str, *, quote: bool = True) -> None:
-        if len(text) > _LARGEST:
-            message = f"has more than {_LARGEST} characters; split it into several files"
+        if len(text) > _MAX_TOML_LENGTH:
+            message = f"has more than {_MAX_TOML_LENGTH} characters; split it into several files"
             raise SchemaError.of([Problem(message, source=source)])
         self.source = source
         self._text, self._lines = text, text.split("\n")
@@ -154,9 +154,9 @@ class TomlText:
         try:
             self.tables: dict[str, Any] = {} if line else tomllib.loads(text)
         except tomllib.TOMLDecodeError as error:
-            place = _PLACE.search(str(error))
-            reason = _PLACE.sub("", str(error))
-            line = int(place[1]) if place and place[1] else text.count("\n") + 1
+            position = _ERROR_POSITION.search(str(error))
+            reason = _ERROR_POSITION.sub("", str(error))
+            line = int(position[1]) if position and position[1] else text.count("\n") + 1
         except RecursionError:
             line = 1
         if line:
@@ -167,38 +167,38 @@ class TomlText:
 
     def line(self, path: str) -> int:
         """Return the line of a table or a key, as ``table.key`` or ``tables[0].key``; 0 if it is not known."""
-        return self._places.get(path, (0, ""))[0]
+        return self._positions.get(path, (0, ""))[0]
 
     def comments(self, path: str) -> str:
         """Return the comments at a table or a key."""
-        line, beside = self._places.get(path, (0, ""))
+        line, beside = self._positions.get(path, (0, ""))
         return comments_at(self._lines, line, beside) if line else ""
 
     @cached_property
-    def _places(self) -> dict[str, tuple[int, str]]:
+    def _positions(self) -> dict[str, tuple[int, str]]:
         """The line of each table and key, and the comment beside it."""
         found, table = dict[str, tuple[int, str]](), ""
         latest, numbers = dict[str, str](), Counter[str]()  # of each list of tables: its latest entry, and its length
-        text = _TEXTS.sub(lambda each: "\n" * each[0].count("\n") or each[0], self._text)  # lines of texts are no keys
+        text = _STRINGS.sub(lambda each: "\n" * each[0].count("\n") or each[0], self._text)  # blank multiline strings
         for number, line in enumerate(text.split("\n"), 1):
             if named := _NAMED.match(line):
-                place = number, next((each[0] for each in _TEXTS.finditer(line) if each[0][0] == "#"), "")
+                position = number, next((each[0] for each in _STRINGS.finditer(line) if each[0][0] == "#"), "")
                 path = "" if named["opens"] else table
                 for part in _PARTS.findall(named["key"]):
                     path = ".".join(filter(None, (latest.get(path, path), part.strip("\"'"))))
-                    found.setdefault(path, place)
+                    found.setdefault(path, position)
                 if named["opens"] == "[[":
                     latest[path] = f"{path}[{numbers[path]}]"
                     numbers[path] += 1
                 if named["opens"]:
                     table = latest.get(path, path)
-                    found.setdefault(table, place)
+                    found.setdefault(table, position)
         return found
 
 
 @lru_cache(maxsize=64)
 def read_schemas(text: str, source: str) -> Read:
-    """Return the drafts of a text in either form, and the mistakes in it. A process reads each text once."""
+    """Return the drafts of a text in either form, and its syntax errors. The result is cached."""
     first = next((line for line in map(str.strip, text.split("\n")) if line and not line.startswith("#")), "")
     return read_text_form(text, source) if first.startswith("@") else _read_toml(text, source)
 
@@ -225,7 +225,7 @@ def _read_toml(text: str, source: str) -> Read:
             if isinstance(value, str):
                 entries.append(Entry(key, value, toml.comments(path), toml.line(path)))
             else:
-                problems.append(Problem(_NO_TEXT, f"{field_name(url)}.{field_name(key)}", source, toml.line(path)))
+                problems.append(Problem(_NO_STRING, f"{field_name(url)}.{field_name(key)}", source, toml.line(path)))
         drafts.append(Draft(url, source, toml.line(url), toml.comments(url), entries))
     return drafts, problems
 
@@ -233,4 +233,4 @@ def _read_toml(text: str, source: str) -> Read:
 def _too_deep(text: str) -> int:
     """Return the first line with a key of very many parts, or 0. Such a key would take the parser hours."""
     dotted = ((number, line) for number, line in enumerate(text.split("\n"), 1) if line.count(".") > _MAX_DOTS)
-    return next((number for number, line in dotted if _TEXTS.sub("", line).count(".") > _MAX_DOTS), 0)
+    return next((number for number, line in dotted if _STRINGS.sub("", line).count(".") > _MAX_DOTS), 0)

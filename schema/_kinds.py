@@ -34,15 +34,15 @@ NOT_SET = 2**31 - 1
 NOT_SET_64 = 2**63 - 1
 """The value of an unset ``(I64)``."""
 
-_LATEST = 2**32 - 1  # in the year 2106
-_LONGEST = 100  # characters; longer texts are not cached
+_MAX_TIME = 2**32 - 1  # in the year 2106
+_MAX_CACHED_LENGTH = 100  # characters; longer strings are not cached
 _DIGITS = re.compile(r"-?[0-9]{1,20}")
 _PERCENT = re.compile(r"([0-9]{1,20}(?:\.[0-9]{1,20})?)\s*%")
 _GUID = re.compile(r"(?:urn:uuid:)?\{?([0-9a-fA-F]{8}(?:-?[0-9a-fA-F]{4}){3}-?[0-9a-fA-F]{12})\}?")
 _EMAIL = re.compile(r"[^@\s]+@[^@\s.]+(\.[^@\s.]+)+")
 _TELEPHONE = re.compile(r"\+?[0-9]{6,15}(x[0-9]+)?")
 _WEB = re.compile(r"([a-zA-Z][a-zA-Z0-9+.-]*://)?([^\s/:?#@]+@)?[\w-]+(\.[\w-]+)+\.?(:[0-9]{1,5})?([/?#]\S*)?")
-_TRUTHS = {"true": True, "yes": True, "y": True, "1": True, "false": False, "no": False, "n": False, "0": False}
+_BOOLEANS = {"true": True, "yes": True, "y": True, "1": True, "false": False, "no": False, "n": False, "0": False}
 
 
 @with_released
@@ -55,22 +55,24 @@ class Kind:
     unset: Value = None  # its default, unless the schema gives one
     take: Callable[[Any], Value] = str  # converts a value; None: not valid, `UNSET`: the property's default
     wanted: str = ""  # what a value must be, for messages
-    blank: Value = None  # what an empty text means, if `take` does not handle it
-    dates: bool = False  # whether texts are dates, which can be relative to the current time
+    blank: Value = None  # what an empty string means, if `take` does not handle it
+    dates: bool = False  # whether strings are dates, which can be relative to the current time
     default: Callable[[str], Value] = str  # converts the text of a default in a schema
     shows: Callable[[Any], Value] = lambda value: value  # converts a value for people
     draws: Callable[[], Value] | None = None  # creates a default for each new object, such as a random id
     url = ""  # the schema of its objects, for ``O`` and ``LO``
 
     def __post_init__(self) -> None:
-        if self.annotation is None:  # a text that msgspec cannot check itself
+        if self.annotation is None:  # a string that msgspec cannot check itself
             self.annotation = hooked_type(self.name, str, lru_cache(4096, typed=True)(self._kept))
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:  # noqa: ARG002  (for types with parts)
         """Convert a value that is not None; `UNSET` means the default of the property.
 
+        ``place`` is the path of the value, for errors.
+
         Raises:
-            Refusal: the value as a whole is not valid; mistakes inside it are recorded in the conversion.
+            Refusal: the value as a whole is not valid; errors in its parts are recorded in the conversion.
         """
         return self._kept(read_date(value, conversion) if self.dates and value and isinstance(value, str) else value)
 
@@ -87,7 +89,7 @@ class Kind:
         return self.read_alone(self.default(text))
 
     def read_alone(self, value: object, depth: int = 0) -> Value:
-        """Convert a value on its own; a mistake inside it raises `Refusal` too."""
+        """Convert a value on its own; an error in one of its parts raises `Refusal` too."""
         conversion = Conversion(depth=depth)
         kept = self.read(value, conversion, "")
         if conversion.problems:
@@ -118,7 +120,7 @@ def hooked_type(name: str, basis: type, convert: Callable[[Any], Value]) -> type
 
 def run_hook(expected: Any, value: object) -> Value:  # noqa: ANN401 - a type of `hooked_type`
     """Convert a value of a `hooked_type` for msgspec. Values refused here are left to `Schema.read_object`."""
-    if isinstance(value, str) and len(value) > _LONGEST:
+    if isinstance(value, str) and len(value) > _MAX_CACHED_LENGTH:
         raise Refusal("is too long to be cached")
     kept = expected.convert(value)
     if kept is UNSET:
@@ -126,8 +128,8 @@ def run_hook(expected: Any, value: object) -> Value:  # noqa: ANN401 - a type of
     return kept
 
 
-def _whole(lowest: int, highest: int, allowed: str = "", step: int = 1) -> Callable[[object], int | None]:
-    """Return a converter for whole numbers of a range, or their digits; it rounds down to multiples of ``step``."""
+def _int_in(lowest: int, highest: int, allowed: str = "", step: int = 1) -> Callable[[object], int | None]:
+    """Return a converter for integers in a range, or their digits; it rounds down to multiples of ``step``."""
 
     def convert(value: object) -> int | None:
         number = int(value) if isinstance(value, str) and _DIGITS.fullmatch(value) else value
@@ -141,19 +143,21 @@ def _whole(lowest: int, highest: int, allowed: str = "", step: int = 1) -> Calla
 
 
 def _integer(name: str, unset: int) -> Kind:
-    """Return a type of whole numbers, whose highest value means unset."""
-    kind = Kind(name, Annotated[int, Meta(ge=-unset - 1, le=unset)], unset, _whole(-unset - 1, unset), "a whole number")
+    """Return a type of integers, whose highest value means unset."""
+    kind = Kind(
+        name, Annotated[int, Meta(ge=-unset - 1, le=unset)], unset, _int_in(-unset - 1, unset), "a whole number"
+    )
     kind.blank, kind.shows = UNSET, lambda value: None if value == unset else value
     return kind
 
 
 def _date(name: str, step: int, form: str) -> Kind:
-    """Return a type of dates, as seconds since 1970; 0 means unset."""
+    """Return a type of dates, stored as Unix time; 0 means unset."""
     return Kind(
         name,
-        Annotated[int, Meta(ge=0, le=_LATEST, multiple_of=step)],
+        Annotated[int, Meta(ge=0, le=_MAX_TIME, multiple_of=step)],
         0,
-        _whole(0, _LATEST, f"from 0 to {_LATEST} seconds since 1970", step),
+        _int_in(0, _MAX_TIME, f"from 0 to {_MAX_TIME} seconds since 1970", step),
         "seconds since 1970 as a whole number, or a date text",
         blank=UNSET,
         dates=True,
@@ -184,8 +188,8 @@ def _bytes(value: object) -> bytes | None:
         return None
 
 
-def _form(form: re.Pattern[str], normal: Callable[[str], str] = str) -> Callable[[object], str | None]:
-    """Return a converter for texts that match a pattern after they are normalized."""
+def _regex(form: re.Pattern[str], normal: Callable[[str], str] = str) -> Callable[[object], str | None]:
+    """Return a converter for strings that match a pattern after they are normalized."""
 
     def convert(value: object) -> str | None:
         text = normal(checked_text(value))
@@ -194,8 +198,8 @@ def _form(form: re.Pattern[str], normal: Callable[[str], str] = str) -> Callable
     return convert
 
 
-def _internet(read: Callable[[str], object]) -> Callable[[object], str | None]:
-    """Return a converter for texts that a function of `ipaddress` accepts, without a zone (``%eth0``)."""
+def _ip(read: Callable[[str], object]) -> Callable[[object], str | None]:
+    """Return a converter for strings that a function of `ipaddress` accepts, without a zone (``%eth0``)."""
 
     def convert(value: object) -> str | None:
         text = checked_text(value).replace("localhost", "127.0.0.1")
@@ -214,16 +218,16 @@ def _guid(value: object) -> str | None:
 
 
 def _port(value: object) -> Value:
-    return UNSET if (port := _whole(0, 65535, "a port from 1 to 65535")(value)) == 0 else port
+    return UNSET if (port := _int_in(0, 65535, "a port from 1 to 65535")(value)) == 0 else port
 
 
 _FINITE = Annotated[float, Meta(ge=-sys.float_info.max, le=sys.float_info.max)]
-_PART = Annotated[float, Meta(ge=0, le=1)]
+_FRACTION = Annotated[float, Meta(ge=0, le=1)]
 _PORT = Annotated[int, Meta(ge=1, le=65535)]
 _NUMBER = Annotated[int, Meta(ge=0, le=NOT_SET_64)] | UnsetType
-_ADDRESS = _internet(ipaddress.ip_address), "an IP address such as '10.0.0.2' or 'fd00::2'"
-_RANGE = _internet(ipaddress.ip_interface), "an IP range such as '10.10.0.0/16' or 'fd00::/64'"
-_telephone = _form(_TELEPHONE, lambda text: re.sub(r"[-,() ]", "", text.lower()))
+_ADDRESS = _ip(ipaddress.ip_address), "an IP address such as '10.0.0.2' or 'fd00::2'"
+_CIDR = _ip(ipaddress.ip_interface), "an IP range such as '10.10.0.0/16' or 'fd00::/64'"
+_telephone = _regex(_TELEPHONE, lambda text: re.sub(r"[-,() ]", "", text.lower()))
 
 SCALARS = {
     "s str string": Kind("S", str, "", checked_text),
@@ -233,7 +237,7 @@ SCALARS = {
     "i64 int64": _integer("I64", NOT_SET_64),
     "f float": Kind("F", _FINITE, 0.0, finite, default=_number),
     "p perc percent": Kind(
-        "P", _PART, 0.0, _fraction, "a fraction from 0 to 1 or a text such as '10%'", default=_number
+        "P", _FRACTION, 0.0, _fraction, "a fraction from 0 to 1 or a text such as '10%'", default=_number
     ),
     "b bool boolean": Kind(
         "B",
@@ -241,23 +245,23 @@ SCALARS = {
         unset=False,
         take=lambda value: value if isinstance(value, bool) else None,
         wanted="true or false",
-        default=lambda text: _TRUTHS.get(text.strip().lower(), text),
+        default=lambda text: _BOOLEANS.get(text.strip().lower(), text),
     ),
     "n numeric": Kind("N", None, "0", normalized_amount, blank=UNSET),
     "t datetime": _date("T", 1, "%Y-%m-%dT%H:%M:%SZ"),
     "d date": _date("D", 86400, "%Y-%m-%d"),
     "bytes bin binary": Kind("bytes", bytes, b"", _bytes, "base64 text", shows=bytes.hex),
-    "email": Kind("email", None, "", _form(_EMAIL, str.lower), "an email address such as 'someone@example.org'", ""),
-    "u url": Kind("u", None, "", _form(_WEB), "a web address such as 'https://example.org/page'", ""),
+    "email": Kind("email", None, "", _regex(_EMAIL, str.lower), "an email address such as 'someone@example.org'", ""),
+    "u url": Kind("u", None, "", _regex(_WEB), "a web address such as 'https://example.org/page'", ""),
     "tel mobile": Kind("tel", None, "", _telephone, "a telephone number such as '+32 475 12 34 56'", ""),
     "guid": Kind("guid", None, "", _guid, "a version 4 UUID", UNSET, draws=lambda: str(uuid.uuid4())),
     "ipaddr ipaddress": Kind("ipaddr", None, "0.0.0.0", *_ADDRESS, UNSET),  # noqa: S104  (nothing listens on it)
-    "iprange": Kind("iprange", None, "::/128", *_RANGE, UNSET),
+    "iprange": Kind("iprange", None, "::/128", *_CIDR, UNSET),
     "ipport tcpport": Kind("ipport", _PORT, 65535, _port, "a port from 1 to 65535", UNSET),
 }
 """The types whose values have no parts, by their letters."""
 
-ID = Kind("id", _NUMBER, UNSET, _whole(0, NOT_SET_64), "a whole number", UNSET)
+ID = Kind("id", _NUMBER, UNSET, _int_in(0, NOT_SET_64), "a whole number", UNSET)
 """The type of a document's ``id``, which is unset until it is stored."""
 
 

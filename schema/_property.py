@@ -7,6 +7,7 @@ import math
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import NamedTuple
 
 from msgspec import UNSET
@@ -31,12 +32,12 @@ class ListKind(Kind):
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
         if not isinstance(value, list | tuple):
             raise Refusal("must be a list", f", not {shown(value)}")
-        return [conversion.part(self._read_item, item, f"{place}[{position}]") for position, item in enumerate(value)]
+        return [conversion.part(self._read_item, item, f"{place}[{index}]") for index, item in enumerate(value)]
 
-    def _read_item(self, item: object, conversion: Conversion, place: str) -> Value:
+    def _read_item(self, item: object, conversion: Conversion, path: str) -> Value:
         if item is None:
             raise Refusal("must not be null: a list holds values only")
-        kept = self.element.read(item, conversion, place)
+        kept = self.element.read(item, conversion, path)
         return self.element.draw() if kept is UNSET else kept
 
     def read_default(self, text: str) -> Value:
@@ -65,7 +66,7 @@ def _split(text: str) -> list[str]:
 
 
 class FreeKind(Kind):
-    """``dict``: an object with text keys; ``json``: any JSON value except a text, or JSON text."""
+    """``dict``: an object with string keys; ``json``: any JSON value except a string, which is parsed as JSON."""
 
     def __init__(self, name: str, basis: type) -> None:
         super().__init__(name, hooked_type(name, basis, self._decoded), {}, default=_parse, shows=copy.deepcopy)
@@ -74,7 +75,7 @@ class FreeKind(Kind):
     def _decoded(self, value: object) -> Value:
         """Convert what msgspec has decoded. Deeper data is left to `read`, which knows the depth of the value."""
         if isinstance(value, dict) and {str}.issuperset(map(type, (*value, *value.values()))):
-            return value  # as an environment
+            return value  # the common case, such as an environment
         return self.read_alone(value, MAXIMUM_DEPTH // 2)
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
@@ -95,8 +96,8 @@ def _parse(text: str) -> Value:
         raise Refusal("must be JSON text", f", not {shown(text)}") from error
 
 
-def _read_plain(value: object, conversion: Conversion, place: str) -> Value:
-    """Return a copy of JSON data; mistakes inside are recorded with their path."""
+def _read_plain(value: object, conversion: Conversion, path: str) -> Value:
+    """Return a copy of JSON data; errors in its parts are recorded with their path."""
     if conversion.depth > MAXIMUM_DEPTH:
         raise Refusal(f"must not be nested more than {MAXIMUM_DEPTH} deep")
     if isinstance(value, str):
@@ -113,15 +114,15 @@ def _read_plain(value: object, conversion: Conversion, place: str) -> Value:
     kept: Value = {}
     if isinstance(value, _MAPPINGS):
         for key, item in value.items():
-            name = conversion.part(_read_key, key, place)
-            kept[name] = conversion.part(_read_plain, item, f"{place}.{field_name(key)}")
+            name = conversion.part(_read_key, key, path)
+            kept[name] = conversion.part(_read_plain, item, f"{path}.{field_name(key)}")
     else:
-        kept = [conversion.part(_read_plain, item, f"{place}[{position}]") for position, item in enumerate(value)]
+        kept = [conversion.part(_read_plain, item, f"{path}[{position}]") for position, item in enumerate(value)]
     conversion.depth -= 1
     return kept
 
 
-def _read_key(key: object, _conversion: Conversion, _place: str) -> str:
+def _read_key(key: object, _conversion: Conversion, _path: str) -> str:
     try:
         return checked_text(key)
     except Refusal as refusal:
@@ -233,6 +234,18 @@ def _split_key(key: str) -> tuple[int | None, str, str]:
 
 def _read_property(entry: Entry, name: str, index: str, objects_of: ObjectsOf) -> Property:
     _check_name(name)
+    if read_expression(entry.value).type.endswith(_OBJECTS):
+        return _make_property(entry, name, index, objects_of)
+    return _shared_property(entry, name, index)
+
+
+@lru_cache(4096)
+def _shared_property(entry: Entry, name: str, index: str) -> Property:
+    """Return a property that refers to no other schema. It is the same in every registry, so it is cached."""
+    return _make_property(entry, name, index, None)
+
+
+def _make_property(entry: Entry, name: str, index: str, objects_of: ObjectsOf | None) -> Property:
     expression = read_expression(entry.value)
     kind = _make_kind(expression.type or _inferred(expression), expression, name, objects_of)
     if expression.reference and not kind.url:
@@ -261,11 +274,13 @@ def _check_name(name: str) -> None:
         )
 
 
-def _make_kind(letters: str, expression: Expression, name: str, objects_of: ObjectsOf, *, listed: bool = False) -> Kind:
+def _make_kind(
+    letters: str, expression: Expression, name: str, objects_of: ObjectsOf | None, *, listed: bool = False
+) -> Kind:
     whole = expression.type
     if letters in _KINDS:
         return _KINDS[letters]
-    if letters in _OBJECTS:
+    if objects_of and letters in _OBJECTS:
         url = expression.reference or expression.default.strip().lower()
         if not url:
             raise Refusal(f"({whole.upper()}) needs the schema of its objects, as in ({whole.upper()}) !some.url.1")
@@ -317,6 +332,7 @@ def _read_default(kind: Kind, expression: Expression) -> Value:
     return kind.empty() if default is UNSET else default
 
 
+@lru_cache(4096)
 def read_expression(text: str) -> Expression:
     """Split an expression into its parts; ``#``, ``!`` and parentheses in quotes are text."""
     parts = _PARTS.match(text)

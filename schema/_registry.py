@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 _OPENS = re.compile(r"(?P<fence>```|''')\s*(?P<name>in|out|acl)\s*")
-_SHORTEST_URL = 6
+_MIN_URL_LENGTH = 6
 _MAX_GUESSES = 10  # each searches all urls
 
 
@@ -85,8 +85,8 @@ class Registry:
     """Schemas by url and by md5. For a url, the newest version is used.
 
     Arguments:
-        clock: returns the current second; relative dates (``+4h``) need it. Without one, `Schema.convert` refuses
-            them unless it is told the time.
+        clock: returns the current Unix time; relative dates (``+4h``) need it. Without one, `Schema.convert` refuses
+            them unless it gets ``now``.
     """
 
     def __init__(self, *, clock: Callable[[], int] | None = None) -> None:
@@ -122,7 +122,7 @@ class Registry:
         False.
 
         Raises:
-            SchemaError: with every mistake, each with its line; nothing is registered then.
+            SchemaError: with every error and its line; nothing is registered then.
         """
         return self._add([(text, source)], [], documents=documents)
 
@@ -140,7 +140,7 @@ class Registry:
             line: how many lines come before the text in its source.
 
         Raises:
-            SchemaError: with every mistake, each with its line; nothing is registered then.
+            SchemaError: with every error and its line; nothing is registered then.
         """
         lines = [(number, each.strip()) for number, each in enumerate(text.split("\n"), line + 1)]
         lines = [(number, each) for number, each in lines if each and not each.startswith("#")]
@@ -188,9 +188,9 @@ class Registry:
             if url not in self._by_url:
                 known = self._by_url if len(problems) < _MAX_GUESSES else ()
                 problems.append(Problem(_unknown(url, known), path, source, line))
-        SchemaError.raise_if_any(problems or self._endless())
+        SchemaError.raise_if_any(problems or self._cycle_problems())
 
-    def _endless(self) -> list[Problem]:
+    def _cycle_problems(self) -> list[Problem]:
         """Return the first property through which an object contains itself."""
         held = {
             schema.url: {each.reference: each for each in schema.properties if isinstance(each.kind, ObjectKind)}
@@ -214,20 +214,22 @@ class Registry:
                 problems.append(Problem(str(refusal), source=source))
                 continue
             clean = text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n").replace("\xa0", " ")
-            found, mistakes = read_schemas(clean, source)
+            found, errors = read_schemas(clean, source)
             drafts += found
-            problems += mistakes
+            problems += errors
         return self._register(self._read(drafts, problems), documents=documents)
 
     def _read(self, drafts: list[Draft], problems: list[Problem]) -> list[Schema]:
-        """Return the schemas of drafts. Raises `SchemaError` for ``problems`` and for their own mistakes."""
+        """Return the schemas of drafts. Raises `SchemaError` for ``problems`` and for errors in the drafts."""
         schemas = [self._schema_of(draft, problems) for draft in drafts]
         SchemaError.raise_if_any(problems)
         return schemas
 
     def _schema_of(self, draft: Draft, problems: list[Problem]) -> Schema:
-        if len(draft.url) < _SHORTEST_URL or " " in draft.url or not draft.url.isprintable():
-            message = f"'{brief(draft.url)}' is not a url: use {_SHORTEST_URL} or more printable characters, no spaces"
+        if len(draft.url) < _MIN_URL_LENGTH or " " in draft.url or not draft.url.isprintable():
+            message = (
+                f"'{brief(draft.url)}' is not a url: use {_MIN_URL_LENGTH} or more printable characters, no spaces"
+            )
             problems.append(Problem(message, source=draft.source, line=draft.line))
         properties, text = read_lines(draft, partial(ObjectKind, self.get), problems)
         directives = [each for each in draft.entries if each.key.startswith("@")]

@@ -14,14 +14,14 @@ import msgspec
 
 from ..errors import InputError
 from ..released import with_released
-from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, field_name, meant, shown
+from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name, shown
 from ._kinds import ID, Kind, run_hook
 from ._property import Property
 from ._structs import StructType, is_secret, make_struct
 
 _ENCODER = msgspec.msgpack.Encoder()
 _JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False)
-_BROKEN = (msgspec.MsgspecError, TypeError, ValueError, OverflowError, AttributeError, RecursionError, OSError)
+_DUMP_ERRORS = (msgspec.MsgspecError, TypeError, ValueError, OverflowError, AttributeError, RecursionError, OSError)
 """The errors of dumping an object that became invalid because it was changed in place."""
 
 _Dump = TypeVar("_Dump", dict[str, Any], str, bytes)
@@ -84,18 +84,18 @@ class Schema:
         relative_dates: bool = True,
         parsed: bool = False,
     ) -> Value:
-        """Create an object from a value, and report every mistake in it.
+        """Create an object from a value, and report all validation errors at once.
 
         Arguments:
             value: a mapping of JSON data, or an object of this schema; neither is changed.
-            path: the path of the value if it is a part of another one, for the paths of mistakes.
+            path: the path of the value if it is a part of another one, for the paths of errors.
             unknown: ``refuse`` or ``ignore`` fields that the schema does not have.
-            now: seconds since 1970 that relative dates (``+4h``) count from; the registry's clock by default.
+            now: the Unix time that relative dates (``+4h``) count from; the registry's clock by default.
             relative_dates: whether to accept dates that count from now.
-            parsed: whether the value was read from a text, so that it is not larger than that.
+            parsed: whether the value was parsed from text. It then has no shared parts, and `check_size` is skipped.
 
         Raises:
-            InputError: with every mistake in ``errors``, each with its path.
+            InputError: with every validation error in ``errors``, each with its path.
         """
         if not parsed:
             check_size(value, path=path)
@@ -103,8 +103,8 @@ class Schema:
         if own.is_plain:  # msgspec is fast, and most data is valid
             try:
                 return own.convert(msgpack.packb(value, strict_types=True))
-            except (Refusal, *_BROKEN):
-                pass  # the reader accepts more spellings, and finds every mistake
+            except (Refusal, *_DUMP_ERRORS):
+                pass  # the reader accepts more spellings, and finds every error
         clock = (self.clock if now is None else lambda: now) if relative_dates else None
         conversion = Conversion(unknown=unknown, clock=clock)
         made = conversion.part(self.read_object, value, path)
@@ -113,7 +113,7 @@ class Schema:
         return made
 
     def read_object(self, value: object, conversion: Conversion, place: str) -> Value:
-        """Create an object as part of a conversion, which records mistakes in its fields."""
+        """Create an object within a conversion, which records the errors of its fields under the path ``place``."""
         fields = self._fields_of(value)
         if conversion.depth >= MAXIMUM_DEPTH:
             raise Refusal(f"must not be nested more than {MAXIMUM_DEPTH} deep")
@@ -143,9 +143,13 @@ class Schema:
             raise Refusal("must be an object", f", not {shown(value)}")
         return value
 
-    def _read_unknown(self, name: object, conversion: Conversion, _place: str) -> Value:
+    def guess_field(self, name: object) -> str:
+        """Return the field that an unknown name probably means, or an empty string."""
+        return closest_field(field_name(name), self._helps)
+
+    def _read_unknown(self, name: object, conversion: Conversion, _path: str) -> Value:
         if conversion.unknown == "refuse":
-            guess = meant(field_name(name), self._helps)
+            guess = self.guess_field(name)
             raise Refusal(f"is not a field of {self.url}" + (f"; did you mean '{guess}'?" if guess else ""))
         return msgspec.UNSET
 
@@ -163,21 +167,21 @@ class Schema:
             try:
                 return decode(data)
             except msgspec.ValidationError:  # the data may have a removed property
-                return decode(_ENCODER.encode(self._without_gone(msgspec.msgpack.decode(data))))
+                return decode(_ENCODER.encode(self._without_removed(msgspec.msgpack.decode(data))))
         except (ValueError, RecursionError, TypeError) as error:  # old versions of msgspec raise errors of Python
             message, _, path = str(error).partition(" - at `$")
             path = path.removeprefix(".").removesuffix("`")
             raise InputError(f"the bytes are not a {self.url}: {message}", path=path) from error
 
-    def _without_gone(self, stored: Value) -> Value:
+    def _without_removed(self, stored: Value) -> Value:
         """Return stored data without removed properties, also in the objects in it."""
         if isinstance(stored, list):
-            return [self._without_gone(each) for each in stored]
+            return [self._without_removed(each) for each in stored]
         if not isinstance(stored, dict):
             return stored
         kinds = {name: getattr(kind, "element", kind) for name, kind in self._kinds.items()}
         return {
-            name: kind.schema._without_gone(stored[name]) if isinstance(kind, ObjectKind) else stored[name]  # noqa: SLF001
+            name: kind.schema._without_removed(stored[name]) if isinstance(kind, ObjectKind) else stored[name]  # noqa: SLF001
             for name, kind in kinds.items()
             if name in stored
         }
@@ -207,7 +211,7 @@ class Schema:
             obj = self.convert(obj)
         try:
             return dump(obj)
-        except _BROKEN:
+        except _DUMP_ERRORS:
             return dump(self.convert(obj))
 
     def show_object(self, obj: Value) -> dict[str, Value]:
@@ -249,7 +253,7 @@ class ObjectKind(Kind):
 
 
 @dataclass(eq=False)
-class Made:
+class CompiledType:
     """The type of a schema, and its decoders."""
 
     type: StructType
@@ -272,24 +276,24 @@ class StructMaker:
     def __init__(self, lookup: Callable[[str], Schema]) -> None:
         self._lookup = lookup
         self._lock = threading.RLock()
-        self._made: dict[str, Made] = {}
+        self._made: dict[str, CompiledType] = {}
 
     def forget(self) -> None:
         """Drop all types, as they may refer to a schema that was replaced."""
         with self._lock:
             self._made.clear()
 
-    def of(self, schema: Schema) -> Made:
+    def of(self, schema: Schema) -> CompiledType:
         """Return the type of a schema."""
         made = self._made.get(schema.md5)
         if made is None:
             with self._lock:
-                new: dict[str, Made] = {}
+                new: dict[str, CompiledType] = {}
                 made = self._make(schema, new)
                 self._made |= new
         return made
 
-    def _make(self, schema: Schema, new: dict[str, Made]) -> Made:
+    def _make(self, schema: Schema, new: dict[str, CompiledType]) -> CompiledType:
         """Create a type and those that it refers to. Annotations have their names, as references can be circular."""
         known = self._made.get(schema.md5) or new.get(schema.md5)
         if known:
@@ -301,7 +305,9 @@ class StructMaker:
             "__doc__": schema.help or None,
             "__setattr__": lambda made, name, value: schema.assign(made, name, value),
         }
-        made = new[schema.md5] = Made(make_struct(schema.url, schema.properties, names, members, has_id=schema.has_id))
+        made = new[schema.md5] = CompiledType(
+            make_struct(schema.url, schema.properties, names, members, has_id=schema.has_id)
+        )
         parts = {names[name]: self._make(target, new) for name, target in targets.items()}
         for name, part in parts.items():
             setattr(made.type, name, part.type)

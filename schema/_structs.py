@@ -19,7 +19,7 @@ SECRET_FIELDS = frozenset(
 """The names of secret fields, in any model and in free data."""
 
 MASK = "********"
-"""The text that replaces a secret."""
+"""The string that replaces a secret."""
 
 
 def make_struct(
@@ -60,8 +60,8 @@ def make_struct(
     return struct
 
 
-class _Instead(str):
-    """A text that ``repr`` shows without quotes."""
+class _Placeholder(str):
+    """A string that ``repr`` shows without quotes."""
 
     __slots__ = ()
     __repr__ = str.__str__
@@ -85,9 +85,9 @@ def _describe(made: msgspec.Struct) -> str:
 def _masked(name: object, value: object) -> object:
     """Return a value for ``repr``, masked if its name is secret."""
     if is_secret(name) and value:
-        return dict.fromkeys(value, _Instead(MASK)) if isinstance(value, dict) else _Instead(MASK)
+        return dict.fromkeys(value, _Placeholder(MASK)) if isinstance(value, dict) else _Placeholder(MASK)
     if name == "json" and isinstance(value, str) and value:  # it repeats the other fields
-        return _Instead(f"<{len(value)} characters>")
+        return _Placeholder(f"<{len(value)} characters>")
     if isinstance(value, dict):
         return {each: _masked(each, part) for each, part in value.items()}
     if isinstance(value, list) and value and isinstance(value[0], dict | list):
