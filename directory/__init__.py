@@ -1,5 +1,7 @@
 """The phonebook and the directory: users, farms and nodes in the store (``docs/directory.md``)."""
 
+from types import MappingProxyType
+
 from ..actors import calls_in
 from ..models.documents import FarmEntry, NodeEntry, Proof, UserEntry
 from . import (
@@ -29,13 +31,13 @@ from ._find_calls import best_nodes as best_nodes
 from ._phonebook import Phonebook
 from ._preferences import ADDRESS as ADDRESS
 from ._preferences import KINDS as KINDS
-from ._preferences import WISHES as WISHES
-from ._preferences import Wishes as Wishes
+from ._preferences import PREFERENCES as PREFERENCES
+from ._preferences import Preferences as Preferences
 from ._preferences import address_for as address_for
 from ._preferences import normal_form as normal_form
+from ._preferences import preferences_in as preferences_in
 from ._preferences import sends_mail as sends_mail
 from ._preferences import url_for as url_for
-from ._preferences import wishes_in as wishes_in
 from ._token_calls import token_in as token_in
 
 __all__ = ["CALLS", "DIRECTORY_CALLS", "PHONEBOOK_CALLS", "Directory", "FarmEntry", "NodeCapacity", "NodeEntry"]
@@ -48,17 +50,11 @@ DIRECTORY_CALLS = calls_in(_node_calls, _farmer_calls, _farm_calls, _earnings_ca
 PHONEBOOK_CALLS = calls_in(_user_calls, _notification_calls)
 """The actor of each call of the phonebook, by its name."""
 
-CALLS = calls_in(
-    _node_calls,
-    _farmer_calls,
-    _farm_calls,
-    _earnings_calls,
-    _find_calls,
-    _token_calls,
-    _user_calls,
-    _notification_calls,
-)
+CALLS = MappingProxyType({**DIRECTORY_CALLS, **PHONEBOOK_CALLS})
 """The actors of all these calls."""
+
+Wishes = Preferences
+WISHES, wishes_in = PREFERENCES, preferences_in
 
 # Released names, which go on working.
 __all__ += ["NodeRoom", "rooms_of_nodes", "rooms_together"]

@@ -1,13 +1,13 @@
-"""How many farms and nodes one user can have (``docs/directory.md``, "Limits").
+"""The quotas of farms and nodes for one user (``docs/directory.md``, "Limits").
 
 Anybody can run a node that adds itself to a farm. Such a node is *unclaimed* until somebody approves it. Unclaimed
-nodes have a limit of their own, so that strangers cannot use up what a farmer may have.
+nodes have a limit of their own, so that strangers cannot use up a farmer's quota.
 """
 
 from ..bcdb import Key, Reader, Transaction
 from ..errors import Conflict
 from ..words import count
-from ._entries import facts_of
+from ._entries import summaries_of
 
 UNCLAIMED = "node_unclaimed"
 """The collection with an empty document for each unclaimed node."""
@@ -30,7 +30,7 @@ def check_nodes(reader: Reader, farmer_tid: int, maximum: int, path: str) -> Non
 
 def add_unclaimed(transaction: Transaction, node_id: str, farm_id: int, farmer_tid: int, maximum: int) -> None:
     """Store that a node has added itself to a farm. Refuse it if the farmer has the maximum of such nodes."""
-    so_far = transaction.next_number(UNCLAIMED) - 1  # in the whole grid: below the maximum, nothing has to be counted
+    so_far = transaction.next_number(UNCLAIMED) - 1  # an upper bound for the whole grid, which saves counting
     if so_far >= maximum and _nodes_in(transaction, UNCLAIMED, _farms_of(transaction, farmer_tid)) >= maximum:
         full = f"the farmer of farm {farm_id} has {count(maximum, 'node')} that nobody has approved"
         raise Conflict(f"{full}; ask her to add this one, or to approve or remove others", path="node.farm_id")
@@ -44,7 +44,7 @@ def move_unclaimed(transaction: Transaction, node_id: str, farm_id: int) -> None
 
 
 def _farms_of(reader: Reader, farmer_tid: int) -> list[Key]:
-    return [key for key, farm in facts_of(dict(reader.documents("farm"))).items() if farm.threebot_id == farmer_tid]
+    return [key for key, farm in summaries_of(dict(reader.documents("farm"))).items() if farm.threebot_id == farmer_tid]
 
 
 def _nodes_in(reader: Reader, collection: str, farm_ids: list[Key]) -> int:

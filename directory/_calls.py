@@ -1,7 +1,7 @@
 """The base class of the calls of phonebook and directory, and the checks before a removal.
 
 A registration looks up its users and nodes before it is stored. If one of them is removed in between, the removal does
-not see the registration, which then waits until it expires.
+not see the new reservation, which then waits until it expires.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -20,20 +20,20 @@ from ._phonebook import Phonebook
 
 T = TypeVar("T")
 
-_NAMED = 3
+_MAX_LISTED = 3
 
 UPDATED = {
     "out": """\
 node_id = (S)   # the node
-updated = (T)   # when its entry changed, seconds since 1970"""
+updated = (T)   # when its entry changed, in Unix time"""
 }
 """The reply of the calls that change a part of a node."""
 
 
 class Relay(Caller, frozen=True):
-    """A server that passes on what a user asks for, without a signature that the call can verify.
+    """A server that forwards a user's request, without a signature that the call can verify.
 
-    It has the rights of its role, but what it enters is not the operator's choice.
+    It has the rights of its role, but its input gets the strict checks for users.
     """
 
 
@@ -84,7 +84,7 @@ class EntryCall(CallActor):
 
 
 def is_located(location: Location, city: str, country: str) -> bool:
-    """Return whether a location is in a city and a country, ignoring case. Empty texts match all."""
+    """Return whether a location is in a city and a country, ignoring case. Empty strings match all."""
     return not (city or country) or all(
         not text or same_name(text) == same_name(known)
         for text, known in ((city, location.city), (country, location.country))
@@ -92,17 +92,16 @@ def is_located(location: Location, city: str, country: str) -> bool:
 
 
 def first_few(items: Iterable[object]) -> str:
-    """Return the first three items as text, such as ``1, 2, 3 and more``, or an empty text."""
-    found = [str(item) for item in islice(items, _NAMED + 1)]
-    return ", ".join(found[:_NAMED]) + " and more" * (len(found) > _NAMED)
+    """Return the first three items as text, such as ``1, 2, 3 and more``, or an empty string."""
+    found = [str(item) for item in islice(items, _MAX_LISTED + 1)]
+    return ", ".join(found[:_MAX_LISTED]) + " and more" * (len(found) > _MAX_LISTED)
 
 
 def refuse_reserved(what: str, reservation_ids: Iterable[int], path: str, otherwise: str = "") -> None:
-    """Raise `Conflict` if there are reservations that still need this. ``otherwise`` is another way out."""
-    if few := first_few(reservation_ids):
-        first = few.partition(",")[0].partition(" ")[0]
-        message = f"{what} is needed by open reservations: {few}; delete them first: "
-        raise Conflict(f"{message}workloadmanager reservation delete {first}{otherwise}", path=path)
+    """Raise `Conflict` if reservations still need ``what``. ``otherwise`` is appended to the message."""
+    if ids := list(islice(reservation_ids, _MAX_LISTED + 1)):
+        message = f"{what} is needed by open reservations: {first_few(ids)}; delete them first: "
+        raise Conflict(f"{message}workloadmanager reservation delete {ids[0]}{otherwise}", path=path)
 
 
 def reservations_of_node(reader: Reader, node_id: str) -> Iterator[int]:

@@ -23,23 +23,23 @@ T = TypeVar("T")
 MAX_NODE_ID_LENGTH = 255
 MAX_NAME_LENGTH = 40
 MAX_TEXT_LENGTH = 255
-_LARGEST_DICT = 65_536
+_MAX_DICT_BYTES = 65_536
 MAX_LIST_LENGTH = 1024
 _MAX_PROBLEMS = 50
 _KEY = re.compile(r"[0-9a-fA-F]{64}")
 _AMOUNT = re.compile(r"[0-9]{1,12}(\.[0-9]{1,12})?")
-_MASK = re.compile(r"[^/]+/[0-9]{1,3}")
+_CIDR = re.compile(r"[^/]+/[0-9]{1,3}")
 _SPACES = re.compile(r"[\xa0\u1680\u2000-\u200a\u202f\u205f\u3000]")
 _NO_JOINERS = str.maketrans("", "", "\u200c\u200d")
 
 
 def plain_spaces(name: str) -> str:
-    """Return a name as it is stored: with a plain space for each other one, such as that of Japanese keyboards."""
+    """Replace each Unicode space, such as U+3000 of Japanese keyboards, with a plain one. Names are stored so."""
     return _SPACES.sub(" ", name)
 
 
 def same_name(name: str) -> str:
-    """Return a name in a form for comparisons that ignore case, kinds of spaces, and joiners."""
+    """Normalize a name for comparisons that ignore case, kinds of spaces, and joiners."""
     name = plain_spaces(name).translate(_NO_JOINERS)
     return unicodedata.normalize("NFC", unicodedata.normalize("NFC", name).casefold())
 
@@ -78,10 +78,10 @@ def errors_by_argument(**arguments: str) -> Iterator[None]:
         raise
 
 
-def text_problems(text: str, path: str, longest: int = MAX_TEXT_LENGTH, *, lines: bool = False) -> Iterator[Problem]:
-    """Yield the problems of a text. ``lines`` allows several lines."""
-    if len(text) > longest:
-        yield Problem(f"has at most {longest} characters, not {len(text)}", path)
+def text_problems(text: str, path: str, max_length: int = MAX_TEXT_LENGTH, *, lines: bool = False) -> Iterator[Problem]:
+    """Yield the problems of a string. ``lines`` allows several lines."""
+    if len(text) > max_length:
+        yield Problem(f"has at most {max_length} characters, not {len(text)}", path)
     elif not (text.replace("\n", "") if lines else text).isprintable():
         yield Problem("has an unprintable character", path)
 
@@ -160,7 +160,7 @@ def feature_problems(
 
 
 def service_problems(gateway: str, name_price: str, ssh_port: int) -> Iterator[Problem]:
-    """Yield the problems of what a node offers to visitors, and to the owners of containers."""
+    """Yield the problems of a node's gateway domain, name price and SSH port."""
     if gateway and not (is_host_name(gateway) and is_host_name(proof_of(NOT_SET, gateway))):
         yield Problem(f"must be a domain in lowercase ASCII, such as gw.example.org, not {shown(gateway)}", "gateway")
     if name_price and not (gateway and _AMOUNT.fullmatch(name_price)):
@@ -191,20 +191,20 @@ def value_problems(name: str, value: object, path: str) -> Iterator[Problem]:
     elif isinstance(value, msgspec.Struct):
         for field in value.__struct_fields__:
             yield from value_problems(field, getattr(value, field), f"{path}.{field}")
-    elif isinstance(value, dict) and (size := len(msgspec.json.encode(value))) > _LARGEST_DICT:
-        yield Problem(f"has at most {_LARGEST_DICT} bytes as JSON text, not {size}", path)
+    elif isinstance(value, dict) and (size := len(msgspec.json.encode(value))) > _MAX_DICT_BYTES:
+        yield Problem(f"has at most {_MAX_DICT_BYTES} bytes as JSON text, not {size}", path)
     if name in _CHECKS:
         yield from _CHECKS[name](value, path)
 
 
-def _limit_problems(lowest: float, highest: float, words: str, number: float, path: str) -> Iterator[Problem]:
+def _limit_problems(lowest: float, highest: float, allowed: str, number: float, path: str) -> Iterator[Problem]:
     if not lowest <= number <= highest:
-        yield Problem(f"must be {words}, not {number}", path)
+        yield Problem(f"must be {allowed}, not {number}", path)
 
 
 def _address_problems(version: int, form: str, text: str, path: str) -> Iterator[Problem]:
-    """Yield the problems of an address. Nodes cannot read an entry that has a range without a mask."""
-    if text and form == "range" and not _MASK.fullmatch(text):
+    """Yield the problems of an IP address or range. Nodes can read ranges only in CIDR notation."""
+    if text and form == "range" and not _CIDR.fullmatch(text):
         yield Problem(f"must be an address with a mask, such as 192.168.1.2/24 or fd00::2/64, not {shown(text)}", path)
     elif text and version and ip_interface(text).version != version:
         yield Problem(f"must be an IPv{version} {form}, not {shown(text)}", path)

@@ -1,4 +1,4 @@
-"""The earnings of a farm as people read them, in a terminal, on a page or in a spreadsheet: tables and sums."""
+"""The earnings of a farm as tables and sums, for the command line, the dashboard and CSV."""
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
@@ -36,7 +36,7 @@ class Earnings(NamedTuple):
     """What `farms_earnings` returns, from all its pages."""
 
     months: Sequence[Any]
-    payments: Sequence[Any]  # in the order in which they count
+    payments: Sequence[Any]  # sorted by when they were confirmed, or began on credit
 
     @classmethod
     def read(cls, call: Callable[..., Any], *, with_payments: bool, **asked: int) -> "Earnings":
@@ -49,7 +49,7 @@ class Earnings(NamedTuple):
         return cls(months, sorted(payments, key=lambda payment: payment.confirmed or payment.begins))
 
     def table(self, *, by_payment: bool) -> tuple[Mapping[str, Callable[[Any], str]], Sequence[Any]]:
-        """Return the columns by their titles, each a function from a row to its text; and the rows."""
+        """Return the columns, as a formatter for each title, and the rows."""
         return (_PAYMENT, self.payments) if by_payment else (_MONTH, self.months)
 
     def sums(self, year: str = "") -> list[dict[str, Any]]:

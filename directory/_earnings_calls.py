@@ -15,17 +15,17 @@ from ._calls import EntryCall
 
 _STATES = tuple(int(state) for state in NextAction if state >= NextAction.pay)
 _SUMS = ("received", "returned", "owed", "credit")
-_SIZE = 300  # the approximate size of a payment in the reply, in bytes
+_PAYMENT_BYTES = 300  # the approximate size of a payment in the reply, in bytes
 
 
 class FarmsEarnings(EntryCall):
-    """Return what a farm was paid, by month and by payment. Only orders with a price count.
+    """Return what a farm was paid, by month and by payment. Only reservations with a price count.
 
-    A payment counts when its farmer confirmed it, money that was returned when the customer had it back, and an order
-    on credit when its time begins. ``months`` has the whole period on each page. For the next page of ``payments``, set
+    A payment is dated by its farmer's confirmation, a refund by the customer's, and a reservation on credit by the
+    start of its period. ``months`` covers the whole period on each page. For the next page of ``payments``, set
     ``cursor`` to the last ``reservation_id`` + 1, until a page is empty.
 
-    A farm that was sold has its earlier payments only for the operator.
+    If a farm changed hands, its new farmer does not see the earlier payments; the operator does.
 
     Errors: ``input`` for a negative number; ``not_found`` if there is no such farm; ``permission`` for nodes, and for
     users other than the farmer.
@@ -58,9 +58,9 @@ class FarmsEarnings(EntryCall):
             number, customer = case.reservation.id, case.reservation.customer_tid
             if not listed or number < cursor or (is_full := is_full or not page.has_room(len(listed))):
                 continue
-            page.take(len(listed), _SIZE * len(listed))
-            of_order = {"reservation_id": number, "customer_tid": customer, "customer": name_of(customer)}
-            rows += [of_order | _row_of(each) for each in listed]
+            page.take(len(listed), _PAYMENT_BYTES * len(listed))
+            common = {"reservation_id": number, "customer_tid": customer, "customer": name_of(customer)}
+            rows += [common | _row_of(each) for each in listed]
         return self._output.convert({"months": months.rows(), "payments": rows}, parsed=True)
 
     def _payments(self, farm_id: int) -> Iterator[tuple[Case, list[Payment]]]:
@@ -107,13 +107,13 @@ class _Months:
 
 
 def _entries(case: Case, payment: Payment) -> Iterator[tuple[int, str, str]]:
-    """Yield when a payment adds which amount to which sum."""
+    """Yield ``(time, name of a sum, amount)`` for each amount that a payment contributes."""
     if payment.state is PaymentState.credit:
         yield payment.begins, "credit", payment.amount
         return
     yield from ((payment.confirmed, "received", payment.amount), (payment.confirmed, "owed", payment.owed))
     key = payment.farmer_tid, payment.number
-    if key in case.terms.returned and not payment.revision:  # nobody stored when
+    if key in case.terms.returned and not payment.revision:  # the time of this refund was not stored
         yield payment.confirmed, "returned", payment.returned
     for each in case.terms.repaid:
         if each.epoch and (each.tid, each.number, each.revision, each.farm_id) == (

@@ -14,14 +14,14 @@ from ..models.documents import Amount, FarmEntry
 from ..rules import AVAILABLE, with_fields
 from ..schema import NOT_SET, Registry, brief, schema_of, shown
 from ._checks import checked, plain_spaces, same_name
-from ._names import check_name, holder_of, meant_by, skeleton_indexes
+from ._names import check_name, holder_of, resolve_name, skeleton_indexes
 
 E = TypeVar("E")
 T = TypeVar("T")
 
 
-class Notes(Generic[T]):
-    """A collection with small documents beside the entries of users, farms or nodes. Others have the default."""
+class SideCollection(Generic[T]):
+    """Extra data of users, farms or nodes that their models have no fields for. A missing document has the default."""
 
     def __init__(self, collection: str, default: T) -> None:
         self.collection, self._default = collection, default
@@ -36,14 +36,14 @@ class Notes(Generic[T]):
         """Return some stored documents by their keys."""
         return {key: self._decode(stored) for key, stored in found}
 
-    def put(self, transaction: Transaction, key: Key, note: T) -> None:
+    def put(self, transaction: Transaction, key: Key, document: T) -> None:
         """Store a document."""
-        transaction.put_document(self.collection, key, msgspec.msgpack.encode(note))
+        transaction.put_document(self.collection, key, msgspec.msgpack.encode(document))
 
 
-AVAILABILITY = Notes("node_availability", AVAILABLE)
-"""Which orders each node takes."""
-FARMS_LEFT = Notes("node_moved", frozenset[int]())
+AVAILABILITY = SideCollection("node_availability", AVAILABLE)
+"""Which reservations each node takes."""
+FARMS_LEFT = SideCollection("node_moved", frozenset[int]())
 """The farms that each node was moved from. The node keeps reporting them."""
 
 
@@ -54,7 +54,7 @@ def change_availability(transaction: Transaction, node_id: str, **fields: object
         AVAILABILITY.put(transaction, node_id, after)
 
 
-class Facts(msgspec.Struct, gc=False):
+class EntrySummary(msgspec.Struct, gc=False):
     """The fields of users, farms and nodes that a registration needs. Decoding all takes ten times as long."""
 
     pubkey: str = ""
@@ -67,12 +67,12 @@ class Facts(msgspec.Struct, gc=False):
     resource_prices: list[object] = []
 
 
-_decode_facts = msgspec.msgpack.Decoder(Facts).decode
+_decode_summary = msgspec.msgpack.Decoder(EntrySummary).decode
 
 
-def facts_of(found: Mapping[Key, bytes]) -> dict[Key, Facts]:
-    """Return these fields of stored entries, by key."""
-    return {key: _decode_facts(body) for key, body in found.items()}
+def summaries_of(found: Mapping[Key, bytes]) -> dict[Key, EntrySummary]:
+    """Decode stored entries to their summaries, by key."""
+    return {key: _decode_summary(body) for key, body in found.items()}
 
 
 @dataclass
@@ -85,10 +85,10 @@ class Entries(Generic[E]):
     key: type = int  # the type of the keys
     index: str = ""  # a field with an index, besides the name
     path: str = ""  # the argument with the key, for errors; by default, such as ``farm_id``
-    title: str = ""  # the words before a key in errors; by default, the collection
+    title: str = ""  # the label before a key in errors; by default, the collection
 
     def __post_init__(self) -> None:
-        _, self._place, *kind, _ = self.url.split(".")
+        _, self._section, *kind, _ = self.url.split(".")
         self.collection = "_".join(kind)
         self._schema = self.registry.get(self.url)
 
@@ -104,10 +104,10 @@ class Entries(Generic[E]):
     def find(self, name: str) -> E:
         """Return the entry with a name, ignoring case; raise `NotFound` if there is none."""
         with self.store.read() as reader:
-            key = meant_by(reader, self.collection, checked(name, str, "name"))
+            key = resolve_name(reader, self.collection, checked(name, str, "name"))
             entry = None if key is None else self.read(reader, key)
         if entry is None:
-            message = f'there is no {self.collection} "{brief(name)}" in the {self._place}; add it first'
+            message = f'there is no {self.collection} "{brief(name)}" in the {self._section}; add it first'
             raise NotFound(message, path="name", next_step=f"{self.collection} list")
         return entry
 
@@ -122,7 +122,7 @@ class Entries(Generic[E]):
         entry = self.read(reader, checked(key, self.key, path))
         if entry is None:
             quoted = f'"{brief(key)}"' if isinstance(key, str) else shown(key)
-            message = f"there is no {self.title or self.collection} {quoted} in the {self._place}; add it first"
+            message = f"there is no {self.title or self.collection} {quoted} in the {self._section}; add it first"
             raise NotFound(message, path=path, next_step=f"{self.collection} list")
         return entry
 
@@ -148,9 +148,9 @@ class Entries(Generic[E]):
         after: Key | None = None,
         fits: Callable[[E], bool] = lambda _: True,
     ) -> builtins.list[E]:
-        """Return entries in the order of their keys: those that fit on a page, or all.
+        """Return entries in the order of their keys: one page, or all.
 
-        ``where`` is an index and the value to have in it, ``after`` the key before the first entry.
+        ``where`` is an index and the value to look up in it. ``after`` is the last key of the previous page.
         """
         entries, page = [], page or Page(0, 0)
         with self.store.read() as reader:
@@ -183,8 +183,8 @@ class Entries(Generic[E]):
         """Return the name of an entry; empty if there is none."""
         return getattr(self.read(reader, key), "name", "")
 
-    def put_again(self, transaction: Transaction, key: Key) -> None:
-        """Store an entry as it is, with today's indexes."""
+    def reindex(self, transaction: Transaction, key: Key) -> None:
+        """Store an entry as it is, with the current indexes."""
         self.edit(transaction, key)
 
     def edit(self, transaction: Transaction, key: Key, /, **fields: object) -> E:
@@ -212,7 +212,7 @@ _UNSET: Mapping[str, object] = {"I": NOT_SET, "iprange": "::/128", "ipaddr": "0.
 
 
 def without_unset_values(value: T, kind: str = "") -> T:
-    """Return an object or a list with 0 for unset numbers, and with empty texts for unset addresses.
+    """Return an object or a list with 0 for unset numbers, and with empty strings for unset addresses.
 
     Nodes do not know the values for "not set": they would wait for a version of their public interface above
     2147483647, and set their address to ``::/128``.

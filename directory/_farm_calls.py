@@ -1,4 +1,4 @@
-"""The calls about farms: their entries, their prices, and whose orders they accept."""
+"""The calls about farms: their entries, their prices, and their accept rules."""
 
 from collections.abc import Iterable, Mapping
 from concurrent.futures import Future
@@ -21,12 +21,12 @@ from ._terms import NO_RULE, TERMS, OtherPrice, change_terms, tariff_of
 
 _RULE = """\
 farm_id = (I)      # the farm
-customers = (LI)   # the threebot ids of the trusted customers, whose orders start on credit
-everybody = (B)    # whether anybody's orders start if they cost nothing, within these limits; 0 is no limit
-millicores = (I)   # the thousandths of cores that one customer can have in such orders together
+customers = (LI)   # the threebot ids of the trusted customers, whose reservations start on credit
+everybody = (B)    # whether anybody's reservations start if they cost nothing, within these limits; 0 is no limit
+millicores = (I)   # the thousandths of cores that one customer can have in all such reservations together
 memory = (I)       # the MiB of memory, likewise
 disk = (I)         # the GiB of disk, likewise
-seconds = (I)      # how far away the end of such an order can be"""
+seconds = (I)      # how far in the future such a reservation can expire"""
 _PRICE = """\
 currency = (S)     # of the prices, as CHF; empty for a farm without prices
 digits = (I)       # after the decimal point, in amounts of this currency
@@ -41,7 +41,7 @@ contact = (S)      # how customers reach the farmer, in her words; can be empty"
 class FarmsRegister(EntryCall):
     """Add a farm, or update the farmer's farm of that name.
 
-    Errors: ``input`` for mistakes in the farm, all at once; ``not_found`` if the phonebook does not know the farmer;
+    Errors: ``input`` with all invalid fields at once; ``not_found`` if the phonebook does not know the farmer;
     ``conflict`` if another farmer's farm has the name, and beyond ``maximum_farms``; ``permission`` for nodes, and for
     users who are not the farmer.
 
@@ -112,7 +112,7 @@ class FarmsList(EntryCall):
 
 
 class FarmsEdit(EntryCall):
-    """Change the name, the farmer, the place, the prices, the accounts or the contact of a farm.
+    """Change the name, the farmer, the location, the prices, the accounts or the contact of a farm.
 
     Existing reservations keep their farmers and prices. A new farmer begins without a contact, and without a rule of
     `farms_accept`.
@@ -120,7 +120,7 @@ class FarmsEdit(EntryCall):
     The entry of a farm can name only EUR, USD, TFT, AED and GBP. In any other ``currency``, a farm has one price, which
     `farms_terms` returns, and its entry has none.
 
-    Errors: ``input`` for mistakes in the new values, all at once; ``not_found`` if there is no such farm or farmer;
+    Errors: ``input`` with all invalid fields at once; ``not_found`` if there is no such farm or farmer;
     ``conflict`` if another farm has the name or a look-alike; ``permission`` for everyone except the operator and the
     farmer, and for a farmer who gives the farm away.
 
@@ -128,7 +128,7 @@ class FarmsEdit(EntryCall):
     farm_id = (I)             # the farm
     name = (S)                # its new name
     farmer_tid = (I)          # its new farmer, which only the operator can set
-    # all its prices, for 30 days; orders cost the first one, and with an empty list, the price is agreed outside
+    # all its prices, for 30 days; the first one applies; with an empty list, the price is agreed elsewhere
     resource_prices = (LO) !tfgrid.directory.node.resource.price.1
     wallet_addresses = (LS)   # all its accounts, in the farmer's words; customers pay to the first one
     currency = (S)            # the ISO 4217 code for the only one of resource_prices, as CHF, instead of its own
@@ -142,8 +142,8 @@ class FarmsEdit(EntryCall):
     """
 
     def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Take a currency that the model cannot name out of the price, where people write it."""
-        if message.get("contact") == "":  # an empty text would count as left out
+        """Move a currency that the model does not have from the price to the argument ``currency``."""
+        if message.get("contact") == "":  # an empty string would count as left out
             message = {**message, "contact": " "}
         match message:
             case {"resource_prices": [{"currency": str(code), **amounts}]} if not message.get("currency"):
@@ -194,7 +194,7 @@ class FarmsEdit(EntryCall):
         return self._write(change)
 
     def _in_currency(self, prices: list[Price], currency: str) -> tuple[list[Price], OtherPrice | None]:
-        """Return one price in a currency: as the prices of the entry, or else as what is stored beside it."""
+        """Return one price in a currency: for the entry if its model has that currency, else as an `OtherPrice`."""
         digits = digits_of(currency, "currency")
         if len(prices) != 1:
             raise InputError(f"needs exactly one price in resource_prices, not {len(prices)}", path="currency")
@@ -235,10 +235,10 @@ class FarmsRemove(EntryCall):
 
 
 class FarmsAccept(EntryCall):
-    """Set whose orders start at a farm without its farmer's confirmation. What is left out stays as it is.
+    """Set whose reservations start at a farm without its farmer's confirmation. Omitted arguments stay unchanged.
 
-    Orders of trusted customers start on credit, whatever they cost. Orders of everybody else start only if they cost
-    nothing, are within the limits, and the node has room. The rule also applies to orders that wait already.
+    Reservations of trusted customers start on credit, whatever they cost. Those of others start only if they cost
+    nothing, are within the limits, and fit the node's free capacity. The rule also applies to waiting reservations.
 
     Errors: ``input`` for a number below 0, a customer in both lists, or more than 1024 customers; ``not_found`` if
     there is no such farm or customer; ``permission`` for everyone except the operator and the farmer.
@@ -247,11 +247,11 @@ class FarmsAccept(EntryCall):
     farm_id = (I)      # the farm
     add = (LI)         # the threebot ids of customers to trust
     remove = (LI)      # those of customers to trust no longer; what has started goes on
-    everybody = (B)    # whether anybody's orders start if they cost nothing
-    millicores = (I)   # the thousandths of cores that one customer can have in such orders together; 0 for no limit
+    everybody = (B)    # whether anybody's reservations start if they cost nothing
+    millicores = (I)   # the thousandths of cores that one customer can have in all such reservations; 0 for no limit
     memory = (I)       # the MiB of memory, likewise
     disk = (I)         # the GiB of disk, likewise
-    seconds = (I)      # how far away the end of such an order can be; 0 for no limit
+    seconds = (I)      # how far in the future such a reservation can expire; 0 for no limit
     ```
     """
 
@@ -306,7 +306,7 @@ class FarmsAccept(EntryCall):
 
 
 class FarmsTerms(EntryCall):
-    """Return what orders cost at a farm, where to pay, its contact, and whose orders start without a confirmation.
+    """Return the prices of a farm, where to pay, its contact, and whose reservations start without a confirmation.
 
     Only the farmer and the operator see all trusted customers; a user sees whether she is one of them.
 

@@ -1,4 +1,4 @@
-"""The calls by which farmers decide on their nodes."""
+"""The calls with which farmers manage their nodes."""
 
 from concurrent.futures import Future
 from shlex import quote
@@ -21,8 +21,8 @@ class NodesSetPublicIface(EntryCall):
     The server gives each change the next version; the node applies an interface with a higher version. An empty
     interface removes it.
 
-    Errors: ``input`` for all mistakes at once; ``not_found``; ``permission`` for nodes, and for users other than the
-    farmer.
+    Errors: ``input`` with all invalid fields at once; ``not_found``; ``permission`` for nodes, and for users other than
+    the farmer.
 
     ```in
     node_id = (S)                                           # the node
@@ -121,9 +121,9 @@ class NodesEdit(EntryCall):
 class NodesRemove(EntryCall):
     """Remove a node without open reservations. At its next start it adds itself again.
 
-    With ``lost``, its machine is gone for good, and it may have reservations: those that wait for it become invalid,
-    and the status of the others names what is owed for the time that does not run. If it polls with its login
-    or sends a signed report before their end, it is not lost any more, and can be marked as lost again.
+    ``lost`` marks a node as lost, even if it has reservations. Those that wait for it become invalid, and the status of
+    the others lists the refunds that are due. If the node polls with its login or sends a signed report before they
+    expire, it is no longer lost. It can then be marked as lost again.
 
     Errors: ``not_found`` if there is no such node; ``conflict`` if it has open reservations and is not ``lost``;
     ``permission`` for everyone except the operator and the farmer.
@@ -152,8 +152,8 @@ class NodesRemove(EntryCall):
         def change(transaction: Transaction) -> NodeEntry:
             node = former or nodes.existing(transaction, node_id)
             if not lost:
-                way = f"; if its machine is gone for good: workloadmanager node remove {quote(node_id)} --lost"
-                refuse_reserved(f'node "{node_id}"', reservations_of_node(transaction, node_id), "node_id", way)
+                hint = f"; if its machine is gone for good: workloadmanager node remove {quote(node_id)} --lost"
+                refuse_reserved(f'node "{node_id}"', reservations_of_node(transaction, node_id), "node_id", hint)
             for number in list(transaction.lookup("node_proof", "node_id", node_id)):
                 transaction.delete_document("node_proof", number)
             for collection in (FARMS_LEFT.collection, "node_name", AVAILABILITY.collection, UNCLAIMED, "node"):
@@ -173,10 +173,10 @@ class NodesRemove(EntryCall):
 
 
 class NodesApprove(EntryCall):
-    """Approve a node, so that it gets orders, or revoke the approval.
+    """Approve a node, so that it takes reservations, or revoke the approval.
 
-    A logged-in node that added itself waits for this. After a revocation, it gets no new orders; what was ordered
-    before goes on.
+    A logged-in node that added itself waits for this. After a revocation, it takes no new reservations, but
+    keeps its existing ones.
 
     Errors: ``not_found``; ``conflict`` beyond ``maximum_nodes``; ``permission`` for nodes, and for users other than the
     farmer.
@@ -197,13 +197,13 @@ class NodesApprove(EntryCall):
 
 
 class NodesPause(EntryCall):
-    """Pause a node during a repair, so that it gets no new orders, or resume it. What was ordered before goes on.
+    """Pause a node during a repair, or resume it. While paused, it takes no new reservations, and keeps the others.
 
     Errors: ``not_found``; ``permission`` for everyone except the operator and the farmer.
 
     ```in
     node_id = (S)         # the node
-    paused = true (B)     # false: it gets orders again
+    paused = true (B)     # false: resume it
     ```
 
     ```out

@@ -1,4 +1,4 @@
-"""The calls that read nodes, and find nodes with room."""
+"""The calls that read nodes, and find nodes with free capacity."""
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
@@ -18,12 +18,12 @@ from ._calls import EntryCall, is_located
 from ._checks import MAX_NODE_ID_LENGTH
 from ._entries import AVAILABILITY
 
-ENTRY_SILENCE = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so a silent one has missed two
-_SIZE = 300  # the approximate size of a node in the reply, in bytes
+ENTRY_SILENCE = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so an offline one missed two
+_NODE_BYTES = 300  # the approximate size of a node in the reply, in bytes
 
 
 class NodeCapacity(msgspec.Struct, gc=False):
-    """The room of a node. It has only the needed fields, as decoding whole entries takes several times as long."""
+    """The capacity of a node. It has only the needed fields, as decoding whole entries takes several times as long."""
 
     node_id: str
     farm_id: int
@@ -32,9 +32,9 @@ class NodeCapacity(msgspec.Struct, gc=False):
     total_resources: Amount
     used_resources: Amount
     reserved: Resources = NOTHING  # the reserved amount, with the roots of containers
-    seen: int = 0  # when it last polled or updated its entry, in seconds since 1970
-    is_silent: bool = False  # whether that was over 20 minutes ago
-    availability: Availability = AVAILABLE  # which orders it takes
+    seen: int = 0  # when it last polled or updated its entry, in Unix time
+    is_silent: bool = False  # whether it is offline: not seen for over 20 minutes
+    availability: Availability = AVAILABLE  # which reservations it takes
 
     @property
     def total(self) -> Resources:
@@ -48,7 +48,7 @@ class NodeCapacity(msgspec.Struct, gc=False):
 
     @property
     def root(self) -> Resources:
-        """What the root of each container takes."""
+        """The disk space for the root file system of each container."""
         return root_resources(self.availability.root_size, self.total_resources.sru)
 
 
@@ -56,7 +56,7 @@ _decode = msgspec.msgpack.Decoder(NodeCapacity).decode
 
 
 def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
-    """Return the room of the nodes of a farm, or of all nodes, sorted by id."""
+    """Return the capacity of the nodes of a farm, or of all nodes, sorted by id."""
     reserved, now = reserved_on_nodes(context), context.clock()
     polled = {node_id: now - int(silence) for silence, node_id in context.meters.polls.silences()}
     with context.store.read() as reader:
@@ -76,9 +76,9 @@ def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
 def best_nodes(
     nodes: Iterable[NodeCapacity], wanted: Resources, containers: int = 0, *, limit: int = 0
 ) -> list[NodeCapacity]:
-    """Return the nodes that have some room, and room for the roots of some containers, the best first.
+    """Return the nodes that can hold ``wanted`` and the root file systems of ``containers``, the best first.
 
-    With a ``limit``, it looks no further once so many have the room.
+    With a ``limit``, the search stops once that many nodes fit, so they may not be the best of all.
     """
     fitting = ((rank, node) for node in nodes if (rank := _rank(node, wanted, containers)))
     return [node for _, node in sorted(islice(fitting, limit or None), key=itemgetter(0))]
@@ -156,8 +156,8 @@ class NodesList(EntryCall):
 class NodesResolve(EntryCall):
     """Return the full id of a node, given its id, its name, or the first 6 or more characters of its id.
 
-    If the operator allows nodes that are not in the directory, any text that is no known id or name is taken as a full
-    id.
+    If the operator allows nodes that are not in the directory, any string that is no known id or name is taken as a
+    full id.
 
     Errors: ``input`` if several ids begin like this; ``not_found`` if there is no such node.
 
@@ -178,10 +178,10 @@ class NodesResolve(EntryCall):
 
 
 class NodesFind(EntryCall):
-    """Return the nodes that have room for a workload, the best first.
+    """Return the nodes that have free capacity for a workload, the best first.
 
     Nodes with the largest free share afterwards come first, then nodes not seen for 20 minutes, then nodes that never
-    reported their capacity, then nodes that get no orders.
+    reported their capacity, then nodes that are paused or not approved.
 
     Errors: ``input`` for numbers below 0.
 
@@ -230,7 +230,7 @@ class NodesFind(EntryCall):
         found = (each for each in found if is_located(each.location, city, country))
         for node in page.filled_from(iter(best_nodes(found, wanted, containers))):
             chosen.append(node)
-            page.take(1, _SIZE)
+            page.take(1, _NODE_BYTES)
         names = self._directory.names_of([node.node_id for node in chosen])
         farms = {farm.id: farm.name for farm in self._directory.list_farms()}
         nodes = [
@@ -265,14 +265,14 @@ class NodesFind(EntryCall):
         return self._output.convert({"nodes": nodes}, parsed=True)
 
 
-def _amounts(room: Resources, whole: Callable[[float], int] = floor) -> dict[str, int]:
+def _amounts(resources: Resources, whole: Callable[[float], int] = floor) -> dict[str, int]:
     """Return amounts for the reply. They are limited to valid numbers, as some nodes report wrong units."""
-    amounts = {**room._asdict(), "cpu": whole(room.cpu), "millicores": room.millicores}
+    amounts = {**resources._asdict(), "cpu": whole(resources.cpu), "millicores": resources.millicores}
     return {name: min(max(amount, 0), NOT_SET - 1) for name, amount in amounts.items()}
 
 
 def _rank(node: NodeCapacity, wanted: Resources, containers: int) -> tuple[bool, bool, bool, float, str] | None:
-    """Return the sort key of a node, lowest first, or None if it has no room."""
+    """Return the sort key of a node, lowest first, or None if the request does not fit."""
     total, taken = node.total, 0.0  # the largest share that is taken, including the request
     is_known = any(total)
     if containers and node.availability.root_size:
@@ -282,5 +282,5 @@ def _rank(node: NodeCapacity, wanted: Resources, containers: int) -> tuple[bool,
             return None
         if capacity and (amount or not any(wanted)):
             taken = max(taken, (reserved + amount) / capacity)
-    gets_none = node.availability.waits or node.availability.paused
-    return gets_none, not is_known, node.is_silent, taken, node.node_id
+    is_unavailable = node.availability.waits or node.availability.paused
+    return is_unavailable, not is_known, node.is_silent, taken, node.node_id

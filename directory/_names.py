@@ -1,4 +1,4 @@
-"""The names of users, farms and nodes in the store: unique, and no twins (``docs/directory.md``, "Names")."""
+"""The names of users, farms and nodes: unique, and without look-alikes (``docs/directory.md``, "Names")."""
 
 import hashlib
 import re
@@ -13,7 +13,7 @@ from ..rules import node_key
 from ._checks import MAX_NODE_ID_LENGTH, name_problems, plain_spaces, refuse, same_name
 from ._skeletons import first_invisible, skeleton_version, skeletons
 
-SHORTEST_BEGINNING = 6
+MIN_PREFIX_LENGTH = 6
 _HOLDERS = {"user": "threebot id {}", "farm": "farm {}", "node_name": 'node "{}"'}
 """The owner of a name in errors, by collection."""
 _INDEXED = "name_skeleton"
@@ -33,8 +33,8 @@ class Named(Protocol):
     def name_of(self, reader: Reader, key: Key) -> str:
         """Return the name of a document; empty if there is none."""
 
-    def put_again(self, transaction: Transaction, key: Key) -> None:
-        """Store a document as it is, with today's indexes."""
+    def reindex(self, transaction: Transaction, key: Key) -> None:
+        """Store a document as it is, with the current indexes."""
 
 
 def holder_of(reader: Reader, collection: str, name: str) -> Key | None:
@@ -42,14 +42,14 @@ def holder_of(reader: Reader, collection: str, name: str) -> Key | None:
     return next(iter(reader.lookup(collection, "name", same_name(name))), None)
 
 
-def meant_by(reader: Reader, collection: str, typed: str) -> Key | None:
-    """Return the id that somebody means with a name, which may be typed in letters of another width; or None."""
+def resolve_name(reader: Reader, collection: str, typed: str) -> Key | None:
+    """Return the id that has a name, or None. It also tries the NFKC form, for names typed in full-width letters."""
     holder = holder_of(reader, collection, typed)
     return holder_of(reader, collection, unicodedata.normalize("NFKC", typed)) if holder is None else holder
 
 
 def skeleton_indexes(name: str) -> dict[str, Key]:
-    """Return the index values that find the twins of a name. They are digests, as skeletons can be long."""
+    """Return the index values that find the look-alikes of a name. They are digests, as skeletons can be long."""
     digests = (hashlib.sha256(each.encode()).hexdigest() for each in skeletons(name))
     return dict(zip(_INDEXES, digests, strict=True))
 
@@ -63,10 +63,10 @@ def check_name(
     own: Key | None = None,
     guards: Callable[[Key], bool] = lambda _: False,
 ) -> None:
-    """Refuse a name that another id than ``own`` has, or a new one that is invisible or looks like another name or id.
+    """Refuse a name that is taken, or a new name that has invisible characters or looks like another name or an id.
 
-    A stored name stays, whatever it looks like. Names that differ only in ASCII, as ``rack-1`` and ``rack-l``, are
-    twins only if ``guards`` says so of the id that has the other one: programs make such names in series.
+    ``own`` is the id that gets the name; it can keep its stored name, whatever that looks like. Programs generate
+    ASCII look-alikes such as ``rack-1`` and ``rack-l``, so these are refused only if ``guards(other id)`` is true.
     """
     collection, holder = named.collection, holder_of(transaction, named.collection, name)
     if holder not in (None, own):
@@ -86,13 +86,13 @@ def _title(character: str) -> str:
     return f"U+{ord(character):04X} {unicodedata.name(character, '')}"
 
 
-def _taken(collection: str, holder: Key | None, words: str, path: str) -> Conflict:
+def _taken(collection: str, holder: Key | None, message: str, path: str) -> Conflict:
     next_step = f"{collection} show {holder}" if isinstance(holder, int) else ""
-    return Conflict(f"{_HOLDERS[collection].format(holder)} {words}", path=path, next_step=next_step)
+    return Conflict(f"{_HOLDERS[collection].format(holder)} {message}", path=path, next_step=next_step)
 
 
 def _check_looks(reader: Reader, name: str, path: str) -> None:
-    """Refuse a name that cannot be seen whole, or looks like an id."""
+    """Refuse a name that has invisible characters, or looks like an id."""
     if character := first_invisible(name):
         message = f"has the invisible character {_title(character)}; type the name instead of pasting it"
         raise InputError(message, path=path)
@@ -107,11 +107,11 @@ def _check_looks(reader: Reader, name: str, path: str) -> None:
 
 
 def _look_alikes(transaction: Transaction, named: Named, name: str) -> Iterator[Key]:
-    """Yield the ids whose names have a skeleton in common with a name. Stored names get theirs first, if necessary."""
+    """Yield the ids whose names share a skeleton with a name. An outdated skeleton index is rebuilt first."""
     collection, version = named.collection, skeleton_version().encode()
     if transaction.document(_INDEXED, collection) != version:
         for key in [key for key, _ in transaction.documents(collection)]:
-            named.put_again(transaction, key)
+            named.reindex(transaction, key)
         transaction.put_document(_INDEXED, collection, version)
     for digest in dict.fromkeys(skeleton_indexes(name).values()):
         for index in _INDEXES:
@@ -131,7 +131,7 @@ class _NodeNames:
     def name_of(self, reader: Reader, key: Key) -> str:
         return (reader.document(self.collection, key) or b"").decode()
 
-    def put_again(self, transaction: Transaction, key: Key) -> None:
+    def reindex(self, transaction: Transaction, key: Key) -> None:
         self.put(transaction, key, self.name_of(transaction, key))
 
     def put(self, transaction: Transaction, key: Key, name: str) -> None:
@@ -151,9 +151,9 @@ def name_node(transaction: Transaction, node_id: str, name: str, *, again: bool)
     names.put(transaction, node_id, plain_spaces(name))
 
 
-def nodes_beginning_with(reader: Reader, text: str) -> list[str]:
-    """Return up to two nodes whose ids begin with a text, which is not an id itself."""
-    if len(text) < SHORTEST_BEGINNING or len(text.encode(errors="replace")) > MAX_NODE_ID_LENGTH:
+def nodes_with_prefix(reader: Reader, text: str) -> list[str]:
+    """Return up to two nodes whose ids begin with ``text``, which is not an id itself."""
+    if len(text) < MIN_PREFIX_LENGTH or len(text.encode(errors="replace")) > MAX_NODE_ID_LENGTH:
         return []
     following = (str(node_id) for node_id, _ in reader.documents("node", after=text))
     return list(islice(takewhile(lambda node_id: node_id.startswith(text), following), 2))

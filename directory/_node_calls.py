@@ -22,9 +22,9 @@ class NodesAdd(EntryCall):
     """Add a node to the directory, or update its entry.
 
     A node makes this call at each start. Empty fields do not change, nor do its proofs, its public interface and its
-    time of creation. A logged-in node that adds itself gets no orders until `nodes_approve`.
+    time of creation. A logged-in node that adds itself takes no reservations until `nodes_approve`.
 
-    Errors: ``input`` for mistakes in the node, all at once; ``not_found`` if there is no such farm; ``conflict`` for a
+    Errors: ``input`` with all invalid fields at once; ``not_found`` if there is no such farm; ``conflict`` for a
     node that is in another farm or has another key or name, for a name that is taken, and beyond ``maximum_nodes``;
     ``permission`` for a node that adds another one, and for users other than the farmer.
 
@@ -139,7 +139,8 @@ class NodesUptimeUpdate(_NodeCall):
 class NodesPublishInterfaces(_NodeCall):
     """Set all network interfaces of a node. Nodes make this call at their start and after each change.
 
-    Errors: ``input`` for a missing name or mask, all at once; ``not_found``; ``permission`` for other nodes and users.
+    Errors: ``input`` for a missing name or CIDR prefix length, all at once; ``not_found``; ``permission`` for other
+    nodes and users.
 
     ```in
     node_id = (S)                                   # the node
@@ -181,7 +182,7 @@ class NodesAddProof(_NodeCall):
 
     ```out
     node_id = (S)         # the node
-    created = (T)         # when it was first added, seconds since 1970
+    created = (T)         # when it was first added, in Unix time
     hardware_hash = (S)   # hex of the hash of hardware
     disk_hash = (S)       # hex of the hash of disks
     ```
@@ -208,9 +209,9 @@ class NodesAddProof(_NodeCall):
 
 
 class NodesOffer(_NodeCall):
-    """Set which orders a node takes. Nodes make this call at their start and after each change.
+    """Set which reservations a node takes. Nodes make this call at their start and after each change.
 
-    Registration refuses other orders for the node. Nodes that never made an offer take all orders without options.
+    Other reservations for the node are refused. A node that never made an offer takes all that have no options.
 
     The feature ``options`` says that it understands all options and ``hosts`` in the content of a workload;
     ``networks``, that a container joins all its networks. Other features are kept, and returned by `nodes_find`.
@@ -228,7 +229,7 @@ class NodesOffer(_NodeCall):
     registries = (LS)    # the private hosts that it pulls images from, each HOST or HOST:PORT
     gateway = (S)        # the domain below which it publishes containers, in lowercase
     name_price = (S)     # of a name for 30 days, as 0.50; it counts if its farm has prices, in their currency
-    ssh_port = (I)       # the TCP port at which customers reach the inside of their containers
+    ssh_port = (I)       # the TCP port of the SSH server that lets customers into their containers
     ```
     """
 

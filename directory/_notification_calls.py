@@ -1,4 +1,4 @@
-"""The calls about notifications: what users want to be told, and where (``docs/notifications.md``)."""
+"""The calls that read, set and confirm the notification preferences of users (``docs/notifications.md``)."""
 
 from concurrent.futures import Future
 from hmac import compare_digest
@@ -10,9 +10,9 @@ from ..bcdb import Transaction
 from ..errors import InputError, NotFound, PermissionDenied
 from ..schema import brief, shown
 from ._calls import EntryCall
-from ._preferences import KINDS, WISHES, Wishes, address_for, is_same_mail, put_wishes
+from ._preferences import KINDS, PREFERENCES, Preferences, address_for, is_same_mail, put_preferences
 
-_ASK_AGAIN = 600  # seconds after which choosing the same address again sends its link again
+_RESEND_INTERVAL = 600  # seconds after which setting the same address resends its confirmation link
 
 
 class _NotificationCall(EntryCall):
@@ -28,19 +28,19 @@ unconfirmed = (B) # whether messages wait until somebody at the address follows 
 asked = (T)       # when that link was sent; 0 if it was not sent yet, or is not needed"""
     }
 
-    def _reply(self, wishes: Wishes) -> object:
+    def _reply(self, preferences: Preferences) -> object:
         return self._output.type(
-            service=wishes.service,
-            address=wishes.address,
-            about=list(wishes.about),
+            service=preferences.service,
+            address=preferences.address,
+            about=list(preferences.about),
             services=[*self._context.services],
-            unconfirmed=not wishes.confirmed,
-            asked=0 if wishes.confirmed else wishes.asked,
+            unconfirmed=not preferences.confirmed,
+            asked=0 if preferences.confirmed else preferences.asked,
         )
 
 
 class UsersGetNotifications(_NotificationCall):
-    """Return what a user is told by mail or another service.
+    """Return the notification preferences of a user.
 
     Errors: ``permission`` for everybody but the user and the operator; ``not_found`` if there is no such user.
 
@@ -53,23 +53,23 @@ class UsersGetNotifications(_NotificationCall):
         self._check_owner(tid, "tid", who="the user")
         self._phonebook.get(tid)
         with self._context.store.read() as reader:
-            return self._reply(WISHES.get(reader, tid))
+            return self._reply(PREFERENCES.get(reader, tid))
 
 
 class UsersSetNotifications(_NotificationCall):
-    """Set what a user is told, and where. Without a service, messages end.
+    """Set the notification preferences of a user. Without a service, notifications are turned off.
 
-    A new address first gets a link for `users_confirm_notifications`, unless the operator entered it. Setting it again
-    ten minutes later sends the link again.
+    A new address first gets a link for `users_confirm_notifications`, unless the operator entered it. Setting the same
+    address ten minutes later resends the link.
 
     Errors: ``permission`` for everybody but the user and the operator; ``not_found`` if there is no such user or
-    service; ``input`` for an address that the service cannot have.
+    service; ``input`` for an address that is not valid for the service.
 
     ```in
     tid = (I)       # the threebot id of the user
     service = (S)   # a service of this server, such as mail
     address = (S)   # the user's address there; by default the email address in the phonebook
-    about = (LS)    # of what: waits, fails, ends; all by default
+    about = (LS)    # the topics: waits, fails, ends; all by default
     ```
     """
 
@@ -87,33 +87,35 @@ class UsersSetNotifications(_NotificationCall):
             address = address_for(services[service], address or user.email)
         is_entered = self._is_operator
 
-        def change(transaction: Transaction) -> Wishes:
+        def change(transaction: Transaction) -> Preferences:
             self._phonebook.users.existing(transaction, tid)
-            before = WISHES.get(transaction, tid)
-            wishes = Wishes(entered=before.entered)
+            before = PREFERENCES.get(transaction, tid)
+            preferences = Preferences(entered=before.entered)
             if service:
                 agreed = is_entered or is_same_mail(address, before.entered)
-                wishes = replace(_moved(before, service, address, now, agreed=agreed), about=tuple(about or KINDS))
-            put_wishes(transaction, tid, wishes)
-            return wishes
+                preferences = replace(
+                    _with_address(before, service, address, now, agreed=agreed), about=tuple(about or KINDS)
+                )
+            put_preferences(transaction, tid, preferences)
+            return preferences
 
         return self._write(change, self._reply)
 
 
-def _moved(before: Wishes, service: str, address: str, now: int, *, agreed: bool) -> Wishes:
-    """Return wishes for an address. The one that they had keeps its agreement, or its link."""
+def _with_address(before: Preferences, service: str, address: str, now: int, *, agreed: bool) -> Preferences:
+    """Return the preferences with an address. An unchanged address keeps its opt-in, or its confirmation link."""
     is_same = is_same_mail(before.address, address) or (before.service, before.address) == (service, address)
-    wishes = replace(before, service=service, address=address, since=before.since if before.service else now)
+    preferences = replace(before, service=service, address=address, since=before.since if before.service else now)
     if not is_same:
-        return wishes.at(address, agreed=agreed)
-    is_recent = 0 <= now - before.asked < _ASK_AGAIN
-    return replace(wishes, confirmed=agreed or before.confirmed, asked=before.asked if is_recent else 0)
+        return preferences.at(address, agreed=agreed)
+    is_recent = 0 <= now - before.asked < _RESEND_INTERVAL
+    return replace(preferences, confirmed=agreed or before.confirmed, asked=before.asked if is_recent else 0)
 
 
 class UsersConfirmNotifications(EntryCall):
-    """Agree that an address gets the messages of a user. The token is in the first message to that address.
+    """Confirm the address for a user's notifications. The token is in the first message to that address.
 
-    Agreeing again changes nothing.
+    Confirming again changes nothing.
 
     Errors: ``permission`` if the token is wrong, or the user has chosen another address since.
 
@@ -124,7 +126,7 @@ class UsersConfirmNotifications(EntryCall):
 
     ```out
     service = (S)   # the service that sends the messages
-    address = (S)   # the address that agreed
+    address = (S)   # the confirmed address
     ```
     """
 
@@ -133,17 +135,17 @@ class UsersConfirmNotifications(EntryCall):
     def users_confirm_notifications(self, *, tid: int, token: str) -> Future[object]:
         given = token.strip().lower().encode(errors="replace")
 
-        def check(wishes: Wishes) -> Wishes:
-            if not (wishes.token and compare_digest(wishes.token.encode(), given)):
+        def check(preferences: Preferences) -> Preferences:
+            if not (preferences.token and compare_digest(preferences.token.encode(), given)):
                 message = "this link is incomplete, or no longer valid; choose the address again to get a new one"
                 raise PermissionDenied(message, path="token")
-            return wishes
+            return preferences
 
-        def change(transaction: Transaction) -> Wishes:
-            wishes = replace(check(WISHES.get(transaction, tid)), confirmed=True)
-            put_wishes(transaction, tid, wishes)
-            return wishes
+        def change(transaction: Transaction) -> Preferences:
+            preferences = replace(check(PREFERENCES.get(transaction, tid)), confirmed=True)
+            put_preferences(transaction, tid, preferences)
+            return preferences
 
         with self._context.store.read() as reader:  # so that wrong tokens never hold up the writer
-            check(WISHES.get(reader, tid))
-        return self._write(change, lambda wishes: self._output.type(service=wishes.service, address=wishes.address))
+            check(PREFERENCES.get(reader, tid))
+        return self._write(change, lambda stored: self._output.type(service=stored.service, address=stored.address))

@@ -17,7 +17,7 @@ from ..models.documents import UserEntry
 from ..rules import user_bytes, verifies, with_fields
 from ..schema import Registry, brief, near_miss, shown
 from ._checks import key_problems, name_problems, number_problems, refuse, same_name, text_problems
-from ._entries import Entries, Notes, facts_of
+from ._entries import Entries, SideCollection, summaries_of
 from ._names import check_name
 from ._preferences import follow_email
 
@@ -48,7 +48,7 @@ class LastChange(msgspec.Struct, frozen=True, array_like=True):
             raise Conflict(message, path="counter")
 
 
-_LAST_CHANGES = Notes("user_change", LastChange())
+_LAST_CHANGES = SideCollection("user_change", LastChange())
 """The last change of each user. It is kept after the user is removed, so that the id is not reused."""
 
 
@@ -64,7 +64,7 @@ class _KeyChanges(msgspec.Struct, frozen=True, array_like=True):
     changes: tuple[KeyChange, ...] = ()
 
 
-_KEY_CHANGES = Notes("user_keys", _KeyChanges())
+_KEY_CHANGES = SideCollection("user_keys", _KeyChanges())
 """The last changes of each user's key. Nodes follow them from the key that they have pinned."""
 _MAX_KEY_CHANGES = 100
 
@@ -94,11 +94,11 @@ class Phonebook:
 
         Arguments:
             name: the user's name, 1 to 40 characters, unique ignoring case.
-            public_key: the ed25519 public key, hex text of 64 digits.
+            public_key: the ed25519 public key, 64 hex digits.
             tid: the threebot id, 1 or more; the next free one by default.
 
         Raises:
-            InputError: name, key or id are invalid; all mistakes at once.
+            InputError: name, key or id are invalid; all errors are reported at once.
             Conflict: another user has the name or the id.
         """
         wrong_id = [] if tid is None else number_problems(tid, "tid", "a threebot id")
@@ -115,12 +115,12 @@ class Phonebook:
         return self.users.find(name)
 
     def keys_of(self, tids: Iterable[int], /) -> Mapping[int, str]:
-        """Return the ed25519 public keys of known users, as hex text of 64 digits, by threebot id."""
+        """Return the ed25519 public keys of known users, as 64 hex digits, by threebot id."""
         return self.keys_among(self._store.get_documents({"user": tids}))
 
     def keys_among(self, found: Mapping[str, Mapping[Key, bytes]]) -> Mapping[int, str]:
         """Return the public keys of the users in some documents."""
-        return {int(tid): user.pubkey for tid, user in facts_of(found["user"]).items()}
+        return {int(tid): user.pubkey for tid, user in summaries_of(found["user"]).items()}
 
     def list(self) -> builtins.list[UserEntry]:
         """Return all users in the order of their threebot ids."""
@@ -153,7 +153,7 @@ class Phonebook:
         """Add a user in a transaction, or return the same one if it exists. ``path`` is the argument with the name.
 
         ``strict`` is for entries that the operator did not choose: it also refuses a name that looks like another one
-        in plain ASCII, as ``rnary`` like ``mary``, and the email address does not count as agreed.
+        in plain ASCII, as ``rnary`` like ``mary``, and the email address does not count as confirmed.
         """
         namesake = self.users.named(transaction, fields["name"])
         if namesake is not None and namesake.pubkey == fields["pubkey"] and tid in (None, namesake.id):

@@ -1,6 +1,6 @@
 """How a name looks: its invisible characters (PRECIS, RFC 8264), and its skeletons (Unicode's UTS #39).
 
-Names with a skeleton in common can be taken for each other. The libraries are slow to import, and rarely needed.
+Names with the same skeleton are confusable. The libraries are slow to import, and rarely needed.
 """
 
 import re
@@ -9,7 +9,7 @@ from functools import cache, lru_cache
 
 _REVISION = 1  # raise it when `skeletons` changes, so that stores index their names anew
 _BLANKS = "\u200c\u200d\u115f\u1160\u3164\uffa0\u2800\ufffc\U0001d159"
-"""Joiners, fillers and signs without ink, which PRECIS does not count as ignorable."""
+"""Joiners, fillers and blank symbols, which PRECIS does not count as ignorable."""
 _SHAPERS = re.compile(r"(?<=(.))[\u180b-\u180d\u180f\u200c\u200d\ufe00-\ufe0f\U000e0100-\U000e01ef]{1,2}(\u20e3)?")
 """Joiners and variation selectors, with the character before them, and the keycap after them if there is one."""
 _UNSHAPED = ("LATIN", "GREEK", "CYRILLIC")

@@ -8,14 +8,14 @@ import msgspec
 from ..bcdb import Filter, Reader, Transaction
 from ..models.documents import FarmEntry
 from ..rules import OPEN, AcceptRule, Availability, Tariff, with_fields
-from ._entries import Notes
+from ._entries import SideCollection
 
 NO_RULE = AcceptRule()
 _FORMER_NODES = "farm_former_nodes"
 
 
 class OtherPrice(msgspec.Struct, frozen=True):
-    """A price in a currency that the model of farms cannot name. The entry of such a farm has no prices."""
+    """A price in a currency that the farm model does not have. The entry of such a farm has no prices."""
 
     currency: str
     digits: int  # after the decimal point, in amounts of the currency
@@ -34,7 +34,7 @@ class FarmTerms(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 NO_TERMS = FarmTerms()
-TERMS = Notes("farm_terms", NO_TERMS)
+TERMS = SideCollection("farm_terms", NO_TERMS)
 """The terms of each farm that has some."""
 
 
@@ -50,7 +50,7 @@ def change_terms(transaction: Transaction, farm_id: int, **fields: object) -> Fa
 
 
 def tariff_of(farm: FarmEntry, terms: FarmTerms) -> Tariff | None:
-    """Return what a farm asks for: its first prices, to be paid to its first account. None if it has no prices."""
+    """Return the tariff of a farm: its first prices, to be paid to its first account. None if it has no prices."""
     price = farm.resource_prices[0] if farm.resource_prices else terms.price
     if price is None:
         return None

@@ -17,10 +17,10 @@ from ._checks import errors_by_argument
 TOKENS = "farm_token"
 """The collection of tokens, by their numbers, which rise with time."""
 
-_LIFETIME = 3600
-_REMEMBERED = 86_400  # seconds after its end, in which the machine that used it can repeat its join
-_MOST = 100  # of one farm
-_FORGOTTEN_AT_ONCE = 1000
+_LIFETIME = 3600  # seconds
+_RETENTION = 86_400  # seconds after its expiry, in which the machine that used it can repeat its join
+_MAX_TOKENS = 100  # for each farm
+_PRUNE_BATCH_SIZE = 1000
 _LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"  # none looks like another, or means something to a shell
 _LENGTH = 26  # 128 bits, so a plain hash protects it
 _ANOTHER = "get a new one from the dashboard, under Offer a machine"
@@ -39,7 +39,7 @@ _decode = msgspec.msgpack.Decoder(_Token).decode
 
 
 def token_in(text: str) -> str:
-    """Return a token as it was made, whatever capitals and spaces it was typed with. Errors do not repeat it."""
+    """Normalize the case and whitespace of a typed token, and check its form. Errors do not quote it."""
     token = "".join(text.split()).lower()
     if len(token) != _LENGTH or not set(token) <= set(_LETTERS):
         raise InputError(f"is not a token, which has {_LENGTH} letters and digits; copy it again", path="token")
@@ -53,7 +53,7 @@ def _digest(token: str) -> str:
 def _read(reader: Reader, number: Key, now: int) -> _Token | None:
     body = reader.document(TOKENS, number)
     token = None if body is None else _decode(body)
-    return token if token and now < token.until + _REMEMBERED else None
+    return token if token and now < token.until + _RETENTION else None
 
 
 def _put(transaction: Transaction, number: Key, token: _Token) -> None:
@@ -61,12 +61,12 @@ def _put(transaction: Transaction, number: Key, token: _Token) -> None:
     transaction.put_document(TOKENS, number, body, unique={"digest": token.digest}, indexed={"farm_id": token.farm_id})
 
 
-def _make_room(transaction: Transaction, farm_id: int, now: int) -> None:
-    """Forget the old tokens of all farms, and the oldest of a farm that has the most."""
-    old = takewhile(lambda each: now >= _decode(each[1]).until + _REMEMBERED, transaction.documents(TOKENS))
-    for number, _ in list(islice(old, _FORGOTTEN_AT_ONCE)):
+def _prune(transaction: Transaction, farm_id: int, now: int) -> None:
+    """Delete the tokens of all farms that are past their retention, and this farm's oldest if it is at the limit."""
+    old = takewhile(lambda each: now >= _decode(each[1]).until + _RETENTION, transaction.documents(TOKENS))
+    for number, _ in list(islice(old, _PRUNE_BATCH_SIZE)):
         transaction.delete_document(TOKENS, number)
-    for number in list(transaction.lookup(TOKENS, "farm_id", farm_id))[: 1 - _MOST]:
+    for number in list(transaction.lookup(TOKENS, "farm_id", farm_id))[: 1 - _MAX_TOKENS]:
         transaction.delete_document(TOKENS, number)
 
 
@@ -84,7 +84,7 @@ class FarmsToken(EntryCall):
 
     ```out
     token = (S)     # the secret for `nodes_join`
-    until = (T)     # when it ends, seconds since 1970
+    until = (T)     # when it expires, in Unix time
     number = (I)    # its number, for `farms_joined`; it is no secret
     ```
     """
@@ -96,7 +96,7 @@ class FarmsToken(EntryCall):
         token = _Token(farm_id, farmer, now + _LIFETIME, _digest(secret), self._is_operator)
 
         def change(transaction: Transaction) -> object:
-            _make_room(transaction, farm_id, now)
+            _prune(transaction, farm_id, now)
             _put(transaction, number := transaction.next_number(TOKENS), token)
             return self._output.type(token=secret, until=token.until, number=number)
 
@@ -106,7 +106,7 @@ class FarmsToken(EntryCall):
 class FarmsJoined(EntryCall):
     """Return which node has joined a farm with a token of `farms_token`.
 
-    Errors: ``not_found`` if there is no such farm or token, also a day after the token has ended; ``permission`` for
+    Errors: ``not_found`` if there is no such farm or token, also a day after the token expired; ``permission`` for
     everyone except the operator and the farmer.
 
     ```in
@@ -116,7 +116,7 @@ class FarmsJoined(EntryCall):
 
     ```out
     node_id = (S)   # the node; empty if none has used the token
-    until = (T)     # when the token ends, seconds since 1970
+    until = (T)     # when the token expires, in Unix time
     ```
     """
 
@@ -132,10 +132,10 @@ class FarmsJoined(EntryCall):
 class NodesJoin(EntryCall):
     """Add a node to the farm of a token, as approved, and use the token up.
 
-    The same node can repeat the call until a day after the token has ended, which changes nothing. A refusal leaves
+    The same node can repeat the call until a day after the token expired, which changes nothing. A refusal leaves
     the token as it is.
 
-    Errors: ``input`` for a text that is no token; ``permission`` for a token that is unknown, used or ended, or whose
+    Errors: ``input`` for a malformed token; ``permission`` for a token that is unknown, used or expired, or whose
     farm has another farmer, and for other nodes and users; ``conflict`` for a node that is in another farm, and beyond
     ``maximum_nodes``.
 
@@ -177,7 +177,7 @@ class NodesJoin(EntryCall):
         return self._write(change)
 
     def _check(self, reader: Reader, token: _Token, now: int) -> None:
-        """Refuse a token that lets no further machine in."""
+        """Refuse a token that is used or expired, or whose farm was removed or changed hands."""
         farm = self._directory.farms.read(reader, token.farm_id)
         if token.node_id:
             why = "the token was used already"

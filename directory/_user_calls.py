@@ -9,9 +9,9 @@ from ..models.documents import FarmEntry, UserEntry
 from ..rules import with_fields
 from ._calls import EntryCall, Relay, first_few, refuse_reserved, reservations_of_user
 from ._entries import Entries
-from ._preferences import WISHES
+from ._preferences import PREFERENCES
 
-_LARGEST_PAGE = 1000
+_MAX_PAGE_SIZE = 1000
 _SEE_ADDRESSES = frozenset({Role.host, Role.operator, Role.guest})
 """The roles that see the email addresses of all users."""
 
@@ -23,7 +23,7 @@ class _UserCall(EntryCall):
 
     @property
     def _is_strict(self) -> bool:
-        """Whether somebody else than the operator chose what is entered."""
+        """Whether the input comes from somebody other than the operator."""
         return not self._is_operator or isinstance(self._caller, Relay)
 
     def _check_signed(self, signature: str) -> None:
@@ -51,7 +51,7 @@ class UsersRegister(_UserCall):
     The user gets the next free threebot id, which is the ``id`` in the reply. Registering the same name and
     key again returns the same user.
 
-    Errors: ``input`` for mistakes in the entry, all at once; ``permission`` for a signature that is missing or does not
+    Errors: ``input`` with all invalid fields at once; ``permission`` for a signature that is missing or does not
     verify, or if the operator lets nobody join; ``conflict`` if the name is taken, or looks like another one.
 
     ```in
@@ -112,7 +112,7 @@ class UsersList(_UserCall):
         check_numbers(cursor=cursor, limit=limit)
         if email and self._caller.role not in _SEE_ADDRESSES:
             raise PermissionDenied("only the operator can search by email address", path="email")
-        limit, size = min(limit or _LARGEST_PAGE, _LARGEST_PAGE), self._request.page_bytes
+        limit, size = min(limit or _MAX_PAGE_SIZE, _MAX_PAGE_SIZE), self._request.page_bytes
         users = self._phonebook.page(name=name, email=email, cursor=cursor, limit=limit, size=size)
         return self._output.type(users=[self._shown(user) for user in users])
 
@@ -123,7 +123,7 @@ class UsersUpdate(_UserCall):
     The counter has to be higher than that of the last change, so that nobody can replay an old one. Repeating the last
     change succeeds and changes nothing. The operator can leave out signature and counter.
 
-    Errors: ``input`` for mistakes in the entry, all at once; ``not_found`` if there is no such user; ``permission`` for
+    Errors: ``input`` with all invalid fields at once; ``not_found`` if there is no such user; ``permission`` for
     a signature that is missing or does not verify; ``conflict`` if the counter is not higher than that of the last
     change, or the name is taken or looks like another one.
 
@@ -171,7 +171,7 @@ class UsersEdit(_UserCall):
 class UsersRemove(_UserCall):
     """Remove a user. The threebot id is never reused. The reply is the entry as it was.
 
-    Signature and counter are as in `users_update`, with the purpose ``remove`` and an empty text. The operator can
+    Signature and counter are as in `users_update`, with the purpose ``remove`` and an empty string. The operator can
     leave them out.
 
     Errors: ``conflict`` for a user who has a farm, or is customer, signer or farmer of an open reservation;
@@ -194,11 +194,11 @@ class UsersRemove(_UserCall):
 
         def change(transaction: Transaction, user: UserEntry) -> UserEntry:
             refuse_reserved(what, reservations_of_user(transaction, context.documents, tid, after=seen), "tid")
-            if few := first_few(farm.id for farm in farms.each(transaction) if farm.threebot_id == tid):
-                advice = f"set another farmer first: workloadmanager farm edit {few.partition(',')[0]} --farmer TID"
-                raise Conflict(f"{what} is the farmer of farm {few}; {advice}", path="tid")
+            if farm_ids := [farm.id for farm in farms.each(transaction) if farm.threebot_id == tid]:
+                advice = f"set another farmer first: workloadmanager farm edit {farm_ids[0]} --farmer TID"
+                raise Conflict(f"{what} is the farmer of farm {first_few(farm_ids)}; {advice}", path="tid")
             transaction.delete_document("user", tid)
-            transaction.delete_document(WISHES.collection, tid)
+            transaction.delete_document(PREFERENCES.collection, tid)
             self._phonebook.forget_keys(transaction, tid)
             return user
 

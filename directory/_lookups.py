@@ -1,0 +1,107 @@
+"""Bulk lookups of nodes and their farms. Each registration makes one, so they use as few queries as possible."""
+
+from collections.abc import Collection, Iterable, Mapping
+
+from msgspec.structs import astuple
+
+from ..bcdb import Key, Store
+from ..models.documents import FarmEntry
+from ..rules import AcceptRule, Hardware, KnownEntries
+from ..schema import NOT_SET
+from ._entries import AVAILABILITY, Entries, EntrySummary, summaries_of
+from ._terms import NO_TERMS, TERMS, FarmTerms, tariff_of, with_name_price
+
+_Documents = Mapping[str, Mapping[Key, bytes]]  # by collection and key
+
+
+class NodeLookups:
+    """The read-only part of `Directory` that the calls about reservations use."""
+
+    def __init__(self, store: Store, farms: Entries[FarmEntry]) -> None:
+        self.farms = farms
+        self._store = store
+        self._farm_ids: dict[str, int] = {}  # a cache by node id, to read a node and its farm in one query
+
+    def farmers_of(self, node_ids: Iterable[str], /) -> Mapping[str, int]:
+        """Return the threebot ids of the farmers of those nodes that are in the directory, by node id."""
+        return self.look_up(node_ids)[0]
+
+    def hardware_of(self, node_ids: Iterable[str], /) -> Mapping[str, Hardware]:
+        """Return the capacity of nodes: cores, and GiB of memory and disks. Nodes that did not report it are absent."""
+        return self.look_up(node_ids)[1]
+
+    def look_up(
+        self, node_ids: Iterable[str], tids: Iterable[int] = ()
+    ) -> tuple[Mapping[str, int], Mapping[str, Hardware], _Documents]:
+        """Return the results of `farmers_of` and `hardware_of`, and the documents of `known_entries`."""
+        known, found = self.known_entries(list(node_ids), tids)
+        return known.farmers, known.hardware, found
+
+    def known_entries(self, node_ids: Collection[str], tids: Iterable[int] = ()) -> tuple[KnownEntries, _Documents]:
+        """Return what a registration needs about nodes, and the documents of ``tids`` for `Phonebook.keys_among`.
+
+        This takes one query if the nodes were looked up before and have not moved since.
+        """
+        offers = AVAILABILITY.collection
+        nodes, found = self._with_farms(node_ids, ("farm", TERMS.collection), {"user": tids, offers: node_ids})
+        farms, terms = summaries_of(found["farm"]), TERMS.among(found[TERMS.collection].items())
+        asked = {
+            key: tariff_of(self.farms.decode(found["farm"][key]), terms.get(key, NO_TERMS))
+            for key, farm in farms.items()
+            if farm.resource_prices or terms.get(key, NO_TERMS).price
+        }
+        farmers, hardware, tariffs, ports, free = {}, {}, {}, {}, []
+        availability = AVAILABILITY.among(found[offers].items())
+        for node_id, node in nodes.items():
+            ports[node_id] = node.wg_ports
+            if any(0 < amount < NOT_SET for amount in astuple(node.total_resources)):
+                hardware[node_id] = node.total_resources
+            if node.farm_id in farms:
+                farmers[node_id] = farms[node.farm_id].threebot_id
+            if node.free_to_use:
+                free.append(node_id)
+            elif tariff := asked.get(node.farm_id):
+                tariffs[node_id] = with_name_price(tariff, availability.get(node_id))
+        known = KnownEntries(
+            farmers=farmers,
+            hardware=hardware,
+            availability=availability,
+            tariffs=tariffs,
+            ports=ports,
+            free_nodes=tuple(free),
+            accept_rules=_rules_by_node(nodes, terms),
+        )
+        return known, found
+
+    def accept_rules_of(self, node_ids: Collection[str], /) -> Mapping[str, AcceptRule]:
+        """Return the accept rules of the present farms of some nodes, by node id. Nodes without one are absent."""
+        nodes, found = self._with_farms(node_ids, (TERMS.collection,), {})
+        return _rules_by_node(nodes, TERMS.among(found[TERMS.collection].items()))
+
+    def last_polls(self, node_ids: Collection[str], /) -> Mapping[str, int]:
+        """Return when nodes last polled or updated their entries, as Unix time. Nodes that never polled are absent.
+
+        A poll is stored only once an hour; later ones are only in the server's metrics.
+        """
+        found = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
+        nodes, offers = summaries_of(found["node"]), AVAILABILITY.among(found[AVAILABILITY.collection].items())
+        return {key: max(nodes[key].updated, each.seen) for key, each in offers.items() if each.seen and key in nodes}
+
+    def _with_farms(
+        self, node_ids: Collection[str], of_farms: Collection[str], others: Mapping[str, Iterable[Key]]
+    ) -> tuple[dict[str, EntrySummary], _Documents]:
+        """Read nodes, their farms' documents in ``of_farms``, and ``others``. Return the nodes, and all documents."""
+        likely = {self._farm_ids[node_id] for node_id in node_ids if node_id in self._farm_ids}
+        found = self._store.get_documents({**others, "node": node_ids, **dict.fromkeys(of_farms, likely)})
+        nodes = {str(node_id): node for node_id, node in summaries_of(found["node"]).items()}
+        if missing := {node.farm_id for node in nodes.values()} - likely:
+            for collection, documents in self._store.get_documents(dict.fromkeys(of_farms, missing)).items():
+                found[collection] |= documents
+            self._farm_ids.update((node_id, node.farm_id) for node_id, node in nodes.items())
+        return nodes, found
+
+
+def _rules_by_node(nodes: Mapping[str, EntrySummary], terms: Mapping[int, FarmTerms]) -> dict[str, AcceptRule]:
+    """Return the accept rule of each node's farm, by node id. Rules that accept nobody are left out."""
+    rules = {farm_id: each.rule for farm_id, each in terms.items() if each.rule.customers or each.rule.everybody}
+    return {node_id: rules[node.farm_id] for node_id, node in nodes.items() if node.farm_id in rules} if rules else {}
