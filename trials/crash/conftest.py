@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-pytest.register_assert_rewrite("crash.operations", "crash.told")
+pytest.register_assert_rewrite("crash.operations", "crash.journal")
 
 
 @pytest.fixture

@@ -23,8 +23,8 @@ from workloadmanager.errors import Conflict
 LAYOUTS = Path(__file__).resolve().parents[2] / "tests" / "bcdb" / "layouts"
 """Small stores of earlier layouts, each written by a version that used it."""
 
-TOLD = "told"
-"""The file in the folder with a line for each acknowledged step, which the victim writes at once."""
+STEPS_FILE = "acknowledged"
+"""The file in the folder with a line for each acknowledged step, which the process writes at once."""
 
 DONE = "done"
 """The line after the operation has returned."""
@@ -34,21 +34,21 @@ class Operation(NamedTuple):
     """An operation that can be killed at any moment. Each of its functions gets a folder."""
 
     prepare: object  # fills the folder with random content
-    work: object  # the work of the victim, which can report acknowledged steps
+    work: object  # the work of the process, which can report acknowledged steps
     verify: object  # checks the folder afterwards, given the reported lines
 
 
 def perform(begin, *, operation, folder):
     """Run an operation, and report its end."""
     folder = Path(folder)
-    file = os.open(folder / TOLD, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+    file = os.open(folder / STEPS_FILE, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
 
-    def tell(line):
+    def acknowledge(line):
         os.write(file, f"{line}\n".encode())
 
     begin()
-    OPERATIONS[operation].work(folder, tell)
-    tell(DONE)
+    OPERATIONS[operation].work(folder, acknowledge)
+    acknowledge(DONE)
 
 
 def contents(store):
@@ -107,11 +107,11 @@ def load(folder, _):
         store.load(stream)
 
 
-def verify_load(folder, told):
+def verify_load(folder, steps):
     """Either the whole archive is loaded, or nothing, and loading it again works."""
     with open_store(folder / "store") as store:
         is_empty = not store.statistics().reservations
-    assert DONE not in told or not is_empty
+    assert DONE not in steps or not is_empty
     if is_empty:
         load(folder, None)
     holds_what_it_held(folder)
@@ -122,18 +122,18 @@ def rebuild(folder, _):
         store.rebuild()
 
 
-def make_store(folder, tell):
+def make_store(folder, acknowledge):
     """Create a store with the first reservations."""
     with open_store(folder / "store") as store:
         for number in range(1, 60):
             record = Record(number, 1, 1_000, 7, 0, ("node",), b"body")
             store.write(lambda transaction, record=record: transaction.insert(record))
-            tell(number)
+            acknowledge(number)
 
 
-def verify_new(folder, told):
+def verify_new(folder, steps):
     """The store can be opened, and has all acknowledged reservations, and at most one more."""
-    acknowledged = sum(line != DONE for line in told)
+    acknowledged = sum(line != DONE for line in steps)
     with open_store(folder / "store") as store:
         with store.read() as reader:
             assert [*reader.find_ids()] in ([*range(1, acknowledged + 1)], [*range(1, acknowledged + 2)])
@@ -146,10 +146,10 @@ def backup(folder, _):
         store.backup(folder / "backup", compact=(folder / "expected").stat().st_size % 2 == 0)
 
 
-def verify_backup(folder, told):
+def verify_backup(folder, steps):
     """A folder with the name of the backup is complete. The next backup removes leftovers."""
     holds_what_it_held(folder)
-    _make_again(folder / "backup", lambda: backup(folder, None), told)
+    _make_again(folder / "backup", lambda: backup(folder, None), steps)
     restore_store(folder / "backup", folder / "restored")
     holds_what_it_held(folder, "restored")
 
@@ -164,15 +164,15 @@ def restore(folder, _):
     restore_store(folder / "backup", folder / "restored")
 
 
-def verify_restored(folder, told):
+def verify_restored(folder, steps):
     """A folder with the name of the store is complete. The next restore removes leftovers."""
-    _make_again(folder / "restored", lambda: restore(folder, None), told)
+    _make_again(folder / "restored", lambda: restore(folder, None), steps)
     holds_what_it_held(folder, "restored")
 
 
-def _make_again(made, make, told):
+def _make_again(made, make, steps):
     """Run the operation again. It succeeds if its result is missing, is refused otherwise, and removes leftovers."""
-    assert made.exists() or DONE not in told, "an acknowledged result is missing"
+    assert made.exists() or DONE not in steps, "an acknowledged result is missing"
     with pytest.raises(Conflict) if made.exists() else nullcontext():
         make()
     assert not list(made.parent.glob(f".{made.name}.*"))
@@ -182,10 +182,10 @@ def compact(folder, _):
     compact_store(folder / "store")
 
 
-def verify_compact(folder, told):
+def verify_compact(folder, steps):
     """The store has its old content and works. If compacting was acknowledged, it is small. There are no leftovers."""
     size = (folder / "store" / "data.mdb").stat().st_size
-    assert size < 3_000_000 or DONE not in told, "the compacted store is as large as before"
+    assert size < 3_000_000 or DONE not in steps, "the compacted store is as large as before"
     holds_what_it_held(folder)
     assert {path.name for path in (folder / "store").iterdir()} <= {"data.mdb", "lock.mdb"}
     compact_store(folder / "store")
@@ -204,10 +204,10 @@ def upgrade(folder, _):
     upgrade_store(folder / "store", keep=folder / "kept")
 
 
-def verify_upgraded(folder, told):
+def verify_upgraded(folder, steps):
     """The store is complete in either layout. The backup of the old version is complete or missing."""
     earlier, layout = (folder / "layout").read_text(), recognise_store(folder / "store").layout
-    assert layout in ((str(LAYOUT),) if DONE in told else (earlier, str(LAYOUT)))
+    assert layout in ((str(LAYOUT),) if DONE in steps else (earlier, str(LAYOUT)))
     stores = [folder / "store"]
     if layout != earlier or (folder / "kept").exists():
         assert recognise_store(folder / "kept").layout == earlier

@@ -24,7 +24,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum kind { WRITTEN = 1, SYNCED = 2, CUT = 3, TOLD = 4, FOLDER_SYNCED = 5, NAMED = 6 };
+enum kind { WRITTEN = 1, SYNCED = 2, CUT = 3, JOURNALED = 4, FOLDER_SYNCED = 5, NAMED = 6 };
 enum role { NONE = 0, DATA, DATA_DURABLE, JOURNAL, FOLDER };
 
 #define MANY 4096
@@ -109,7 +109,7 @@ static void wrote(int file, enum role role, off_t offset, const struct iovec *pa
     if (length <= 0)
         return;
     if (role == JOURNAL)
-        note(TOLD, 0, 0, 0, (uint64_t)length);
+        note(JOURNALED, 0, 0, 0, (uint64_t)length);
     else
         note(WRITTEN, role == DATA_DURABLE, inodes[file], (uint64_t)offset, (uint64_t)length);
     for (int part = 0; part < number && length > 0; part++) {

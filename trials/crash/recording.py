@@ -20,7 +20,7 @@ class Kind(IntEnum):
     WRITTEN = 1  # bytes of a data file, at an offset; durable if the write returned after they were on the disk
     SYNCED = 2  # a data file: all earlier writes to it are on the disk
     CUT = 3  # a data file was truncated or extended to the offset
-    TOLD = 4  # a line of the journal
+    JOURNALED = 4  # a line of the journal
     FOLDER_SYNCED = 5  # the store's directory: from now on, it has the data file that was named last
     NAMED = 6  # a file was created as the store's data file, or replaced it
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 from crash.disk import METAS, Disk, is_commit
-from crash.nursery import Victim
-from crash.operations import OPERATIONS, TOLD
+from crash.journal import Journal
+from crash.operations import OPERATIONS, STEPS_FILE
 from crash.people import BEGINNING
+from crash.processes import CrashingProcess
 from crash.recording import Kind, Operation, compiler, read_recording, recording
-from crash.told import Told
-from crash.victims import chance
+from crash.workers import chance
 
 from workloadmanager.bcdb import open_store
 
@@ -39,14 +39,14 @@ def test_a_power_cut_leaves_what_was_acknowledged(amount, seed, tmp_path):
         journal.touch()
         work = {"path": str(store), "journal": str(journal), "seed": seed, "bouts": BOUTS}
         with recording(tmp_path, store / "data.mdb", journal):
-            Victim(method="spawn", name="calls", **work).end()
-            Victim(method="spawn", name="deadlines", deadlines=True, now=BEGINNING + 1, **work).end()
+            CrashingProcess(method="spawn", name="calls", **work).end()
+            CrashingProcess(method="spawn", name="deadlines", deadlines=True, now=BEGINNING + 1, **work).end()
         operations = recorded(tmp_path, store)
-    told = Told((place, each.data) for place, each in enumerate(operations) if each.kind == Kind.TOLD)
+    acknowledged = Journal((place, each.data) for place, each in enumerate(operations) if each.kind == Kind.JOURNALED)
 
     def look(folder, place):
         with open_store(folder / "store") as store:
-            told.verify(store, place)
+            acknowledged.verify(store, place)
             store.write(lambda transaction: transaction.put_document("probe", 1, b"it goes on"))
 
     look_at_images(operations, 0, amount["images"] * 7 // 10, seed, tmp_path, look)
@@ -60,16 +60,16 @@ def test_a_power_cut_during_an_operation_leaves_it_done_or_not(name, amount, see
     operation.prepare(prepared, chance(seed, "prepare"))
     data = prepared / "store" / "data.mdb"
     before = operations_of(data)
-    with recording(tmp_path, data, prepared / TOLD):
-        Victim(method="spawn", operation=name, folder=str(prepared)).end()
+    with recording(tmp_path, data, prepared / STEPS_FILE):
+        CrashingProcess(method="spawn", operation=name, folder=str(prepared)).end()
     operations = recorded(tmp_path, prepared / "store", before)
 
     def look(folder, place):
         for path in prepared.iterdir():
-            if path.is_file() and path.name != TOLD:
+            if path.is_file() and path.name != STEPS_FILE:
                 shutil.copy(path, folder)
-        told = [each.data for each in operations[:place] if each.kind == Kind.TOLD]
-        operation.verify(folder, b"".join(told).decode().splitlines())
+        acknowledged = [each.data for each in operations[:place] if each.kind == Kind.JOURNALED]
+        operation.verify(folder, b"".join(acknowledged).decode().splitlines())
 
     look_at_images(operations, len(before), amount["images"] // 10, seed, tmp_path, look)
 
@@ -119,7 +119,7 @@ def drawn_places(operations, since, number, random):
     """Draw places for power failures: some anywhere, some at the beginning, some next to the write of a commit."""
     going_on = range(since, len(operations))
     commits = [place for place in going_on if is_commit(operations[place])]
-    writes = [place for place in going_on if operations[place].kind != Kind.TOLD]
+    writes = [place for place in going_on if operations[place].kind != Kind.JOURNALED]
     draws = (
         lambda: random.randint(since, commits[0] + 3),
         lambda: random.choice(commits) + random.randint(-1, 1),

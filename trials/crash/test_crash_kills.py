@@ -1,11 +1,11 @@
 """Processes that are killed at random moments lose no acknowledged change."""
 
 import pytest
-from crash.nursery import KILLED, Victim
-from crash.operations import OPERATIONS, TOLD
+from crash.journal import Journal
+from crash.operations import OPERATIONS, STEPS_FILE
 from crash.people import BEGINNING
-from crash.told import Told
-from crash.victims import chance
+from crash.processes import KILLED, CrashingProcess
+from crash.workers import chance
 
 from workloadmanager.bcdb import open_store
 
@@ -13,7 +13,7 @@ KINDS = {"one process": 1, "two processes": 2, "deadlines": 1}
 """The kinds of load, with the number of processes at once."""
 
 MAX_START_TIME, MAX_WORK_TIME = 0.06, 0.4
-"""The latest second at which a victim is killed, from its start or from the begin of its work."""
+"""The latest second at which a process is killed, from its start or from the begin of its work."""
 
 LATER = 1.1
 """After each kill, the next one can be this factor later, so that some processes finish at any speed."""
@@ -26,7 +26,7 @@ def test_nothing_acknowledged_is_lost(name, amount, seed, tmp_path):
     killed = lives = answers = 0
     known = set()
     while killed < amount["kills"] // 6:
-        journal, born = tmp_path / f"journal {lives}", []
+        journal, processes = tmp_path / f"journal {lives}", []
         journal.touch()
         for number in range(KINDS[name]):
             working = bool(random.randrange(4))
@@ -34,14 +34,14 @@ def test_nothing_acknowledged_is_lost(name, amount, seed, tmp_path):
             work = {"path": str(tmp_path / "store"), "journal": str(journal), "seed": seed}
             if name == "deadlines":
                 work |= {"deadlines": True, "now": BEGINNING + 100_000 * lives}
-            born.append(Victim(moment, working=working, name=f"{lives}.{number}", **work))
-        killed += sum(each.end()[0] == KILLED for each in sorted(born, key=lambda each: each.moment))
+            processes.append(CrashingProcess(moment, working=working, name=f"{lives}.{number}", **work))
+        killed += sum(each.end()[0] == KILLED for each in sorted(processes, key=lambda each: each.moment))
         lines = journal.read_bytes().splitlines(keepends=True)
-        told = Told(enumerate(line for line in lines if line.endswith(b"\n")))
+        acknowledged = Journal(enumerate(line for line in lines if line.endswith(b"\n")))
         with open_store(tmp_path / "store") as store:
-            found = told.verify(store, known=known)
+            found = acknowledged.verify(store, known=known)
         assert known <= found, "reservations of an earlier process are lost"
-        known, lives, answers = found, lives + 1, answers + told.answers
+        known, lives, answers = found, lives + 1, answers + acknowledged.answers
     print(f"{name}: {killed} kills, {len(known)} reservations, {answers} answers")
 
 
@@ -57,9 +57,11 @@ def test_an_operation_that_is_killed_is_done_or_not(name, amount, seed, tmp_path
         operation.prepare(folder, random)
         # The first one finishes, to measure its time. Most others are killed late, near the decisive step.
         moment = random.triangular(0, latest, latest) if latest else 60.0
-        code, seconds = Victim(moment, operation=name, folder=str(folder)).end()
+        code, seconds = CrashingProcess(moment, operation=name, folder=str(folder)).end()
         latest = LATER * latest if code == KILLED else seconds
-        operation.verify(folder, (folder / TOLD).read_text().splitlines() if (folder / TOLD).exists() else [])
+        operation.verify(
+            folder, (folder / STEPS_FILE).read_text().splitlines() if (folder / STEPS_FILE).exists() else []
+        )
         killed += code == KILLED
         lives += 1
     print(f"{name}: {killed} kills in {lives} lives")

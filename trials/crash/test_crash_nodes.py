@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from crash.victims import chance
+from crash.workers import chance
 from support.node_grids import grid, podman
 
 __all__ = ["grid", "podman"]

@@ -7,16 +7,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 from crash.people import BEGINNING, MACHINES, farmers_of, order, report, signed
-from crash.victims import chance
+from crash.workers import chance
 
 import workloadmanager
 from workloadmanager.errors import WorkloadManagerError
 
-PATIENCE = 30.0
+CALL_TIMEOUT = 30.0
 """Seconds to wait for a call, before the next server is tried."""
 
 
-class Told:
+class Replies:
     """The replies to the clients.
 
     Attributes:
@@ -40,15 +40,17 @@ class Told:
 @contextmanager
 def running(addresses, customers):
     """Run customers, farmers and nodes until the block ends, and the nodes have no more work."""
-    told, ended = Told(), threading.Event()
+    replies, ended = Replies(), threading.Event()
     with ThreadPoolExecutor(customers + len(MACHINES)) as pool:
-        registering = [pool.submit(_register, _asking(addresses, each), each, told, ended) for each in range(customers)]
+        registering = [
+            pool.submit(_register, _asking(addresses, each), each, replies, ended) for each in range(customers)
+        ]
         polling = [
-            pool.submit(_poll, _asking(addresses, place), node_id, told.reported[node_id], registering)
+            pool.submit(_poll, _asking(addresses, place), node_id, replies.reported[node_id], registering)
             for place, node_id in enumerate(MACHINES)
         ]
         try:
-            yield told
+            yield replies
         finally:
             ended.set()
         for future in (*registering, *polling):
@@ -57,7 +59,7 @@ def running(addresses, customers):
 
 def _asking(addresses, place):
     """Return a function that calls one server, and the next one if it does not answer."""
-    clients = [workloadmanager.connect(address, timeout=PATIENCE) for address in addresses]
+    clients = [workloadmanager.connect(address, timeout=CALL_TIMEOUT) for address in addresses]
     places = itertools.count(place)
     current = next(places)
 
@@ -75,7 +77,7 @@ def _asking(addresses, place):
     return ask
 
 
-def _register(ask, place, told, ended):
+def _register(ask, place, replies, ended):
     """Register signed reservations, and sign each one for its farmers."""
     random = chance(place)
     for number in itertools.count():
@@ -86,7 +88,7 @@ def _register(ask, place, told, ended):
         made = ask("reservation_register", **wanted)
         for tid in farmers_of(made):
             ask("sign_farmer", reservation_id=made.id, tid=tid, signature=signed(tid, "farmer", made.json, made.id))
-        told.note(token, made.id)
+        replies.note(token, made.id)
 
 
 def _poll(ask, node_id, reported, registering):

@@ -12,7 +12,7 @@ import psycopg
 
 USER = "postgres"
 NODES = (0, 1, 2)
-PATIENCE = 60.0  # seconds
+WAIT_TIMEOUT = 60.0  # seconds
 
 SETTINGS = """
 listen_addresses = ''
@@ -109,7 +109,7 @@ class Cluster:
         self._wait_for("SELECT count(pg_cancel_backend(pid)) > 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
 
     def _wait_for(self, question):
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + WAIT_TIMEOUT
         while not self.ask(self.primary, question):
             assert time.monotonic() < end, question
             time.sleep(0.05)  # a sample

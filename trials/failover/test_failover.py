@@ -39,7 +39,7 @@ def count(transaction):
     return transaction.next_number("counted")
 
 
-def mistakes(address, told):
+def discrepancies(address, replies):
     """Compare the store with the replies to the clients."""
     with start(address) as manager:
         stored = {each.id: each for each in manager.reservation_list().reservations}
@@ -47,13 +47,13 @@ def mistakes(address, told):
     tokens = Counter(each.data_reservation.description for each in stored.values())
     wanted = [
         workload
-        for number in told.registered.values()
+        for number in replies.registered.values()
         for workload in (workloads_of(stored[number]) if number in stored else ())
     ]
     return {
-        "lost": [token for token, number in told.registered.items() if number not in stored],
+        "lost": [token for token, number in replies.registered.items() if number not in stored],
         "stored twice": [token for token, times in tokens.items() if times > 1],
-        "not seen by their nodes": [gwid for node_id, gwid in wanted if gwid not in told.reported[node_id]],
+        "not seen by their nodes": [gwid for node_id, gwid in wanted if gwid not in replies.reported[node_id]],
         "problems": list(problems),
     }
 
@@ -63,24 +63,24 @@ def test_what_was_acknowledged_survives_the_loss_of_the_primary(cluster, amount)
     stalls = {signal.SIGKILL: [], signal.SIGSTOP: []}
     with ExitStack() as stack:
         servers = [stack.enter_context(served(cluster.address)) for _ in range(SERVERS)]
-        with running([address for address, _ in servers], CUSTOMERS) as told:
+        with running([address for address, _ in servers], CUSTOMERS) as replies:
             for number in range(amount["failovers"]):
                 time.sleep(LOAD)
-                told.stall, before = 0.0, len(told.registered)
+                replies.stall, before = 0.0, len(replies.registered)
                 sent = (signal.SIGKILL, signal.SIGSTOP)[number % 2]
                 cluster.send(sent, cluster.primary)
                 lost = cluster.promote()
-                while len(told.registered) < before + CUSTOMERS:
+                while len(replies.registered) < before + CUSTOMERS:
                     time.sleep(0.05)  # a sample
                 time.sleep(LOAD)
-                stalls[sent].append(told.stall)
+                stalls[sent].append(replies.stall)
                 cluster.clone(lost)  # which kills it first, as the watchdog of its machine would
                 if number == amount["failovers"] // 2:
                     servers[0][1].kill()
     longest = {sent: max(times, default=0.0) for sent, times in stalls.items()}
-    found = mistakes(cluster.address, told)
+    found = discrepancies(cluster.address, replies)
     print(
-        f"\n{amount['failovers']} failovers, {len(told.registered):,} reservations registered and paid; the longest "
+        f"\n{amount['failovers']} failovers, {len(replies.registered):,} reservations registered and paid; the longest "
         f"stall was {longest[signal.SIGKILL]:.1f} s after a kill, {longest[signal.SIGSTOP]:.1f} s after a freeze"
     )
     assert not any(found.values()), found

@@ -5,7 +5,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-pytest.register_assert_rewrite("faults.grid", "faults.said")
+pytest.register_assert_rewrite("faults.grid", "faults.messages")
 
 
 @pytest.fixture

@@ -3,10 +3,10 @@
 from pathlib import Path
 
 import pytest
-from faults.said import SAID
+from faults.messages import MESSAGES
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "failures.md"
-HEADING = "# What a failure says, and what to do"
+HEADING = "# Troubleshooting"
 LEAST = 12
 """The minimum length of a part of a message, so that it is unique."""
 
@@ -24,12 +24,12 @@ def parts_of(cell):
     return [part.strip(" ;:,.") for part in text.split("…") if len(part.strip(" ;:,.")) >= LEAST]
 
 
-@pytest.mark.parametrize("fault", SAID)
+@pytest.mark.parametrize("fault", MESSAGES)
 def test_a_fault_has_its_row(fault):
     """The row has the message, and what to do."""
-    words = SAID[fault].lower()
+    words = MESSAGES[fault].lower()
     found = [row for row in rows() if any(part in words or words in part for part in parts_of(row[0]))]
-    assert found, f"no row has the words: {SAID[fault]}"
+    assert found, f"no row has the words: {MESSAGES[fault]}"
     for row in found:
         assert len(row) == 2
         assert all(row)
@@ -38,5 +38,5 @@ def test_a_fault_has_its_row(fault):
 def test_each_sentence_is_said_in_a_trial():
     """The list has no unused messages."""
     sources = "".join(path.read_text(encoding="utf-8") for path in Path(__file__).parent.glob("*.py"))
-    for fault in SAID:
+    for fault in MESSAGES:
         assert sources.count(f'"{fault}"') >= 2, f"no trial says {fault}"

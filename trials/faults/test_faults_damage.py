@@ -8,7 +8,7 @@ from random import Random
 import pytest
 from faults.child import started
 from faults.grid import RunningManager, verify
-from faults.said import refused, says
+from faults.messages import refused, says
 
 from workloadmanager.bcdb import open_store, recognise_store
 from workloadmanager.errors import WorkloadManagerError

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from faults.child import in_a_process
 from faults.grid import RunningManager, verify
-from faults.said import refused
+from faults.messages import refused
 
 CAPABILITIES = 0x20080522
 """The version of Linux's interface for capabilities."""

@@ -9,7 +9,7 @@ import pytest
 from faults.calling import LIST, Caller
 from faults.child import in_a_process
 from faults.grid import RunningManager, verify
-from faults.said import SAID, refused
+from faults.messages import MESSAGES, refused
 
 from workloadmanager.bcdb import open_store
 from workloadmanager.errors import WorkloadManagerError
@@ -60,7 +60,7 @@ def test_out_of_files_for_connections(folder):
         assert isinstance(others[-1].ask(LIST, {}), bytes)
         grid.register()
         grid.verify()
-    assert any(SAID["too many files to accept"] in line for line in said)
+    assert any(MESSAGES["too many files to accept"] in line for line in said)
 
 
 def hoard():

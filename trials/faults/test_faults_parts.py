@@ -8,7 +8,7 @@ import pytest
 from crash.people import DIRECTORY, PHONEBOOK
 from faults.calling import REGISTER, Caller
 from faults.grid import RunningManager, order_of
-from faults.said import refused, says
+from faults.messages import refused, says
 
 from workloadmanager.errors import InputError, Overloaded, Unavailable
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from faults.calling import LIST, Caller
-from faults.said import SAID
+from faults.messages import MESSAGES
 
 import workloadmanager
 from workloadmanager.bcdb import open_store
@@ -85,7 +85,7 @@ def test_a_log_that_nobody_takes(folder, taker):
             text = os.read(reads, 1024**2)
             caller.ask(LIST, {})
             text += os.read(reads, 1024**2)
-            assert SAID["lines dropped"] in text.decode()
+            assert MESSAGES["lines dropped"] in text.decode()
         made[0].terminate()
         assert made[0].wait(60) in (0, 120)  # 120: Python could not flush stderr
     os.close(reads)

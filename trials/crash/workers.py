@@ -1,4 +1,4 @@
-"""The work of victims, until they are killed: they make changes, and write each one to a journal.
+"""The load that a process runs until it is killed: threads make changes, and write each one to a journal.
 
 A line of the journal is ``[token, subject, facts, signatures]``. There is one before each request, without facts, and
 one after the answer, with the stored state. The subject is the id of a reservation, or the key of a document.
@@ -52,10 +52,10 @@ def _digest(*facts):
 
 
 class Worker:
-    """One thread of a victim. Workers never change the same data, so each one knows the result of its changes.
+    """One thread of a process. Workers never change the same data, so each one knows the result of its changes.
 
     Arguments:
-        name: a name that no other worker of any victim has.
+        name: a name that no other worker of any process has.
         seed: the random seed.
         journal: the file descriptor of the journal.
         now: the time.
@@ -73,36 +73,36 @@ class Worker:
         for _ in range(number):
             self.random.choice(bouts)(self)
 
-    def tell(self, token, subject, *facts):
+    def log(self, token, subject, *facts):
         """Add a line to the journal with one write, so that a kill cannot split it."""
         os.write(self._journal, json.dumps([token, subject, *facts]).encode() + b"\n")
 
-    def tell_facts(self, token, subject):
+    def log_state(self, token, subject):
         """Write the stored state of a subject to the journal."""
         signatures = self._signatures.get(subject, [])
         with self.manager.store.read() as reader:
-            self.tell(token, subject, facts_of(reader, subject, signatures), signatures)
+            self.log(token, subject, facts_of(reader, subject, signatures), signatures)
 
     def ask(self, subject, change):
         """Make a change, with its lines in the journal. Return the reply; None if the change was refused."""
         token = next(self._tokens)
-        self.tell(token, subject)
+        self.log(token, subject)
         try:
             return change()
         except WorkloadManagerError:
             return None
         finally:
-            self.tell_facts(token, subject)
+            self.log_state(token, subject)
 
     def register(self, *, signs, cosigned=False, seconds=3_000):
         """Register a reservation, and return it."""
         token = next(self._tokens)
         wanted = order(self.random, token, self.now, signs=signs, cosigned=cosigned, seconds=seconds)
-        self.tell(token, None)
+        self.log(token, None)
         made = self.manager.reservation_register(**wanted)
         if signs:
             self._note(made.id, made.customer_tid, wanted["reservation"]["customer_signature"])
-        self.tell_facts(token, made.id)
+        self.log_state(token, made.id)
         return made
 
     def sign(self, reservation, purpose, tid, form="bound"):
@@ -187,17 +187,17 @@ def let_pass(worker):
     with worker.manager.store.read() as reader:
         due = [(f"{number} is due at {later}", number) for number in reader.due(later)]
     for each in due:
-        worker.tell(*each)
+        worker.log(*each)
     worker.now = later
     worker.manager.reservation_list(limit=1)
     for each in due:
-        worker.tell_facts(*each)
+        worker.log_state(*each)
 
 
 CALLS = (lead_a_reservation, lead_a_reservation, change_documents, rebuild)
 
 
-def live(begin, *, path, journal, name, seed, deadlines=False, bouts=0, now=BEGINNING):
+def run(begin, *, path, journal, name, seed, deadlines=False, bouts=0, now=BEGINNING):
     """Work on a store, and sometimes close and reopen it. With ``bouts``, stop after that much work.
 
     ``begin`` is called when the store is open and the work begins.

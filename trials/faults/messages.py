@@ -4,9 +4,9 @@ import pytest
 
 from workloadmanager.errors import WorkloadManagerError
 
-__all__ = ["SAID", "refused", "says"]
+__all__ = ["MESSAGES", "refused", "says"]
 
-SAID = {
+MESSAGES = {
     "disk full": "cannot be written: the disk is full; make room and try again",
     "file may not grow": "cannot be written: its file may not grow; raise the limit on file sizes and try again",
     "written in part": "cannot be read or written: the disk is full or fails; look at its free space",
@@ -34,7 +34,7 @@ SAID = {
 
 def says(sentence, *faults):
     """Check that a message is that of one of some faults."""
-    assert any(SAID[fault] in sentence for fault in faults), sentence
+    assert any(MESSAGES[fault] in sentence for fault in faults), sentence
     return True
 
 
