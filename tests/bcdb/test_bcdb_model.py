@@ -185,7 +185,10 @@ class Model(RuleBasedStateMachine):
                     assert [*reader.lookup("users", index, value)] == carrying
 
 
-@pytest.mark.parametrize(("kind", "examples"), [("memory", 20), pytest.param("postgres", 3, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    ("kind", "examples"),
+    [("memory", 3), *(pytest.param(*each, marks=pytest.mark.slow) for each in (("memory", 20), ("postgres", 3)))],
+)
 def test_the_store_agrees_with_a_model(new_path, examples):
     run_state_machine_as_test(
         partial(Model, new_path),

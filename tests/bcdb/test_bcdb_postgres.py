@@ -21,7 +21,7 @@ RELEASED = lzma.decompress((LAYOUTS / "postgres-2.sql.xz").read_bytes()).decode(
 """A database as the released version made it."""
 
 
-@pytest.fixture(scope="module", params=["read committed", "serializable"])
+@pytest.fixture(scope="module", params=["read committed", pytest.param("serializable", marks=pytest.mark.slow)])
 def servers(new_database, request):
     """The stores of two servers in one database, whatever the isolation is by default."""
     address = f"{new_database()}%20-cdefault_transaction_isolation%3D{request.param.replace(' ', '%5C%20')}"
@@ -68,6 +68,7 @@ def test_a_server_sees_what_another_changes(two):
     assert one.changes_elsewhere() > before
 
 
+@pytest.mark.slow
 def test_ids_of_all_servers_rise_and_are_seen_in_their_order(two):
     given, seen = [], []
 
@@ -188,6 +189,7 @@ def test_a_database_of_another_program_is_refused(new_database):
         open_store(database)
 
 
+@pytest.mark.slow
 def test_servers_that_start_together_make_one_store(new_database):
     opened, database = [], new_database()
     at_once(*[lambda: opened.append(open_store(database))] * 4)
@@ -216,6 +218,7 @@ LOST = {
 }
 
 
+@pytest.mark.slow
 def test_damage_is_named_and_that_to_what_is_searched_is_healed(new_database):
     database = new_database()
     with open_store(database) as store:
@@ -233,6 +236,7 @@ def test_damage_is_named_and_that_to_what_is_searched_is_healed(new_database):
             assert sentence in " | ".join(store.check())
 
 
+@pytest.mark.slow
 def test_a_database_of_the_released_version_opens_whole(new_database):
     """After an upgrade, it has the tables that a new one gets."""
     released, made = new_database(), new_database()

@@ -163,6 +163,7 @@ def test_the_store_has_no_token_and_forgets_old_ones(new_world):
     assert list(kept(new_world)) == [newer.number]
 
 
+@pytest.mark.slow
 def test_a_farm_keeps_its_newest_hundred_tokens(new_world):
     other = new_world.call("farms_token", farm_id=1)
     oldest, second, *_ = (new_token(new_world) for _ in range(101))

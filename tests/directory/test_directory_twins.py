@@ -19,6 +19,12 @@ def new_world():
         assert world.manager.store.check() == []
 
 
+def sampled(quick, cases):
+    """Mark all but the first few cases as slow."""
+    rest = (each if isinstance(each, tuple) else (each,) for each in cases[quick:])
+    return [*cases[:quick], *(pytest.param(*each, marks=pytest.mark.slow) for each in rest)]
+
+
 def joining(name):
     """The arguments with which a newcomer joins."""
     entry = json.dumps({"name": name, "pubkey": key_of(name).public_key})
@@ -54,21 +60,24 @@ def refusals(world, name):
 
 @pytest.mark.parametrize(
     ("name", "twin"),
-    [
-        ("alice", CYRILLIC_ALICE),
-        ("alice", "\u0410LICE"),
-        ("alice", "a\u0406ice"),  # a Cyrillic capital I
-        ("alice", "ali\u03f2e"),  # a Greek lunate sigma
-        ("alice", "ali\u0307ce"),  # a second dot
-        ("alice", "\uff41\uff4c\uff49\uff43\uff45"),  # wide letters
-        ("bob", "\u0412ob"),
-        ("Mary", "\u039cary"),
-        ("\u0441\u043e\u0440\u0435", "cope"),  # all Cyrillic, and there first
-        ("Zo\xeb", "Z\u043e\u0451"),
-        ("\u0639\u0644\u06cc", "\u0639\u0644\u064a"),  # Ali, with the Persian and the Arabic yeh
-        ("\u845b\u57ce", "\u845b\U000e0100\u57ce"),  # another form of the same sign
-        ("\u5c71\u7530 \u592a\u90ce", "\u5c71\u7530\u3000\u592a\u90ce"),
-    ],
+    sampled(
+        2,
+        [
+            ("alice", CYRILLIC_ALICE),
+            ("alice", "\u0410LICE"),
+            ("alice", "a\u0406ice"),  # a Cyrillic capital I
+            ("alice", "ali\u03f2e"),  # a Greek lunate sigma
+            ("alice", "ali\u0307ce"),  # a second dot
+            ("alice", "\uff41\uff4c\uff49\uff43\uff45"),  # wide letters
+            ("bob", "\u0412ob"),
+            ("Mary", "\u039cary"),
+            ("\u0441\u043e\u0440\u0435", "cope"),  # all Cyrillic, and there first
+            ("Zo\xeb", "Z\u043e\u0451"),
+            ("\u0639\u0644\u06cc", "\u0639\u0644\u064a"),  # Ali, with the Persian and the Arabic yeh
+            ("\u845b\u57ce", "\u845b\U000e0100\u57ce"),  # another form of the same sign
+            ("\u5c71\u7530 \u592a\u90ce", "\u5c71\u7530\u3000\u592a\u90ce"),
+        ],
+    ),
     ids=ascii,
 )
 def test_a_twin_of_a_name_is_refused_on_every_way_in(new_world, name, twin):
@@ -78,10 +87,13 @@ def test_a_twin_of_a_name_is_refused_on_every_way_in(new_world, name, twin):
 
 @pytest.mark.parametrize(
     "name",
-    [
-        *("fred\ufe0f", "fr\u200ded", "fred\u034f", "Zo\xeb\ufe00", "fred\u2800", "fr\u200bed", "fred\u202e"),
-        *("\u3164", "\u2800", "\u115f\u1160", "\u3000", "\u200d", "\ufe0f", "\u0301", "\u0661\u200c\u0662"),
-    ],
+    sampled(
+        3,
+        [
+            *("fred\ufe0f", "fr\u200ded", "fred\u034f", "Zo\xeb\ufe00", "fred\u2800", "fr\u200bed", "fred\u202e"),
+            *("\u3164", "\u2800", "\u115f\u1160", "\u3000", "\u200d", "\ufe0f", "\u0301", "\u0661\u200c\u0662"),
+        ],
+    ),
     ids=ascii,
 )
 def test_a_name_that_is_blank_or_hides_a_character_is_refused(world, name):
@@ -140,7 +152,7 @@ def test_programs_can_give_names_in_series_that_look_alike_in_ascii(new_world):
     new_world.call("nodes_edit", caller=user(new_world.frank), node_id="node-1", name="rack-|")
 
 
-@pytest.mark.parametrize("twin", ["rnary lee", "mary Iee", "mary 1ee", "mary  lee"])
+@pytest.mark.parametrize("twin", sampled(1, ["rnary lee", "mary Iee", "mary 1ee", "mary  lee"]))
 def test_only_the_operator_gives_somebody_an_ascii_twin_of_anothers_name(new_world, twin):
     add_all(new_world, "mary lee")
     farm = {"name": twin, "threebot_id": new_world.grace.tid}
@@ -162,6 +174,7 @@ def test_a_name_that_is_given_up_frees_its_twins_and_its_owner_can_take_one(new_
     new_world.call("nodes_edit", node_id="node-1", name=CYRILLIC_ALICE)
 
 
+@pytest.mark.slow
 def test_names_that_were_stored_without_skeletons_stay_and_keep_new_twins_out(new_world):
     names, registry = ("alice", CYRILLIC_ALICE, "fred\ufe0f", "\u3164"), new_world.manager.registry
     users, farms = registry.get("tfgrid.phonebook.user.1"), registry.get("tfgrid.directory.farm.1")
