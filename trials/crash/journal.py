@@ -1,4 +1,4 @@
-"""Compares a store with the journal of killed processes: it must have every answered change, and can have later ones."""
+"""Checks a store against the journal of killed processes: it must have every answered change, and may have more."""
 
 import json
 from dataclasses import dataclass
