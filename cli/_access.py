@@ -1,4 +1,4 @@
-"""The way of a customer's own computer into an ordered network: its file for ``wg-quick``, and the addresses there."""
+"""WireGuard access for the customer's device: the ``wg-quick`` configuration and the workloads' addresses."""
 
 import base64
 import os
@@ -21,17 +21,17 @@ from ._session import Session
 from ._sites import say_urls
 from ._text import Record
 
-ENDING = ".conf"
-LONGEST = 15
-"""The longest name of a network interface, which wg-quick takes from the name of the file."""
-NAME = re.compile(rf"[A-Za-z0-9_=+.-]{{1,{LONGEST}}}")
-ACCESS = "The new file that connects your own computer to the network; by default, it is kept with your keys."
+SUFFIX = ".conf"
+MAX_INTERFACE_LENGTH = 15
+"""The maximum length of an interface name. wg-quick names the interface after the file."""
+NAME = re.compile(rf"[A-Za-z0-9_=+.-]{{1,{MAX_INTERFACE_LENGTH}}}")
+ACCESS = "Write the WireGuard configuration for your computer to this new file; by default beside your keys."
 Access = Annotated[str, Option(metavar="FILE", help=ACCESS)]
 NoAccess = Annotated[bool, Option("--no-access", help="Keep your own computer out of the network.")]
 
 
-def place_problem(session: Session) -> str:
-    """Return why no file for this computer can be kept beside the keys; empty if it can."""
+def access_folder_problem(session: Session) -> str:
+    """Return why a wg-quick file cannot be written to the folder of the keys; empty if it can."""
     keyring = session.keyring()
     try:
         folder = keyring.make_folder()
@@ -46,15 +46,15 @@ def check_access_file(file: str, *, no_access: bool) -> None:
     """Refuse the file of ``--access`` if it cannot be written, or wg-quick would not take it."""
     if file and no_access:
         raise InputError("contradicts --no-access; leave out one of them", path="--access")
-    if file and (Path(file).suffix != ENDING or not NAME.fullmatch(Path(file).stem)):
+    if file and (Path(file).suffix != SUFFIX or not NAME.fullmatch(Path(file).stem)):
         raise InputError("wg-quick needs a name of at most 15 letters before .conf, as in laptop.conf", path="--access")
     refuse_existing(file)
 
 
 def access_file_of(session: Session, data: Record) -> Path | None:
-    """Return the file beside the keys that connects this computer to the network of a reservation, if there is one."""
-    guests = {guest.public_key for guest in rules.client_peers(data)}
-    return next((path for path, _, public_key in access_files(session) if public_key in guests), None)
+    """Return the wg-quick file for a reservation's network, if the folder of the keys has one."""
+    public_keys = {peer.public_key for peer in rules.client_peers(data)}
+    return next((path for path, _, public_key in access_files(session) if public_key in public_keys), None)
 
 
 def write_access_file(session: Session, file: str, network: str, configuration: str) -> str:
@@ -69,8 +69,11 @@ def _new_access_file(session: Session, network: str) -> Path:
     """Return the path of a new file beside the keys, named after the network as far as wg-quick accepts it."""
     name = re.sub("[^A-Za-z0-9_-]+", "-", network).strip("-") or "network"
     interfaces = {interface for _, interface in socket.if_nameindex()}
-    names = chain([name[:LONGEST]], (f"{name[: LONGEST - len(end)]}{end}" for end in (f"-{each}" for each in count(2))))
-    paths = (session.keyring().folder / f"{each}{ENDING}" for each in names if each not in interfaces)
+    names = chain(
+        [name[:MAX_INTERFACE_LENGTH]],
+        (f"{name[: MAX_INTERFACE_LENGTH - len(end)]}{end}" for end in (f"-{each}" for each in count(2))),
+    )
+    paths = (session.keyring().folder / f"{each}{SUFFIX}" for each in names if each not in interfaces)
     return next(path for path in paths if not path.exists())
 
 
@@ -79,8 +82,8 @@ def connect_command(path: Path) -> str:
     return f"sudo wg-quick up {quote(str(path.resolve()))}"
 
 
-def address_towards(other: str) -> str:
-    """Return the address of this machine on its way to another one; empty if there is no way. This sends nothing."""
+def source_address(other: str) -> str:
+    """Return the source address of the route to a host; empty if there is no route. This sends no packet."""
     family = socket.AF_INET6 if ":" in other else socket.AF_INET
     with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
         probe.connect((other, 9))
@@ -90,15 +93,15 @@ def address_towards(other: str) -> str:
 
 def is_connected(data: Record) -> bool:
     """Tell whether this computer is in the network of a reservation, as one of its peers."""
-    ranges = [ip_network(text, strict=False) for guest in rules.client_peers(data) for text in guest.allowed_iprange]
+    ranges = [ip_network(text, strict=False) for peer in rules.client_peers(data) for text in peer.allowed_iprange]
     nodes = (rules.node_address(part.iprange) for network in data.networks for part in network.network_resources)
-    own = [ip_address(address) for address in map(address_towards, nodes) if address]
+    own = [ip_address(address) for address in map(source_address, nodes) if address]
     return any(address in each for address in own for each in ranges)
 
 
 def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
-    """Yield the files for wg-quick beside the keys: the path, the text, and the public half of the key."""
-    for path in sorted(session.keyring().folder.glob(f"*{ENDING}")):
+    """Yield the path, the content and the public key of each wg-quick file in the folder of the keys."""
+    for path in sorted(session.keyring().folder.glob(f"*{SUFFIX}")):
         from nacl.public import PrivateKey
 
         try:
@@ -109,28 +112,28 @@ def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
         yield path, text, base64.b64encode(bytes(private_key.public_key)).decode()
 
 
-def way_into(session: Session, data: Record) -> str:
-    """Return what connects this computer to the network of a reservation; empty if it is no peer."""
+def connect_hint(session: Session, data: Record) -> str:
+    """Return the command that connects this computer to a reservation's network; empty if that has no client peer."""
     if path := access_file_of(session, data):
         return connect_command(path)
     return "sudo wg-quick up FILE, with the file that you got when you ordered" if rules.client_peers(data) else ""
 
 
 def say_how_to_reach(session: Session, reply: Record) -> None:
-    """Tell people what connects this computer to the workloads that run, their addresses, and last their names."""
+    """Print how to connect to the network, the addresses of the running workloads, and the published URLs."""
     if session.as_json:
         return
     data, where = reply.reservation.data_reservation, "at"
     inside, outside = rules.answers_at(data, reply.status.workloads)
     named = [each for each in reply.status.workloads if each.name]
-    names = {place: each.name for each in named for place in chain(*rules.answers_at(data, [each]))}
+    names = {address: each.name for each in named for address in chain(*rules.answers_at(data, [each]))}
     inside, outside = ([f"{at} ({names[at]})" if at in names else at for at in part] for part in (inside, outside))
     if outside:
         session.show(printable(f"It answers everybody at {', '.join(outside)}"))
     if inside and not is_connected(data):
         where = "in its network, at"
-        if way := way_into(session, data):
-            session.show(f"To reach it, connect this computer to its network: {way}")
+        if hint := connect_hint(session, data):
+            session.show(f"To reach it, connect this computer to its network: {hint}")
     if inside:
         session.show(printable(f"It answers {where} {', '.join(inside)}"))
     say_urls(session, reply)

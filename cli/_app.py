@@ -1,4 +1,4 @@
-"""The tree of all commands, and how a run of the program ends."""
+"""The tree of all commands, and the exit status and error output of the program."""
 
 import io
 import os
@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from difflib import get_close_matches
-from functools import partial
+from functools import cache, partial
 from importlib import import_module
 from typing import Annotated, Any, cast
 
@@ -18,7 +18,7 @@ from typer.main import get_command
 from ..errors import InputError, Internal, Unavailable, WorkloadManagerError, in_words, printable
 from ._command import COMPLETE, NOUNS, PROGRAM, REFUSED, ROLES, USAGE, VERBS, Group, Misuse, shared_by
 from ._lazy import bcdb
-from ._text import json_text, mistakes, repeated
+from ._text import error_lines, json_text, shell_argument
 
 DEBUG = "WORKLOADMANAGER_DEBUG"
 INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT
@@ -28,14 +28,14 @@ MODULES = {"whoami": "login", "logout": "login"}
 MODULES |= dict.fromkeys(("attention", "clock", "completion", "demo", "doctor", "metrics", "shell"), "top")
 """The module that declares a command or the verbs of a noun, if it has another name."""
 
-ALIKE = (
+SYNONYMS = (
     ("list", "ls", "all"),
     ("show", "get", "view", "info", "describe"),
     ("new", "add", "register", "create", "make"),
     ("remove", "delete", "rm", "del"),
     ("edit", "change", "update", "set", "rename"),
 )
-"""Verbs that people use for the same thing; each noun has one of a group."""
+"""Synonyms, for suggesting a verb. Each noun has at most one verb of a group."""
 
 EXAMPLE = """workloadmanager user add alice
 workloadmanager farm add north --farmer alice
@@ -44,6 +44,7 @@ workloadmanager up compose.yaml
 workloadmanager reservation get 1"""
 
 
+@cache
 def application() -> Group:
     """Return the whole command line. The modules of commands are loaded when they are needed."""
     tree = typer.Typer(
@@ -60,6 +61,7 @@ def application() -> Group:
     return cast("Group", program)
 
 
+@cache
 def _load(word: str) -> Any:  # noqa: ANN401 - typer's type has no public name
     """Return typer's command for the first word of a command line."""
     import_module(f"._{MODULES.get(word, word)}", __package__)
@@ -90,7 +92,7 @@ def run(arguments: Sequence[str]) -> int:
         if "--json" in arguments:
             sys.stderr.write(f"{json_text(refusal.as_dict(), sys.stderr)}\n")
         else:
-            sys.stderr.writelines(f"{PROGRAM}: {sentence}\n" for sentence in mistakes(refusal))
+            sys.stderr.writelines(f"{PROGRAM}: {sentence}\n" for sentence in error_lines(refusal))
             sys.stderr.writelines(f"{printable(note)}\n" for note in getattr(refusal, "__notes__", ()))
         return USAGE if isinstance(refusal, Misuse) else REFUSED
     return status
@@ -113,7 +115,7 @@ def _run(arguments: list[str]) -> int:
 
 
 def _refusal(error: Any, arguments: Sequence[str]) -> WorkloadManagerError:  # noqa: ANN401 - typer's have no public name
-    """Return what to report for an error: itself, if it is one of ours."""
+    """Convert any exception to the `WorkloadManagerError` that is reported."""
     if isinstance(error, WorkloadManagerError):
         return error
     if isinstance(error, OSError) and error.filename is not None:
@@ -121,7 +123,7 @@ def _refusal(error: Any, arguments: Sequence[str]) -> WorkloadManagerError:  # n
     if isinstance(error, OSError):  # this is stdout
         _close_quietly()
         return Unavailable(f"the output cannot be written: {error.strerror}")
-    if hasattr(error, "format_message"):  # which typer's errors have for a wrong command line
+    if hasattr(error, "format_message"):  # a usage error of typer
         return Misuse(_misuse(error, arguments))
     if isinstance(error, RuntimeError) and _is_about_home(error):
         return InputError("the home directory is unknown; set HOME, or name the folders with --store and --keys")
@@ -131,7 +133,7 @@ def _refusal(error: Any, arguments: Sequence[str]) -> WorkloadManagerError:  # n
 
 
 def _is_about_home(error: RuntimeError) -> bool:
-    """Tell whether there is no home directory: of this user, as in a container, or of the one in ``~name``."""
+    """Tell whether an error comes from a missing home directory: this user's, or that of ``~name``."""
     has_none = not os.path.isabs(os.path.expanduser("~"))  # noqa: PTH111, PTH117 - pathlib would raise
     return has_none or traceback.extract_tb(error.__traceback__)[-1].name == "expanduser"
 
@@ -141,15 +143,15 @@ def _misuse(error: Any, arguments: Sequence[str]) -> str:  # noqa: ANN401 - as a
     unknown = error.ctx and error.ctx.obj.get("unknown")
     if unknown and (line := _meant(application(), arguments)):
         return f"No such command {_without_password(repr(unknown))}; type: {line}"
-    words = _without_password(" ".join(error.format_message().split()).rstrip("."))
-    return f"{words}; see {error.ctx.command_path if error.ctx else PROGRAM} --help"
+    message = _without_password(" ".join(error.format_message().split()).rstrip("."))
+    return f"{message}; see {error.ctx.command_path if error.ctx else PROGRAM} --help"
 
 
-def _without_password(words: str) -> str:
+def _without_password(message: str) -> str:
     """Hide the password of a database, whose address may have been typed in a wrong place."""
-    before, scheme, address = words.partition("postgres")
+    before, scheme, address = message.partition("postgres")
     if not scheme:
-        return words
+        return message
     return before + bcdb.without_password(scheme + address)
 
 
@@ -176,12 +178,12 @@ def _begin(*, version: Annotated[bool, Option("--version", help="Show the versio
 def _meant(program: Any, typed: Sequence[str]) -> str:  # noqa: ANN401 - typer's type has no public name
     """Return the command line that was probably meant; empty if no command is similar.
 
-    Options keep their places, as some are only accepted before the noun.
+    Options keep their positions, as some are only accepted before the noun.
     """
     valued = [each for each in typed if each.startswith("-") and each not in ("--json", "--csv") and "=" not in each]
     pairs = enumerate(zip(("", *typed), typed, strict=False))
-    places = [place for place, (before, each) in pairs if not each.startswith("-") and before not in valued][:2]
-    words = [typed[place] for place in places]
+    indexes = [index for index, (before, each) in pairs if not each.startswith("-") and before not in valued][:2]
+    words = [typed[index] for index in indexes]
     for first, *second in filter(None, (words, words[::-1])):
         noun = _nearest(first, program.commands)
         verbs: Mapping[str, object] = getattr(program.get_command(None, noun), "commands", {})
@@ -192,10 +194,10 @@ def _meant(program: Any, typed: Sequence[str]) -> str:  # noqa: ANN401 - typer's
         else:
             right = [noun, "list" if "list" in verbs and first != noun else ""]
         if all(right):
-            line = list(map(repeated, typed))
-            for place in places[: len(right)]:
-                line[place] = ""
-            line[places[0]] = " ".join(right)
+            line = list(map(shell_argument, typed))
+            for index in indexes[: len(right)]:
+                line[index] = ""
+            line[indexes[0]] = " ".join(right)
             return " ".join(("workloadmanager", *filter(None, line)))
     return ""
 
@@ -203,6 +205,6 @@ def _meant(program: Any, typed: Sequence[str]) -> str:  # noqa: ANN401 - typer's
 def _nearest(word: str, names: Collection[str]) -> str:
     """Return the name that matches a word: exactly, in the singular, as a synonym, or with a typo."""
     word = word.lower()
-    alike = next((group for group in ALIKE if word in group), ())
-    fitting = [name for name in names if name in (word, word.removesuffix("s"), *alike)]
+    synonyms = next((group for group in SYNONYMS if word in group), ())
+    fitting = [name for name in names if name in (word, word.removesuffix("s"), *synonyms)]
     return next(iter(fitting or get_close_matches(word, names, 1, cutoff=0.75)), "")

@@ -23,11 +23,11 @@ Target = Annotated[str, Argument(metavar="TO", help="The target; it is created i
 Replace = Annotated[bool, Option("--replace", help="Replace another grid's reservations in TO.")]
 Folder = Annotated[str, Argument(metavar="FOLDER", help="A new folder.")]
 Compact = Annotated[bool, Option("--compact", help="Leave out unused space.")]
-LAST = "Make it in a new folder inside FOLDER, and keep only so many backups of this store there."
+LAST = "Back up into a new subfolder of FOLDER, and keep only this many backups of the store there."
 Last = Annotated[int | None, Option("--keep", min=1, help=LAST)]
 NoVerify = Annotated[bool, Option("--no-verify", help="Do not check the copy.")]
 Backups = Annotated[
-    list[str], Argument(metavar="BACKUP...", help="An archive, or backups, of which the newest counts.")
+    list[str], Argument(metavar="BACKUP...", help="An archive or a backup; of several backups, the newest is used.")
 ]
 Keep = Annotated[str | None, Option(metavar="FOLDER", help="Keep the old version in this new folder.")]
 
@@ -52,7 +52,7 @@ def rebuild(session: Session) -> None:
     with session.store() as store, session.progress("Rebuilding") as progress:
         count = store.rebuild(progress)
         store.write(actors.forget_reserved_resources)
-    session.said({"documents": count}, f"Rebuilt all indexes from {counted(count, 'document')}.")
+    session.say({"documents": count}, f"Rebuilt all indexes from {counted(count, 'document')}.")
 
 
 @command("bcdb export", "backup.bcdb", "- | zstd > backup.zst")
@@ -66,7 +66,7 @@ def export(session: Session, file: NewFile) -> None:
     with session.store() as store, open_output(file) as stream, session.progress("Exporting") as progress:
         count = store.export(stream, progress)
     if file != STANDARD:
-        session.said({"entries": count, "file": file}, f"Exported {counted(count, 'entry', 'entries')} to {file}.")
+        session.say({"entries": count, "file": file}, f"Exported {counted(count, 'entry', 'entries')} to {file}.")
 
 
 @command("bcdb import", "backup.bcdb --store new", "zstd -dc backup.zst | workloadmanager bcdb import -")
@@ -76,7 +76,7 @@ def import_archive(session: Session, file: Archive) -> None:
         raise InputError(f"{file} is a folder, not an archive; use bcdb restore for a backup")
     with open_input(file) as stream, session.store(new=True) as store, session.progress("Importing") as progress:
         count = store.load(stream, progress)
-    session.said({"entries": count}, f"Imported {counted(count, 'entry', 'entries')}.")
+    session.say({"entries": count}, f"Imported {counted(count, 'entry', 'entries')}.")
 
 
 @command("bcdb copy", "./grid postgresql://grid@db1,db2,db3/grid", shared=("as_json",))
@@ -97,7 +97,7 @@ def copy(session: Session, source: Source, target: Target, *, replace: Replace =
     sentence = f"Copied {way}: {counted(copied.entries, 'entry', 'entries')}, of which {copied.changed:,} differed."
     if left:
         sentence += f" {left:,} changed meanwhile: stop the servers of the source, and copy again."
-    session.said(document, " ".join([sentence, *problems]))
+    session.say(document, " ".join([sentence, *problems]))
     if problems:
         raise typer.Exit(REFUSED)
 
@@ -111,17 +111,17 @@ def backup(
     The backup is one consistent state, and is checked before it gets its name. It contains every secret of the
     store, and only you can read it. `bcdb restore` makes a store from it.
     """
-    place = Path(folder).expanduser()
+    parent = Path(folder).expanduser()
     if keep:
-        folder = str(place / time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime()))
+        folder = str(parent / time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime()))
     with session.store() as store, session.progress("Backing up") as progress:
         made = store.backup(Path(folder).expanduser(), compact=compact, verify=not no_verify, progress=progress)
     # The new one stays, even if a wrong clock gave others a later name.
-    others = sorted(set(place.glob("????-??-??T??????Z")) - {Path(folder)}, reverse=True)
+    others = sorted(set(parent.glob("????-??-??T??????Z")) - {Path(folder)}, reverse=True)
     unnamed = bcdb.prune_backups(Path(folder), others, keep).unnamed if keep else []
     document = {name: getattr(made, name) for name in made.__struct_fields__ if name not in ("format", "version")}
     verified = "verified" if made.verified else "not verified"
-    session.said(
+    session.say(
         {"folder": folder, **document},
         f"Backed up {made.size:,} bytes to {folder}, {verified}: reservations {made.reservations:,}, "
         f"last id {made.last_id}, documents {made.documents:,}.",
@@ -142,7 +142,7 @@ def restore(session: Session, file: Backups) -> None:
     with session.progress("Restoring") as progress:
         made = bcdb.restore_store(source, target, progress)
     chosen = f" from {source}, the newest of {len(sources)} backups" if len(sources) > 1 else ""
-    session.said(
+    session.say(
         {"store": str(target), "backup": str(source), **asdict(made)},
         f"Restored {target}{chosen}, verified: reservations {made.reservations:,}, last id {made.last_id}, "
         f"documents {made.documents:,}.",
@@ -160,7 +160,7 @@ def compact(session: Session) -> None:
         done = bcdb.compact_store(session.folder(), progress)
     freed = done.before - done.after
     sentence = f"Freed {freed:,} bytes; {done.after:,} remain." if freed else "The store has no unused space."
-    session.said(asdict(done), sentence)
+    session.say(asdict(done), sentence)
 
 
 @command("bcdb upgrade", "--keep backups/before", "--store postgresql://grid@db1,db2,db3/grid")
@@ -170,17 +170,19 @@ def upgrade(session: Session, *, keep: Keep = None) -> None:
     No process may have the store open; one that opens it meanwhile waits. The old version stays until the new one
     is checked. A store in a database is upgraded in one transaction, or created if there is none.
     """
-    place = session.place()
+    location = session.location()
     with session.progress("Upgrading") as progress:
         kept = None if keep is None else Path(keep).expanduser()
-        done = bcdb.upgrade_store(place if bcdb.is_database(place) else session.folder(), keep=kept, progress=progress)
+        done = bcdb.upgrade_store(
+            location if bcdb.is_database(location) else session.folder(), keep=kept, progress=progress
+        )
     if done.before == done.after:
         sentence, keep = f"The store already has the current layout, {done.after}.", None
     else:
         what = f"Upgraded the store from layout {done.before} to" if done.before else "Created a store with layout"
         kept_in = f" The old version is in {keep}." if keep is not None else ""
         sentence = f"{what} {done.after}.{kept_in}"
-    session.said({"before": done.before, "after": done.after, "kept": keep}, sentence)
+    session.say({"before": done.before, "after": done.after, "kept": keep}, sentence)
 
 
 @command("bcdb stats", "--json")

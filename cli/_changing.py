@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Annotated, Any
@@ -13,27 +12,27 @@ from typer import Option
 from ..errors import Conflict, InputError
 from ._command import OTHERS_SIGN
 from ._confirming import next_signature
-from ._entries import as_it_is, sign_reservation
+from ._entries import sign_reservation, with_current_revision
 from ._lazy import drafts
 from ._money import cost_of, say_how_to_pay
 from ._reservation_running import await_running, say_that_it_runs, say_warnings
 from ._revision_signing import answer_revision, say_plan
 from ._session import Session
 from ._sites import say_records
-from ._text import NOT_SET, Look, Record
+from ._text import NOT_SET, Record, Style
 
 Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
 DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
-DELETE_DATA = "Delete the data of a volume or container that goes, by its name or id, as db or 7-2; can be repeated."
+DELETE_DATA = "Delete the data of a removed volume or container, by name or id, as db or 7-2; can be repeated."
 DeleteData = Annotated[list[str] | None, Option(metavar="NAME", help=DELETE_DATA)]
-OF_ORDER, OF_REVISION = ("sign_provision", "sign_farmer"), ("sign_change", "sign_change_paid")
+OF_RESERVATION, OF_REVISION = ("sign_provision", "sign_farmer"), ("sign_change", "sign_change_paid")
 
 
 def confirm(session: Session, question: str, *, yes: bool) -> None:
     """Go on only if the user agrees: by ``--yes``, or at a terminal."""
     if yes:
         return
-    if session.as_json or not (sys.stdin.isatty() and sys.stderr.isatty()):
+    if not session.can_ask:
         raise InputError("is needed to sign, as nobody can be asked here; --dry-run only shows the plan", path="--yes")
     if not typer.confirm(question, default=False, err=True):
         raise Conflict("nothing is signed")
@@ -41,7 +40,7 @@ def confirm(session: Session, question: str, *, yes: bool) -> None:
 
 @dataclass
 class Run:
-    """One run of a command that a customer signs with.
+    """One run of ``up``, ``down`` or ``reservation rollback``, with the customer who signs.
 
     Attributes:
         document: what ``--json`` prints at the end, beside the status.
@@ -55,16 +54,16 @@ class Run:
     document: dict[str, Any] = field(default_factory=lambda: {"plan": [], "prices": [], "remarks": []})
 
     def remark(self, remarks: Iterable[str]) -> None:
-        """Say what the customer has to know."""
+        """Print warnings for the customer, and add them to the JSON output."""
         for remark in remarks:
             self.document["remarks"].append(remark)
-            self.session.note(remark, Look.WARNING)
+            self.session.note(remark, Style.WARNING)
 
     def ends_here(self, reservation_id: int = 0) -> bool:
-        """Tell whether this is a dry run, and end its output if so."""
+        """Return True for a dry run, after printing its last line."""
         if self.dry_run:
             document = {"outcome": "dry run", "reservation_id": reservation_id, **self.document}
-            self.session.said(document, "Nothing is signed.")
+            self.session.say(document, "Nothing is signed.")
         return self.dry_run
 
     def show(self, change: drafts.Change, what: str = "") -> None:
@@ -92,7 +91,7 @@ class Run:
         if present.waiting:
             self.remark([f"This takes back revision {present.waiting.number}, which waits, with its signatures."])
         if price := cost_of(foreseen.prices):
-            session.note(f"The added room costs {price}.", "")
+            session.note(f"The added capacity costs {price}.", "")
         elif not foreseen.farmers:
             session.note("It costs nothing more.", "")
         self.say_who_signs(foreseen.farmers, foreseen.signers)
@@ -106,16 +105,19 @@ class Run:
     def own_tasks(self, reply: Record) -> list[str]:
         """Return the calls with which the customer can sign now, as a co-signer or a farmer."""
         own = (each.does for each in reply.status.tasks if each.who == str(self.customer.tid))
-        return [each for each in own if each in (*OF_ORDER, *OF_REVISION)]
+        return [each for each in own if each in (*OF_RESERVATION, *OF_REVISION)]
 
     def sign_the_rest(self, reservation_id: int, revision: tuple[int, str] = (0, "")) -> Record:
-        """Sign as a co-signer and a farmer, and return the reservation with its status. No other revision is signed."""
+        """Add the customer's signatures as a co-signer and a farmer, and return the reservation with its status.
+
+        ``revision`` is the number and the text of the only revision that may be signed.
+        """
         session, manager = self.session, self.session.manager
         while True:
-            reply = as_it_is(manager.reservation_get, reservation_id=reservation_id, status=True)
+            reply = with_current_revision(manager.reservation_get, reservation_id=reservation_id, status=True)
             call = next(iter(self.own_tasks(reply)), "")
             purpose = call.removeprefix("sign_").replace("_", "-")
-            if call in OF_ORDER:
+            if call in OF_RESERVATION:
                 sign_reservation(manager, reply.reservation, purpose, *self.customer)
             elif call and reply.status.waiting == revision[0]:
                 answer_revision(session, reservation_id, revision, purpose, self.customer)
@@ -123,7 +125,7 @@ class Run:
                 return reply
 
     def say_who_signs(self, farmers: Collection[int], signers: Collection[int]) -> None:
-        """Say who has to sign beside the customer, and that she signs as the farmer if she is one."""
+        """Print who else has to sign, and whether the customer also signs as a farmer."""
         if self.customer.tid in farmers:
             self.session.note("You are its farmer, and sign for that, too.")
         if others := [tid for tid in dict.fromkeys((*signers, *farmers)) if tid != self.customer.tid]:
@@ -132,9 +134,9 @@ class Run:
     def wait(self, reply: Record) -> Record:
         """Return a reservation once it runs. If others have to sign first, say who, and end with `OTHERS_SIGN`."""
         session = self.session
-        if any(each.does in (*OF_ORDER, *OF_REVISION) for each in reply.status.tasks):
+        if any(each.does in (*OF_RESERVATION, *OF_REVISION) for each in reply.status.tasks):
             state = f"{':' * (0 < reply.status.waiting < NOT_SET)} {reply.status.summary}"
-            session.said(self._ending("waiting", reply), f"Reservation {reply.reservation.id}{state}.")
+            session.say(self._ending("waiting", reply), f"Reservation {reply.reservation.id}{state}.")
             say_how_to_pay(session, reply)
             session.next_step(next_signature(session, reply))
             raise typer.Exit(OTHERS_SIGN)

@@ -6,7 +6,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from functools import partial
+from functools import cache, partial
 from textwrap import fill, indent
 from typing import Annotated, Any, TypeVar, get_type_hints
 
@@ -17,7 +17,7 @@ from typer.main import get_command
 
 from ..errors import WorkloadManagerError
 from ._session import LOCAL, REMOTE, Session
-from ._text import Column, Look, on_screen, paint, table
+from ._text import Column, Style, on_screen, paint, table
 
 PROGRAM = "workloadmanager"
 COMPLETE = "_WORKLOADMANAGER_COMPLETE"  # the variable in which a shell asks for completions
@@ -29,7 +29,7 @@ NOUNS = {
     "farm": "Farms: prices, accounts and earnings.",
     "node": "Machines: join a farm, run, approve, pause, find.",
     "reservation": "Reservations: get, sign, extend, roll back, delete.",
-    "workload": "Containers and disks: logs, a shell, copies of their data.",
+    "workload": "Containers and volumes: logs, a shell, copies of their data.",
     "package": "Your own packages, with models and calls.",
     "clock": "The clock, which deadlines follow.",
     "bcdb": "The store: check, back up, restore, copy, upgrade.",
@@ -48,9 +48,9 @@ ROLES = {
     "For everybody": ("demo", "user", "login", "whoami", "logout", "attention", "key", "completion"),
     "For developers": ("shell", "package"),
 }
-"""The first words of all commands, by who needs them."""
+"""The top-level commands and nouns, grouped by the role that needs them."""
 
-BEGINNINGS = [
+FIRST_STEPS = [
     ("Try it", f"{PROGRAM} demo --web"),
     ("Join a grid", f"{PROGRAM} user add NAME --connect https://HOST"),
     ("Run an app", f"{PROGRAM} up compose.yaml"),
@@ -69,7 +69,7 @@ class Misuse(WorkloadManagerError):
 
     def __init__(self, message: str) -> None:
         super().__init__(message)
-        self.message = message  # whole: it can have a long command line to copy
+        self.message = message  # not shortened: it can contain a long command line to copy
 
 
 STORE = "The folder of the store, or the address of a database; by default WORKLOADMANAGER_STORE, or your own store."
@@ -116,7 +116,7 @@ def _keep(name: str, session: Session, typed: Mapping[str, Any], rest: list[str]
 
 SHARED: dict[str, Any] = {str(option.name): option for option in _typer_command(_take).params}
 """The shared options. Each is accepted before the noun, before the verb and after it."""
-for _name, _option in SHARED.items():  # typer would load pydantic to check texts, which is a third of a short command
+for _name, _option in SHARED.items():  # typer would import pydantic to validate strings: a third of the run time
     _option.handle_parse_result = partial(_keep, _name)
 
 TAKEN = {"key": ("keys", "as_json", "as_csv"), "package": ("as_json",), "bcdb": ("store", "config", "as_json")}
@@ -126,6 +126,8 @@ NO_SETTINGS = ("store", "config", "keys", "as_json", *REMOTE)
 
 LISTS = frozenset({"list", "find", "attention", "earnings"})
 """The verbs of commands that take ``--csv``."""
+ALIASES = {"show": "get", "get": "show", "remove": "delete", "delete": "remove"}
+"""Both spellings work for a noun that has either verb."""
 
 
 VERBS: dict[str, dict[str, Callable[[], Any]]] = defaultdict(dict)
@@ -154,6 +156,7 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
     options = shared_by(noun) if shared is None else [SHARED[each] for each in shared]
 
     def declare(function: Function) -> Function:
+        @cache
         def make() -> Any:  # noqa: ANN401 - typer's type has no public name
             made = _typer_command(function, name=name, cls=Command, epilog=epilog)
             made.help = f"{SUMMARIES[words]}\n\n{made.help}" if words in SUMMARIES else made.help
@@ -168,7 +171,7 @@ def command(words: str, *examples: str, shared: tuple[str, ...] | None = None) -
 
 @contextmanager
 def naming_option(path: str, option: str) -> Iterator[None]:
-    """Let errors of a ``with`` block at a path name the option that gave its value."""
+    """Within a ``with`` block, report errors at ``path`` under the name of the option that set the field."""
     try:
         yield
     except WorkloadManagerError as error:
@@ -178,7 +181,7 @@ def naming_option(path: str, option: str) -> Iterator[None]:
 
 FLAG = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")
 HELP_COLUMNS = (
-    Column("", lambda row: ", ".join(reversed(row[0].split(", ")))),  # long names of options come first
+    Column("", lambda row: row[0]),
     Column("", lambda row: " ".join(row[1].partition("\n\n")[0].replace("\\[", "[").split()), folds=True),
 )
 """The columns of a box. Older versions of typer escape brackets for rich."""
@@ -198,18 +201,28 @@ class _Common:
         boxes: dict[str, list[tuple[str, str]]] = {"Commands": [], "Arguments": [], "Options": [], "Shared options": []}
         for each in command.get_params(ctx):
             title = "Arguments" if each.param_type_name == "argument" else "Options"
-            boxes[getattr(each, "rich_help_panel", None) or title].append(each.get_help_record(ctx))
+            boxes[getattr(each, "rich_help_panel", None) or title] += help_rows(each, ctx)
         boxes["Commands"] = command.summaries() if isinstance(command, Group) else []
         if ctx.parent is None:
             about = dict(boxes["Commands"])
             groups = ([(role, ""), *((name, about[name]) for name in names)] for role, names in ROLES.items())
-            boxes = {"Where to begin": BEGINNINGS, **boxes, "Commands": [row for group in groups for row in group]}
+            boxes = {"Where to begin": FIRST_STEPS, **boxes, "Commands": [row for group in groups for row in group]}
         paragraphs = (ctx.get_usage(), *command.help.split("\n\n"))
         page = [f"\n{indent(fill(each, width - 2), ' ')}" for each in paragraphs]
         page += ["", *(_box(title, rows, width) for title, rows in boxes.items() if rows)]
         if command.epilog:
-            page += ["", f" {paint(Look.HEADING, 'Example')}", "", indent(command.epilog, " ")]
+            page += ["", f" {paint(Style.HEADING, 'Example')}", "", indent(command.epilog, " ")]
         return on_screen("\n".join(page))
+
+
+def help_rows(parameter: Any, session: Session) -> list[tuple[str, str]]:  # noqa: ANN401 - typer's type is private
+    """Return the label and the help of an argument or option. An option's old name gets a row of its own."""
+    label, text = parameter.get_help_record(session)
+    name, *old_names = [flag for flag in parameter.opts if flag.startswith("--")] or [""]
+    for old in old_names:
+        label = label.replace(f", {old}", "")
+    label = ", ".join(reversed(label.split(", ")))  # the long name comes first
+    return [(label, text), *((old, f"The old name of {name}.") for old in old_names)]
 
 
 def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
@@ -217,9 +230,9 @@ def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
     inside = list[str]()
     for line in (f"{each:{width - 4}}" for each in lines):
         if line.strip() in ROLES:
-            inside += [*[" " * len(line)] * bool(inside), paint(Look.HEADING, line)]
+            inside += [*[" " * len(line)] * bool(inside), paint(Style.HEADING, line)]
         else:
-            inside.append(FLAG.sub(lambda flag: paint(Look.NAME, flag[0]), line))
+            inside.append(FLAG.sub(lambda flag: paint(Style.NAME, flag[0]), line))
     top, bottom = f"╭─ {title} {'─' * (width - len(title) - 5)}╮", f"╰{'─' * (width - 2)}╯"
     return "\n".join((top, *(f"│ {line} │" for line in inside), bottom))
 
@@ -231,8 +244,8 @@ class Group(_Common, TyperGroup):
     """
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # noqa: ANN401, ARG002 - as typer calls it
-        """Return typer's command; None if there is none."""
-        make: Any = self.commands.get(cmd_name)
+        """Return typer's command for a name or an alias; None if there is none."""
+        make: Any = self.commands.get(cmd_name) or self.commands.get(ALIASES.get(cmd_name, ""))
         return make and make()
 
     def summaries(self) -> list[tuple[str, str]]:
@@ -240,13 +253,13 @@ class Group(_Common, TyperGroup):
         return [(name, (NOUNS | SUMMARIES).get(name) or self.get_command(None, name).help) for name in self.commands]
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:  # noqa: ANN401 - as above
-        """Find the command that follows. The session notes an unknown word, for the answer to typer's error."""
-        if args[0] not in self.commands:
+        """Find the subcommand. An unknown name is kept in the session, so that the error can suggest another."""
+        if self.get_command(ctx, args[0]) is None:
             ctx.obj["unknown"] = args[0]
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
-        """Run the command that follows."""
+        """Run the subcommand."""
         super().invoke(ctx)
         if ctx.invoked_subcommand is None:
             sys.stdout.write(f"{ctx.get_help()}\n")
@@ -257,7 +270,7 @@ class Command(_Common, TyperCommand):
     """A verb. Its function gets the session, which is typer's context."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # noqa: ANN401 - as above
-        """Read the arguments and options. Two usual mistakes get plain words, the same in all versions of typer."""
+        """Read the arguments and options. Two common usage errors get our own messages, in all versions of typer."""
         try:
             return super().parse_args(ctx, list(args))
         except typer.BadParameter as error:
@@ -273,7 +286,7 @@ class Command(_Common, TyperCommand):
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as above
         """Run the function, unless the shared options contradict each other."""
         try:
-            if problem := _wrong_form(ctx) or _wrong_place(ctx):
+            if problem := _format_conflict(ctx) or _target_conflict(ctx):
                 ctx.fail(problem)
             super().invoke(ctx)
             ctx.update_login()
@@ -285,7 +298,7 @@ class Command(_Common, TyperCommand):
             raise
 
 
-def _wrong_form(session: Session) -> str:
+def _format_conflict(session: Session) -> str:
     """Return what is wrong with --json and --csv; empty if nothing is."""
     forms = {"as_json", "as_csv"} & session.obj.keys()
     if unknown := forms - {option.name for option in session.command.params}:
@@ -293,17 +306,17 @@ def _wrong_form(session: Session) -> str:
     return "--json and --csv are different forms; give only one of them" if len(forms) > 1 else ""
 
 
-def _wrong_place(session: Session) -> str:
+def _target_conflict(session: Session) -> str:
     """Return what is wrong with the options that choose a store or a server; empty if nothing is."""
     taken = {option.name for option in session.command.params}
-    places, remote = {*LOCAL, "connect"} & session.obj.keys(), sorted({*REMOTE} & session.obj.keys())
+    targets, remote = {*LOCAL, "connect"} & session.obj.keys(), sorted({*REMOTE} & session.obj.keys())
     if remote and "store" in taken and "connect" not in taken:
         return f"{session.command_path} works on the store itself, and does not take --{remote[0]}"
     if "connect" not in taken:
         return ""
-    if "connect" in places and len(places) > 1:
-        return f"--{max(places - {'connect'})} opens a store here, --connect uses a server; give only one of them"
-    if not places and session.given("store") and session.option("connect"):
+    if "connect" in targets and len(targets) > 1:
+        return f"--{max(targets - {'connect'})} opens a store here, --connect uses a server; give only one of them"
+    if not targets and session.given("store") and session.option("connect"):
         return "WORKLOADMANAGER_STORE and WORKLOADMANAGER_CONNECT are both set; choose with --store or --connect"
     if session.server and "settings" in session.obj:
         return "--set has no effect on a server, which has its own settings; leave it out"
@@ -315,11 +328,11 @@ Key = Annotated[str, Option(metavar="KEY", help="Your key to sign with.")]
 Signer = Annotated[str, Option(metavar="TID|NAME", help="Who signs; by default the user with the key.")]
 UNLOCKED = "Store the key unencrypted, in a file that only you can read."
 NoPassphrase = Annotated[bool, Option("--no-passphrase", help=UNLOCKED)]
-SINCE = "Only those registered after this date, as 2026-11-24, 2026-11-24T18:00Z (UTC), or seconds since 1970."
+SINCE = "Only those registered after this date, as 2026-11-24, 2026-11-24T18:00Z (UTC), or Unix time."
 Epoch = Annotated[str, Option(metavar="MOMENT", help=SINCE)]
 Cursor = Annotated[int, Option(metavar="ID", min=0, help="Start with this reservation id.")]
-Limit = Annotated[int, Option(metavar="N", min=0, help="The most to list; 0 for all.")]
-Every = Annotated[float, Option(metavar="SECONDS", min=0.05, help="How often to poll.")]
+Limit = Annotated[int, Option(metavar="N", min=0, help="List at most this many; 0 for all.")]
+Interval = Annotated[float, Option("--interval", "--every", metavar="SECONDS", min=0.05, help="The polling interval.")]
 ReservationId = Annotated[int, Argument(metavar="ID", min=1, help="The reservation id.")]
-Timeout = Annotated[float, Option(metavar="SECONDS", min=0, help="Give up after this time; 0 never does.")]
+Timeout = Annotated[float, Option(metavar="SECONDS", min=0, help="Stop waiting after this time; 0 for no timeout.")]
 NewFile = Annotated[str, Argument(metavar="FILE", help="A new file; - is stdout.")]

@@ -21,17 +21,17 @@ from ._files import read_logins
 from ._lazy import bcdb, client, host
 from ._session import Session
 
-PATIENCE = 1.0  # seconds to wait for a server; then nothing is completed
-MOST = 200  # how many reservations are offered, the newest first
+SERVER_TIMEOUT = 1.0  # seconds to wait for a server; then nothing is completed
+MAX_RESERVATIONS = 200  # how many reservations are offered, the newest first
 JOINS = re.compile(r"[:=]+")  # what bash splits off as separate words
 SPECIAL = re.compile(r"[^\w@%+,./:=-]")
 
 Items: TypeAlias = Iterable[tuple[str, str]]
-"""Completions, each with a remark that may be empty."""
+"""Completions, each with a description that may be empty."""
 
 
 class Line(NamedTuple):
-    """The typed line: complete words, the beginning of the last one, and how much of that the shell keeps."""
+    """The typed line: its complete words, the partial last word, and the length of the prefix that bash keeps."""
 
     words: list[str]
     last: str
@@ -91,7 +91,7 @@ def _following(program: Group, line: Line) -> Items | None:
 
 
 def _walk(command: Any, words: list[str]) -> tuple[Any, dict[str, str], Any]:  # noqa: ANN401 - typer's type has no public name
-    """Return the command that words lead to, its options by name, and the option or argument that is next, if any."""
+    """Parse complete words. Return the command, the options given so far, and the parameter that comes next."""
     given, arguments, option = dict[str, str](), 0, None
     for word in words:
         if option is not None:
@@ -137,15 +137,15 @@ def _live(metavar: str, session: Session) -> Items:
 
 
 def _may_ask(session: Session) -> bool:
-    """Tell whether there is a store, or a server that needs no passphrase. The time limit for a server starts here.
+    """Tell whether there is a store, or a server that needs no passphrase. The timeout for a server starts here.
 
     A store with an older layout is not opened, because that would upgrade it without a backup.
     """
     if not session.server:
         return bcdb.recognise_store(session.folder(), full=None).layout == str(bcdb.LAYOUT)
-    _ = client.Client  # imported before the time limit starts
+    _ = client.Client  # imported before the timeout starts
     signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
-    signal.setitimer(signal.ITIMER_REAL, PATIENCE)
+    signal.setitimer(signal.ITIMER_REAL, SERVER_TIMEOUT)
     login = session.option("login")
     if not login:
         return not session.option("role") or bool(session.given("secret")) or "@" in session.server
@@ -162,7 +162,7 @@ def _nodes(manager: host.WorkloadManager) -> Items:
 def _workloads(manager: host.WorkloadManager) -> Items:
     """Yield the workloads of the newest reservations that nodes have, by name and by global id."""
     for status in manager.reservation_list(
-        state=["deploy", "delete"], status=True, order="newest", limit=MOST
+        state=["deploy", "delete"], status=True, order="newest", limit=MAX_RESERVATIONS
     ).statuses:
         for each in status.workloads:
             if each.name:
@@ -173,7 +173,7 @@ def _workloads(manager: host.WorkloadManager) -> Items:
 LIVE: Mapping[str, Callable[[host.WorkloadManager], Items]] = {
     "RESERVATION": lambda manager: (
         (str(each.id), str(each.next_action))
-        for each in manager.reservation_list(order="newest", limit=MOST).reservations
+        for each in manager.reservation_list(order="newest", limit=MAX_RESERVATIONS).reservations
     ),
     "TID|NAME": lambda manager: ((user.name, f"user {user.id}") for user in manager.phonebook.list()),
     "ID|NAME": lambda manager: ((farm.name, f"farm {farm.id}") for farm in manager.directory.list_farms()),

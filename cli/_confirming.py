@@ -1,11 +1,10 @@
-"""Lets a signature confirm what its signer saw: a payment or a price, and an end (``docs/money.md``, "Payments").
+"""Makes sure that a signer signs the price and the end that she saw (``docs/money.md``, "Payments").
 
-A customer can replace her request for a later end between a signer's look and her command. So a request that replaced
-an unanswered one is only signed if the signer names its end or its amount, or agrees to it at a terminal.
+A customer can replace her extension request after a signer has read it. So a request that replaced an unanswered one
+is only signed if the signer gives its end or its amount, or confirms it at a terminal.
 """
 
 import re
-import sys
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from shlex import quote
@@ -19,7 +18,18 @@ from ..amounts import moment_in, money_in
 from ..errors import Conflict, InputError, WorkloadManagerError, printable
 from ..words import DAY, as_sentence, date
 from ._lazy import rules
-from ._money import SIGNING, as_payment, cost_of, is_for_order, payments_in, say_costs, sums_of, told, total_of
+from ._money import (
+    SIGNING,
+    as_payment,
+    cost_of,
+    is_free,
+    is_initial,
+    payments_in,
+    say_costs,
+    status_list,
+    sums_of,
+    total_of,
+)
 from ._session import Session
 from ._text import Record, time_text
 
@@ -30,7 +40,7 @@ Extension = Annotated[int, Option(metavar="N", min=0, help=EXTENSION)]
 
 
 class Expected(NamedTuple):
-    """What a signer expects, as it was typed; empty or 0 for what she does not say."""
+    """The options ``--until``, ``--amount`` and ``--extension``, as typed; empty or 0 if not given."""
 
     until: str = ""
     amount: str = ""
@@ -38,16 +48,16 @@ class Expected(NamedTuple):
 
 
 class Asked(NamedTuple):
-    """What a signature is about: the order, or a request for a later end."""
+    """What is signed: the reservation itself, or an extension request."""
 
-    number: int  # of the request; 0 for the order
+    number: int  # of the request; 0 for the reservation itself
     until: int
     payments: Sequence[Record]  # for a farmer, her own
 
     @property
     def is_free(self) -> bool:
         """Whether there is nothing to pay."""
-        return bool(self.payments) and all(each.state == "free" for each in self.payments)
+        return is_free(self.payments)
 
     def __str__(self) -> str:
         """Return ``0.50 EUR until 2027-03-01 10:00 UTC``."""
@@ -55,13 +65,13 @@ class Asked(NamedTuple):
         return f"{price} until {date(self.until)}"
 
 
-def check_order(session: Session, reply: Record, signer: int, expected: Expected, *, as_farmer: bool) -> None:
-    """Show the signer of an order what she confirms, and refuse it if she expects something else."""
+def check_reservation(session: Session, reply: Record, signer: int, expected: Expected, *, as_farmer: bool) -> None:
+    """Show what a signature for a new reservation confirms. Raise `Conflict` if the signer expects something else."""
     if expected.extension:
-        raise InputError("is for a later end: use reservation extend", path="--extension")
+        raise InputError("is for an extension: use reservation extend", path="--extension")
     first = reply.reservation.data_reservation.expiration_reservation
     payments = [
-        each for each in payments_in(reply) if is_for_order(each) and (not as_farmer or each.farmer_tid == signer)
+        each for each in payments_in(reply) if is_initial(each) and (not as_farmer or each.farmer_tid == signer)
     ]
     if as_farmer and not payments:  # it is over, and the money comes too late
         payments = [as_payment(each, 0, first, "") for each in reply.status.prices if each.farmer_tid == signer]
@@ -78,13 +88,13 @@ def check_order(session: Session, reply: Record, signer: int, expected: Expected
 
 
 def checked_request(session: Session, reply: Record, signer: int, expected: Expected, *, as_farmer: bool) -> Asked:
-    """Return the request for a later end that a co-signer or a farmer means, after showing it to her.
+    """Show and return the extension request that a co-signer or a farmer wants to sign.
 
-    ``reply`` has the history and the status. Without the signer's word, it is the one that waits for her.
+    ``reply`` has the history and the status. By default, the request is the one that waits for this signer.
     """
     status, farmer = reply.status, signer if as_farmer else 0
     if not status.requests:
-        raise InputError("nobody asked for a later end yet; give --for or --until to do so", path="--until")
+        raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
     unpaid = (each for each in payments_in(reply) if each.farmer_tid == farmer and each.state in ("due", "credit"))
     waiting = sorted({each.number for each in unpaid} - {0}) or [status.requests]
     if expected.extension and not as_farmer and expected.extension != status.requests:
@@ -94,17 +104,17 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
     fitting = [each for each in offered if _matches(each, expected)]
     if not fitting:
         error = _mismatch(f"the customer asks for {' and for '.join(map(str, offered))}", expected)
-        raise _with_ways(session, error, reply, offered, farmer)
+        raise _with_commands(session, error, reply, offered, farmer)
     asked, is_named = fitting[0], bool(expected.until or expected.amount)
     if len(fitting) > 1 and not is_named:
         message = "several payments are not confirmed: name one by its amount, its end or its number"
-        raise _with_ways(session, InputError(message), reply, fitting, farmer)
+        raise _with_commands(session, InputError(message), reply, fitting, farmer)
     is_late = asked.number < status.requests and asked.number not in waiting
     is_doubtful = not (is_named or is_late) and _replaces_unanswered(reply, asked.number, signer, farmer)
     change = f"the customer has replaced an earlier request, and now asks for {asked}"
     if is_doubtful and not agrees(session, change):
         error = Conflict(f"{change}; nothing is signed without its end or its amount")
-        raise _with_ways(session, error, reply, [asked], farmer)
+        raise _with_commands(session, error, reply, [asked], farmer)
     if as_farmer:
         _say_confirmed(session, asked)
     else:
@@ -114,8 +124,8 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
 
 
 def next_signature(session: Session, reply: Record) -> str:
-    """Return the command for the next signature, if the reader can give it; else an empty text."""
-    tasks = [each for each in told(reply, "tasks") if each.does.startswith("sign_")]
+    """Return the command for the next signature, if the user has the key for it; else an empty string."""
+    tasks = [each for each in status_list(reply, "tasks") if each.does.startswith("sign_")]
     if session.as_json or not tasks:
         return ""
     own = ""
@@ -140,7 +150,7 @@ def naming(until: int, payments: Sequence[Record] = ()) -> str:
 
 
 def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked:
-    """Return a request with its payments to a farmer, or to all for 0. A replaced one has its price of today."""
+    """Return a request with its payments to a farmer, or to all for 0. A replaced one is priced at today's rates."""
     status, reservation_id = reply.status, reply.reservation.id
     if number > status.requests:
         raise InputError(f"is {number}, but the latest request is number {status.requests}", path="--extension")
@@ -157,7 +167,7 @@ def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked
 
 
 def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -> bool:
-    """Tell whether a request took the place of one that was open, and that the signer had not answered."""
+    """Tell whether a request replaced an open one that the signer had not answered."""
     customer, latest, answered = str(reply.reservation.customer_tid), 0, {0}
     closing = {"sign_decline"} if reply.status.payments else {"sign_decline", "sign_extend_paid"}
     agreeing = None if farmer else ("sign_extend", str(signer))
@@ -171,7 +181,7 @@ def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -
 
 
 def _matches(asked: Asked, expected: Expected) -> bool:
-    """Tell whether the end and the amount are as expected. An end counts as exactly as it was typed."""
+    """Tell whether the end and the amount are as expected. The end is compared at the precision that was typed."""
     if text := expected.until.strip():
         end = int(text) if re.fullmatch("[0-9]{9,10}", text) else moment_in(text)
         if end is None:
@@ -183,7 +193,7 @@ def _matches(asked: Asked, expected: Expected) -> bool:
 
 
 def is_amount(asked: Asked, typed: str) -> bool:
-    """Tell whether the payments of something come to the amount that a signer typed."""
+    """Tell whether the payments add up to the amount that a signer typed."""
     sums = sums_of(asked.payments)
     if not (sums or asked.is_free):
         raise InputError("cannot be checked, as the farm has no prices; name the end with --until", path="--amount")
@@ -197,18 +207,18 @@ def _mismatch(asked: str, expected: Expected) -> Conflict:
     return Conflict(f"{asked}, not {typed}; nothing is signed", path="--amount" if expected.amount else "--until")
 
 
-def _with_ways(
+def _with_commands(
     session: Session, error: WorkloadManagerError, reply: Record, offered: Sequence[Asked], farmer: int
 ) -> WorkloadManagerError:
-    """Add the commands that sign each request to an error, and those for money that came for a replaced one."""
+    """Add notes to an error: the command that signs each request, and those that confirm money for replaced ones."""
     key, tid = (str(session.params.get(name) or "") for name in ("key", "tid"))
     signer = f"--key {quote(key)}" + f" --tid {quote(tid)}" * bool(tid)
-    words = f"reservation sign {'extend-paid' if farmer else 'extend'} {reply.reservation.id} {signer}"
+    command = f"reservation sign {'extend-paid' if farmer else 'extend'} {reply.reservation.id} {signer}"
     for each in offered:
-        line = session.command_line(f"{words} {naming(each.until, each.payments if len(offered) == 1 else ())}")
+        line = session.command_line(f"{command} {naming(each.until, each.payments if len(offered) == 1 else ())}")
         error.add_note(f"To {'confirm' if farmer else 'agree to'} {each}: {line}")
     for each in _replaced(session, reply, farmer) if farmer else ():
-        line = session.command_line(f"{words} --extension {each.number}")
+        line = session.command_line(f"{command} --extension {each.number}")
         error.add_note(f"If money came for extension {each.number}, {each}, it is listed as a refund by: {line}")
     return error
 
@@ -225,7 +235,7 @@ def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
     """Tell a farmer what her signature confirms: the amount, the reference and the end."""
     until = f"until {date(asked.until)}{reason}"
     if asked.is_free:
-        session.note(f"This accepts {'the added time' if asked.number else 'the order'}, which is free, {until}.")
+        session.note(f"This accepts {'the added time' if asked.number else 'the reservation'}, which is free, {until}.")
         return
     references = " and ".join(f'"{each}"' for each in dict.fromkeys(each.reference for each in asked.payments) if each)
     session.note(f"This confirms the payment of {cost_of(asked.payments) or 'the agreed price'}.")
@@ -234,6 +244,4 @@ def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
 
 def agrees(session: Session, change: str) -> bool:
     """Ask the signer, if she is at a terminal."""
-    if session.as_json or not (sys.stdin.isatty() and sys.stderr.isatty()):
-        return False
-    return typer.confirm(f"{as_sentence(change)} Sign it?", default=False, err=True)
+    return session.can_ask and typer.confirm(f"{as_sentence(change)} Sign it?", default=False, err=True)

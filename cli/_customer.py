@@ -1,4 +1,4 @@
-"""Finds the key that signs for a customer, without being told: that of the login, or the only one of a user."""
+"""Finds the customer's signing key: from ``--key``, from the login, or the only local key that belongs to a user."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ._entries import signer_of
 from ._lazy import drafts
 from ._session import Session
 
-OWN_KEY = "Your key to sign with; by default that of your login, or the only one that a user has."
+OWN_KEY = "Your key to sign with; by default that of your login, or your only key that belongs to a user."
 OwnKey = Annotated[str, Option("--key", metavar="KEY", help=OWN_KEY)]
 
 
@@ -35,7 +35,7 @@ def customer_of(session: Session, key: str, tid: int = 0) -> drafts.Customer:
 
 
 def _only_key(session: Session) -> str:
-    """Return the name of the only key that a user has. Those of nodes do not count."""
+    """Return the name of the only local key that belongs to a user. Keys of nodes do not count."""
     keyring, users = session.keyring(), {user.pubkey for user in session.manager.phonebook.list()}
     names = dict[str, str]()
     for name in keyring.names():

@@ -1,7 +1,7 @@
-"""The demo: one reservation from the order to the deletion, with its customer, signers, farmers and nodes.
+"""The demo: one reservation from its registration to its deletion, with its customer, signers, farmers and nodes.
 
-They use the handle of a workload manager in this process, or each has a client of a server, which is killed while the
-nodes work.
+They share a workload manager in this process. With ``--gedis``, each has a client of a server, which is killed while
+the nodes work.
 """
 
 import json
@@ -27,10 +27,10 @@ from ..launcher import start
 from ..node import Machine, Options, problems
 from ._entries import sign_reservation
 from ._simulation import offer_everything, simulated_report
-from ._text import Look, on_screen, paint
+from ._text import Style, on_screen, paint
 
-PATIENCE = 30.0
-PAUSE = 0.1  # seconds
+TIMEOUT = 30.0  # seconds
+POLL_INTERVAL = 0.1  # seconds
 IMAGE = "docker.io/library/busybox:stable"
 LOCAL_IMAGE = f"localhost/workloadmanager-demo:{os.getpid()}"
 SHOP = "sh -c 'echo fresh bread > /data/index.html; exec httpd -f -p 80 -h /data'"
@@ -38,14 +38,14 @@ VISITOR = "sh -c 'until wget -q -O - http://shop; do sleep 1; done; exec sleep 3
 """The commands of the two containers: a web server, and one that finds it by its name and reads its page."""
 
 LogIn: TypeAlias = Callable[..., Any]
-"""Returns the client of somebody, by role and key; or the handle, which is everybody's."""
+"""Returns a client for a role and a key, or the shared workload manager."""
 
 
 class Server:
     """A server in another process, where everybody logs in with a key."""
 
-    def __init__(self, folder: Path, patience: float) -> None:
-        self._folder, self._patience = folder, patience
+    def __init__(self, folder: Path, timeout: float) -> None:
+        self._folder, self._timeout = folder, timeout
         self._address = f"unix://{folder / 'socket'}"
         self._clients = ExitStack()
         self.start()
@@ -59,14 +59,14 @@ class Server:
         with log.open("ab") as stderr:
             self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=stderr, env=variables)  # noqa: S603
         stdout = self._process.stdout
-        if not (stdout and select.select([stdout], [], [], self._patience)[0] and stdout.readline()):
+        if not (stdout and select.select([stdout], [], [], self._timeout)[0] and stdout.readline()):
             last = log.read_text(errors="replace").strip().rpartition("\n")[2]
             self.close()
-            raise Unavailable(f"the server did not start: {last or f'no answer within {self._patience:g} seconds'}")
+            raise Unavailable(f"the server did not start: {last or f'no answer within {self._timeout:g} seconds'}")
 
     def log_in(self, role: str | None = None, key: signing.Key | None = None) -> Any:  # noqa: ANN401 - as the handle
         """Return a new client."""
-        client = connect(self._address, role=role, key=key, timeout=self._patience, attempts=3)
+        client = connect(self._address, role=role, key=key, timeout=self._timeout, attempts=3)
         return self._clients.enter_context(client)
 
     def kill(self) -> None:
@@ -79,7 +79,7 @@ class Server:
         self._clients.close()
         self._process.terminate()
         try:
-            self._process.communicate(timeout=self._patience)
+            self._process.communicate(timeout=self._timeout)
         except subprocess.TimeoutExpired:
             self.kill()
 
@@ -112,7 +112,7 @@ class Node:
         """Poll, deploy or delete the workloads, report the results, and return what was done."""
         self.did = []
         while self.agent.run_once().in_progress:
-            time.sleep(PAUSE)
+            time.sleep(POLL_INTERVAL)
         return ", ".join(self.did)
 
     def close(self) -> None:
@@ -121,15 +121,15 @@ class Node:
             try:
                 self._delete(next(reversed(self._begun.values())))
             except InProgress:
-                time.sleep(PAUSE)
+                time.sleep(POLL_INTERVAL)
 
     def _deploy(self, workload: Workload) -> object:
         self._begun[workload.workload_id] = workload
-        facts = self.machine.deploy(workload) if self.machine else simulated_report(workload)
+        report = self.machine.deploy(workload) if self.machine else simulated_report(workload)
         self.did.append(f"{workload.type} {workload.workload_id}")
         if len(self.did) > 1:
             self.meanwhile()
-        return facts
+        return report
 
     def _delete(self, workload: Workload) -> None:
         if self.machine:
@@ -148,7 +148,7 @@ def _folder_of_nodes(folder: Path) -> Iterator[Path | None]:
     if not reasons and not (_podman("image", "exists", IMAGE) or _podman("pull", "--quiet", IMAGE)):
         reasons = [f"there is no image {IMAGE}"]
     if reasons:
-        _show(Look.DIM, f"The nodes are simulated: {', '.join(reasons)}.")
+        _show(Style.DIM, f"The nodes are simulated: {', '.join(reasons)}.")
         yield None
         return
     folder.chmod(0o711)  # users of containers have to pass through
@@ -162,7 +162,7 @@ def _folder_of_nodes(folder: Path) -> Iterator[Path | None]:
 def _podman(*arguments: str) -> bool:
     """Run podman, and return whether it succeeded."""
     with suppress(subprocess.TimeoutExpired):
-        return not subprocess.run(["podman", *arguments], capture_output=True, timeout=PATIENCE).returncode  # noqa: S603, S607
+        return not subprocess.run(["podman", *arguments], capture_output=True, timeout=TIMEOUT).returncode  # noqa: S603, S607
     return False
 
 
@@ -223,11 +223,11 @@ class Story:
     def _step(self, who: str, what: str, *, refused: str = "") -> None:
         """Print a step, with the state of the reservation after it, or the reason for a refusal."""
         self.steps += 1
-        sign = paint(Look.SECRET, "✗") if refused else paint(Look.FINE, "✓")
+        sign = paint(Style.SECRET, "✗") if refused else paint(Style.FINE, "✓")
         after = refused
         if self._reservation and not refused:
             after = str(self._customer.calls.reservation_get(reservation_id=self._reservation.id).next_action)
-        _show("", f"{sign}  {who:12}  {what}{after and paint(Look.DIM, f'  → {after}')}")
+        _show("", f"{sign}  {who:12}  {what}{after and paint(Style.DIM, f'  → {after}')}")
 
     def _customer_orders(self) -> None:
         calls, tids = self._customer.calls, [person.tid for person in (self._customer, *self._cosigners)]
@@ -268,9 +268,9 @@ class Story:
             south.agent.run_once()
         self._step(south.name, f"deploys {did}")
         if south.machine:
-            visitor, until = f"{self._reservation.id}-3", time.monotonic() + PATIENCE
+            visitor, until = f"{self._reservation.id}-3", time.monotonic() + TIMEOUT
             while not (page := south.machine.logs.last_lines(visitor)) and time.monotonic() < until:
-                time.sleep(PAUSE)
+                time.sleep(POLL_INTERVAL)
             self._step("container", f"{visitor} on node south reads the page of the shop on node north: {page}")
 
     def _server_dies(self) -> None:
@@ -299,30 +299,30 @@ class Story:
                 raise Conflict(f"{who} {what}, and is not refused")
 
 
-def run(*, gedis: bool, simulate: bool, patience: float) -> int:
+def run(*, gedis: bool, simulate: bool, timeout: float) -> int:
     """Show every step in the life of a reservation; return 0, or 1 after an error.
 
     With ``gedis``, people and nodes are clients of a server, which is killed while they work, and restarted.
     """
     began = time.monotonic()
-    _show(Look.HEADING, "The life of a reservation" + (", over gedis" if gedis else ""))
+    _show(Style.HEADING, "The life of a reservation" + (", over gedis" if gedis else ""))
     usual = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))  # so that the folder is removed
     try:
         with TemporaryDirectory(prefix="workloadmanager-demo-") as name, ExitStack() as stack:
             folder = Path(name)
-            server = stack.enter_context(closing(Server(folder, patience))) if gedis else None
-            manager = server or stack.enter_context(start(folder / "bcdb", timeout=patience))
+            server = stack.enter_context(closing(Server(folder, timeout))) if gedis else None
+            manager = server or stack.enter_context(start(folder / "bcdb", timeout=timeout))
             log_in = server.log_in if server else lambda *_: manager
             story = Story(log_in, server, None if simulate else stack.enter_context(_folder_of_nodes(folder)))
             stack.enter_context(closing(story))
             story.run()
     except WorkloadManagerError as error:
-        _show(Look.ERROR, f"The demo failed: {error}")
+        _show(Style.ERROR, f"The demo failed: {error}")
         return 1
     finally:
         signal.signal(signal.SIGTERM, usual)
-    _show(Look.HEADING, f"Done: {story.steps} steps in {time.monotonic() - began:.1f} s")
-    _show(Look.DIM, "To see a running grid in your browser: workloadmanager demo --web")
+    _show(Style.HEADING, f"Done: {story.steps} steps in {time.monotonic() - began:.1f} s")
+    _show(Style.DIM, "To see a running grid in your browser: workloadmanager demo --web")
     return 0
 
 

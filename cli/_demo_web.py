@@ -23,7 +23,7 @@ from ._simulation import offer_everything, simulated_report
 from ._text import Record
 
 _MINUTE, _HOUR = 60, 3600
-_PAUSE = 8.0  # seconds between two events
+_EVENT_INTERVAL = 8.0  # seconds between two events
 _ALL = 99  # more steps or workloads than any reservation has
 _AFTER_ALL = 2**31 - 2  # a cursor with which a node gets only its queue
 _NGINX = {"ports": ["80/tcp"], "http_ports": [80]}  # what every container reports
@@ -75,7 +75,7 @@ class DemoGrid:
     def live(self, stopped: threading.Event) -> None:
         """Add an event every few seconds, until ``stopped`` is set. New reservations are deleted in the end."""
         going: list[Iterator[None]] = []
-        while not stopped.wait(_PAUSE):
+        while not stopped.wait(_EVENT_INTERVAL):
             order = self._chance.choice(self._orders)._replace(left=self._chance.uniform(4, 30), fails="", gone=_ALL)
             going.append(self._life(order._replace(site="")))  # the first one holds its name
             for life in going[:]:
@@ -138,11 +138,11 @@ class DemoGrid:
             entry |= {"resource_prices": [farm["prices"]], "wallet_addresses": [f"{farm['farmer']}*pay.example"]}
             farm_id = self.manager.farms_register(farm=entry).farm_id
             self.manager.farms_edit(farm_id=farm_id, contact=f"{farm['farmer']}@mail.example")
-            for place in range(farm["nodes"]):
-                key = _key(f"{farm['name']} {place}")
+            for index in range(farm["nodes"]):
+                key = _key(f"{farm['name']} {index}")
                 node = {"node_id": key.node_id, "farm_id": farm_id, "location": farm["location"]}
                 self.manager.nodes_add(node={**node, "total_resources": farm["each"]})
-                if "domain" in farm and not place:  # the farms that follow without a domain use it, too
+                if "domain" in farm and not index:  # the farms that follow without a domain use it, too
                     gateway, public = (key.node_id, farm["domain"]), {"master": "eth0", "ipv4": f"192.0.2.{farm_id}/24"}
                     self.manager.nodes_set_public_iface(node_id=key.node_id, public=public)
                     offer_everything(self.manager, *gateway, images=["docker"], name_price="0.50")
@@ -180,8 +180,8 @@ class DemoGrid:
             ports = [*self.manager.directory.get_node(part.node_id).wg_ports, part.wireguard_listen_port]
             self.manager.nodes_publish_wg_ports(node_id=part.node_id, ports=ports)
         yield
-        places = self.manager.reservation_get(reservation_id=made.id, status=True).status.workloads
-        farmers = dict.fromkeys(self._nodes[place.node_id][1] for place in places)
+        workloads = self.manager.reservation_get(reservation_id=made.id, status=True).status.workloads
+        farmers = dict.fromkeys(self._nodes[workload.node_id][1] for workload in workloads)
         signatures = [("customer", order.customer), *(("provision", name) for name in order.signers[:2])]
         for purpose, name in (*signatures, *(("farmer", name) for name in farmers)):
             sign_reservation(self.manager, made, purpose, *self._people[name])
@@ -191,8 +191,8 @@ class DemoGrid:
         if order.gone >= 0:
             sign_reservation(self.manager, made, "delete", *self._people[order.customer])
             yield
-            for place in places[: order.gone]:
-                self.manager.workload_deleted(workload_id=place.workload_id, node_id=place.node_id)
+            for workload in workloads[: order.gone]:
+                self.manager.workload_deleted(workload_id=workload.workload_id, node_id=workload.node_id)
             yield
 
     def _reservation(self, order: Order) -> dict[str, Any]:

@@ -26,50 +26,50 @@ from ..words import count, duration
 from ._command import REFUSED
 from ._lazy import client, server
 from ._session import Session
-from ._text import Look, paint
+from ._text import Style, paint
 
 OK, WARNING, WRONG = State
-LOOKS = {OK: Look.DIM, WARNING: Look.SECRET, WRONG: Look.ERROR}
+STYLES = {OK: Style.DIM, WARNING: Style.SECRET, WRONG: Style.ERROR}
 
-APART, FAR_APART = 10, 300
+MAX_SKEW, MAX_SKEW_ERROR = 10, 300
 """Seconds between two clocks: more than the first is a warning, more than the second an error."""
 
-NETWORK = re.compile(
+NETWORK_FILESYSTEMS = re.compile(
     "9p|afs|beegfs|ceph|cifs|coda|gfs2|glusterfs|gpfs|lustre|ncpfs|nfs4?|ocfs2|orangefs|smb2|smb3|smbfs|virtiofs"
     r"|fuse\.(cephfs|glusterfs|gvfsd-fuse|rclone|s3fs|sshfs)"
 )
 """File systems that several machines share, or may share."""
 MOUNTS = Path("/proc/self/mountinfo")
 """The mounts of a Linux system: each line has the number of a device and, after a dash, its file system."""
-OTHERS = 64  # the files that a server has open besides its connections
+OTHER_FILES = 64  # the files that a server has open in addition to its connections
 UNUSED_BYTES = 64 * 1024**2
 """The unused bytes that make compacting worthwhile, if they are half of the file."""
-OLD_STATE = 1_000  # how many commits a reader may be behind
-WAITS = 24 * 3600  # seconds that a workload may wait for its node
+MAX_READER_LAG = 1_000  # how many commits a reader may be behind
+MAX_QUEUE_AGE = 24 * 3600  # seconds that a workload may wait for its node
 FIRST_RELEASES = {"sign_extend": "0.2.0", "reservations_attention": "0.1.0.post1"}
-"""The releases after 0.1.0 that give its version, the newest first, by a call that they added."""
+"""The later releases that also report version 0.1.0, newest first, by a call that each added."""
 AS_SERVICE = "run this as the user of the service"
-MENTIONED = 10  # how many nodes or problems are listed
+MAX_LISTED = 10  # how many nodes or problems are listed
 
 
-def look_at_manager(session: Session, *, full: bool = False) -> list[Check]:
+def check_manager(session: Session, *, full: bool = False) -> list[Check]:
     """Check the store or the server that the shared options name."""
     if session.server is not None:
-        return list(look_at_server(session.client, session.server))
-    place = session.place()
+        return list(check_server(session.client, session.server))
+    location = session.location()
     with session.progress("Examining") as progress:
-        if bcdb.is_database(place):
-            return list(look_at_database(str(place), full=full, progress=progress))
-        return list(look_at_store(session.folder(), full=full, progress=progress))
+        if bcdb.is_database(location):
+            return list(check_database(str(location), full=full, progress=progress))
+        return list(check_store(session.folder(), full=full, progress=progress))
 
 
 def report(session: Session, found: Sequence[Check]) -> None:
     """Print checks as the result, each with its advice. If something is wrong, the command ends with status 1."""
     healthy, lines = all(check.state is not WRONG for check in found), list[str]()
     for check in found:
-        lines.append(paint(LOOKS[check.state], f"{check.state:8}") + printable(check.sentence))
+        lines.append(paint(STYLES[check.state], f"{check.state:8}") + printable(check.sentence))
         if check.next:
-            lines.append(f"{'':8}{paint(Look.DIM, f'→ {printable(check.next)}')}")
+            lines.append(f"{'':8}{paint(Style.DIM, f'→ {printable(check.next)}')}")
     findings = [
         {"severity": str(check.state), "about": check.name, "sentence": check.sentence, "next": check.next}
         for check in found
@@ -79,7 +79,7 @@ def report(session: Session, found: Sequence[Check]) -> None:
         raise typer.Exit(REFUSED)
 
 
-def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
+def check_server(remote: client.Client, address: str) -> Iterator[Check]:
     """Check a server. An older one does not report everything."""
     try:
         before = time.time()
@@ -95,13 +95,13 @@ def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
     yield Check("login", OK, f"your role is {role}")
     yield _version(_release_of(remote, info.get("workloadmanager_version", "")), version("workloadmanager"))
     if microseconds := numbers.get("server_time_usec"):
-        apart = abs(int((before + after) / 2) - microseconds // 1_000_000)
-        if apart <= APART:
+        skew = abs(int((before + after) / 2) - microseconds // 1_000_000)
+        if skew <= MAX_SKEW:
             yield Check("clock", OK, "the clocks of the server and of this machine agree")
         else:
-            sentence = f"the clocks of the server and of this machine differ by {duration(apart)}"
+            sentence = f"the clocks of the server and of this machine differ by {duration(skew)}"
             advice = "synchronise both with NTP; deadlines follow the server's clock"
-            yield Check("clock", WRONG if apart > FAR_APART else WARNING, sentence, advice)
+            yield Check("clock", WRONG if skew > MAX_SKEW_ERROR else WARNING, sentence, advice)
     if refused := numbers.get("rejected_connections"):
         sentence = f"the server has refused {count(refused, 'connection')} since it started"
         advice = "see its log, and raise maximum_connections if it needs more clients"
@@ -111,13 +111,13 @@ def look_at_server(remote: client.Client, address: str) -> Iterator[Check]:
         yield replace(check, next="tell the operator of the grid") if is_for_operator else check
 
 
-def _release_of(remote: client.Client, told: str) -> str:
+def _release_of(remote: client.Client, reported: str) -> str:
     """Return the release of a server. The first three call themselves 0.1.0, but each has more calls."""
-    if told == "0.1.0":
+    if reported == "0.1.0":
         with suppress(WorkloadManagerError, KeyError, TypeError):
             calls = {call["command"].rpartition(".")[2] for call in remote.call("system.api_meta")["calls"]}
-            return next((release for call, release in FIRST_RELEASES.items() if call in calls), told)
-    return told
+            return next((release for call, release in FIRST_RELEASES.items() if call in calls), reported)
+    return reported
 
 
 def _version(theirs: str, ours: str) -> Check:
@@ -145,7 +145,7 @@ def _health(remote: client.Client) -> Iterator[Check]:
         yield Check("health", WRONG, f"the server is {what}", "log in to see why")
 
 
-def look_at_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Iterator[Check]:
+def check_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Iterator[Check]:
     """Check the folder of a store, then its content."""
     try:
         if not (folder / "data.mdb").exists():
@@ -174,14 +174,14 @@ def look_at_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Itera
     yield Check("opening", OK, f"the store opens, and has layout {known.layout}")
     pages = "; every page of the file is sound" if known.pages else ""
     restoring = "restore the last backup or archive into a new folder: workloadmanager bcdb restore"
-    yield from _agreement(found, pages=pages, restoring=restoring)
-    yield from _room(found)
+    yield from _consistency(found, pages=pages, restoring=restoring)
+    yield from _usage(found)
     yield from _readers(found)
     yield backup_check(found.last_backup, found.first_epoch, int(time.time()), failed=found.backup_failed)
-    yield from _course(found, runs=bool(processes))
+    yield from _progress(found, runs=bool(processes))
 
 
-def look_at_database(address: str, *, full: bool, progress: bcdb.Progress) -> Iterator[Check]:
+def check_database(address: str, *, full: bool, progress: bcdb.Progress) -> Iterator[Check]:
     """Check a store in a database."""
     try:
         found = bcdb.examine_database(address, full=full, now=int(time.time()), progress=progress)
@@ -203,8 +203,8 @@ def look_at_database(address: str, *, full: bool, progress: bcdb.Progress) -> It
         yield Check("durability", state, promise.sentence, promise.following)
     connections = f"servers have {count(found.connections, 'connection')} to it"
     yield Check("servers", OK, connections if found.connections else "no server has the store open")
-    yield from _agreement(found, restoring="restore the database from its last backup, with PostgreSQL's own tools")
-    yield from _course(found, runs=found.connections > 0)
+    yield from _consistency(found, restoring="restore the database from its last backup, with PostgreSQL's own tools")
+    yield from _progress(found, runs=found.connections > 0)
 
 
 def _folder(folder: Path) -> Iterator[Check]:
@@ -239,7 +239,7 @@ def _disk(folder: Path) -> Check:
         kind = filesystem_of(folder, MOUNTS.read_text(encoding="utf-8", errors="replace"))
     except OSError:
         kind = ""
-    if NETWORK.fullmatch(kind):
+    if NETWORK_FILESYSTEMS.fullmatch(kind):
         sentence = f"it is on a network file system, {kind}, where the locks of the store do not work"
         return Check("disk", WRONG, sentence, "stop the server, and move the store to a local disk")
     return Check("disk", OK, f"it is on a local disk{kind and f' ({kind})'}")
@@ -279,19 +279,19 @@ def _processes(processes: Sequence[int]) -> Iterator[Check]:
             folder = Path("/proc") / str(process)
             limits = (folder / "limits").read_text(encoding="ascii", errors="replace")
             if limit := re.search(r"^Max open files\s+(\d+)", limits, re.MULTILINE):
-                most, used = int(limit[1]), sum(1 for _ in (folder / "fd").iterdir())
-                sentence = f"process {process} has {used:,} of at most {most:,} files open"
+                maximum, used = int(limit[1]), sum(1 for _ in (folder / "fd").iterdir())
+                sentence = f"process {process} has {used:,} of at most {maximum:,} files open"
                 advice = "raise the limit (LimitNOFILE in the unit, or ulimit -n), and restart it; check who connects"
-                yield share_check("open files", sentence, used / max(most, 1), advice)
+                yield share_check("open files", sentence, used / max(maximum, 1), advice)
 
 
 def _limit_here() -> Check:
     """Check whether a server started here could open enough files."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = server.Limits().maximum_connections + OTHERS
-    if most == resource.RLIM_INFINITY or most >= wanted:
+    _, maximum = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = server.Limits().maximum_connections + OTHER_FILES
+    if maximum == resource.RLIM_INFINITY or maximum >= wanted:
         return Check("open files", OK, "a server that is started here can open enough files")
-    sentence = f"a server that is started here can open {most:,} files, but needs {wanted:,}"
+    sentence = f"a server that is started here can open {maximum:,} files, but needs {wanted:,}"
     advice = "raise the limit (LimitNOFILE in the unit, or ulimit -Hn), or lower maximum_connections"
     return Check("open files", WARNING, sentence, advice)
 
@@ -304,21 +304,21 @@ def _other_layout(layout: str, newest: int, older: State | None, advice: str) ->
     return Check("layout", WRONG, sentence, "install the version of this package that made it")
 
 
-def _agreement(found: bcdb.Examined, *, pages: str = "", restoring: str) -> Iterator[Check]:
+def _consistency(found: bcdb.Examined, *, pages: str = "", restoring: str) -> Iterator[Check]:
     """Report whether the indexes match the documents, and how to repair them."""
     if not found.problems and found.looked_at == found.documents:
         yield Check("agreement", OK, f"the store is consistent, {count(found.documents, 'document')}{pages}")
     elif not found.problems:
         checked = f"{found.looked_at:,} of {count(found.documents, 'document')} checked, without a problem{pages}"
         yield Check("agreement", OK, checked, "--full checks all of them")
-    for problem in found.problems[:MENTIONED]:
+    for problem in found.problems[:MAX_LISTED]:
         advice = "workloadmanager bcdb rebuild" if problem.endswith(bcdb.REBUILD) else restoring
         yield Check("agreement", WRONG, problem.partition("; ")[0], advice)
-    if (more := len(found.problems) - MENTIONED) > 0:
+    if (more := len(found.problems) - MAX_LISTED) > 0:
         yield Check("agreement", WRONG, count(more, "more problem"), "workloadmanager bcdb check")
 
 
-def _room(found: bcdb.Examination) -> Iterator[Check]:
+def _usage(found: bcdb.Examination) -> Iterator[Check]:
     """Report how much of the store and of its file is in use."""
     yield room_check(found.in_use, found.map_size)
     unused = max(found.size - found.in_use, 0)
@@ -334,7 +334,7 @@ def _readers(found: bcdb.Examination) -> Iterator[Check]:
     if found.killed:
         sentence = f"{count(found.killed, 'reader')} of killed processes kept the store from reusing space"
         yield Check("readers", WARNING, sentence, "they are removed now; check why the processes were killed")
-    old = [reader for reader in found.readers if reader.behind >= OLD_STATE]
+    old = [reader for reader in found.readers if reader.behind >= MAX_READER_LAG]
     for reader in old:
         sentence = f"process {reader.process} reads a state that is {reader.behind:,} changes old; until it ends, the"
         advice = f"check what it does (an export, a slow list); if it hangs, restart process {reader.process}"
@@ -343,8 +343,8 @@ def _readers(found: bcdb.Examination) -> Iterator[Check]:
         yield Check("readers", OK, "no process reads an old state")
 
 
-def _course(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
-    """Check the clock, the deadlines, and the work that waits for nodes."""
+def _progress(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
+    """Check the clock, the deadlines, and the queues of the nodes."""
     now = int(time.time())
     yield clock_check(found.last_epoch, now, wrong_from=0)  # so that any difference sets the exit status
     if hours := abs(found.clock_gap) // 3600:
@@ -363,15 +363,15 @@ def _work(found: bcdb.Examined, now: int) -> Iterator[Check]:
     for work in found.work:
         with suppress(WorkloadManagerError):  # an entry that is missing or cannot be read has no time
             last: Any = history.decode(work.entry)
-            if now - last.epoch > WAITS:
+            if now - last.epoch > MAX_QUEUE_AGE:
                 old.append((now - last.epoch, work))
-    for seconds, work in sorted(old, key=lambda each: -each[0])[:MENTIONED]:
+    for seconds, work in sorted(old, key=lambda each: -each[0])[:MAX_LISTED]:
         sentence = f"workload {work.reservation_id}-{work.workload_id} has waited for node {work.node_id}"
         advice = "check that the node runs and reaches the server; workloadmanager workload list --node"
         yield Check("nodes", WARNING, f"{sentence} for {duration(seconds)}", f"{advice} {work.node_id}")
-    if (more := len(old) - MENTIONED) > 0:
-        sentence = f"work has waited for {count(more, 'more node')} for longer than {duration(WAITS)}"
+    if (more := len(old) - MAX_LISTED) > 0:
+        sentence = f"work has waited for {count(more, 'more node')} for longer than {duration(MAX_QUEUE_AGE)}"
         yield Check("nodes", WARNING, sentence, "check that each node runs and reaches the server")
     if not old:
-        waiting = f"work waits for {count(len(found.work), 'node')}, and not for longer than {duration(WAITS)}"
+        waiting = f"work waits for {count(len(found.work), 'node')}, and not for longer than {duration(MAX_QUEUE_AGE)}"
         yield Check("nodes", OK, waiting if found.work else "no work waits for a node")

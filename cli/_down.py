@@ -1,4 +1,4 @@
-"""``workloadmanager down``: deletes the reservation of a file, after showing what goes with it."""
+"""``workloadmanager down``: deletes the reservation of a file, after showing what is lost."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from ..words import count
 from ._changing import DryRun, Run, Yes, confirm
 from ._command import OTHERS_SIGN, command
 from ._customer import OwnKey, customer_of
-from ._entries import as_it_is, counted_signatures, sign_reservation
+from ._entries import counted_signatures, sign_reservation, with_current_revision
 from ._lazy import drafts, rules
 from ._money import after_deletion
-from ._options import present_text
+from ._options import current_text
 from ._order import sources_for
 from ._preview import workload_lines
 from ._reservation_running import say_warnings
 from ._session import Session
 from ._sites import say_sites
-from ._text import Look, Record, is_in, paint
+from ._text import Record, Style, is_in, paint
 from ._up_files import FileName, Name, open_file
 
 
@@ -32,7 +32,7 @@ def down(
     key: OwnKey = "",
     name: Name = "",
 ) -> None:
-    """It shows what goes and what becomes of the money, and asks. With --name, it needs no file.
+    """It shows what is deleted and what is refunded, and asks. With --name, it needs no file.
 
     The exit status is 3 if others have to sign the deletion, too.
     """
@@ -53,9 +53,9 @@ def down(
             f"{session.name_of(run.customer.tid)} has no reservation {app.name}", next_step="reservation list"
         )
     if found.next_action not in rules.LIVE:
-        session.said({"outcome": "deleting", "reservation_id": found.id}, f"Reservation {found.id} is being deleted.")
+        session.say({"outcome": "deleting", "reservation_id": found.id}, f"Reservation {found.id} is being deleted.")
         return
-    reply = as_it_is(session.manager.reservation_get, reservation_id=found.id, status=True)
+    reply = with_current_revision(session.manager.reservation_get, reservation_id=found.id, status=True)
     signers = found.data_reservation.signing_request_delete.signers
     if signers and run.customer.tid not in signers:
         message = f"only {', '.join(map(session.name_of, signers))} can sign the deletion of reservation {found.id}"
@@ -69,8 +69,8 @@ def down(
 def _show(run: Run, name: str, reply: Record) -> None:
     session, data = run.session, reply.reservation.data_reservation
     if not session.as_json:
-        heading = paint(Look.HEADING, printable(f"Delete reservation {reply.reservation.id} ({name}):"))
-        session.show(f"{heading}\n{workload_lines(data, present_text(session, reply))}")
+        heading = paint(Style.HEADING, printable(f"Delete reservation {reply.reservation.id} ({name}):"))
+        session.show(f"{heading}\n{workload_lines(data, current_text(session, reply))}")
     say_sites(session, reply, with_records=False)
     if (disks := len(data.volumes) + len(data.zdbs)) and str(reply.reservation.next_action) == "deploy":
         run.remark([f"The data of {count(disks, 'volume')} is deleted for good."])
@@ -84,9 +84,9 @@ def _delete(run: Run, reservation: Record) -> None:
     waits = answer.next_action in rules.LIVE
     document = {"outcome": "waiting" if waits else "deleting", "reservation_id": reservation.id, **run.document}
     if waits:
-        session.said(
+        session.say(
             document, f"{counted_signatures(session, answer)}; reservation {reservation.id} goes on until then."
         )
         session.note(f"Ask its other signers to sign the deletion of reservation {reservation.id}.")
         raise typer.Exit(OTHERS_SIGN)
-    session.said(document, f"Reservation {reservation.id} {is_in(answer.next_action)}.")
+    session.say(document, f"Reservation {reservation.id} {is_in(answer.next_action)}.")

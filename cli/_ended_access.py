@@ -1,7 +1,7 @@
-"""The files for ``wg-quick`` of reservations that are over: removes those that `register` made, and names the others.
+"""Cleans up the ``wg-quick`` files of ended reservations.
 
-The key of a file from `reservation new` is also in an order file, which can be registered again, so only its owner
-knows whether it is needed.
+Files that `up` or `register` wrote have a marker, and are removed. For others it only prints the command: the key of a
+file from `reservation new` is also in an order file, which can be registered again.
 """
 
 import re
@@ -20,13 +20,13 @@ _MARK = re.compile(r"(?m)^# workloadmanager removes this file after reservation 
 
 
 def marked(configuration: str, reservation: Record) -> str:
-    """Return the text of a new file with the reservation that it is made for."""
+    """Return a configuration with a marker that names its reservation."""
     mark = f"# workloadmanager removes this file after reservation {reservation.id} of Unix time {reservation.epoch}."
     return f"{configuration}\n{mark}\n"
 
 
 def remove_ended_access(session: Session, shown: Record = None) -> None:
-    """Remove the marked files that no reservation needs any more; of one that is ``shown``, name those that stay."""
+    """Remove marked files that no reservation needs. For the ``shown`` reservation, also name its unmarked files."""
     for path, text, public_key in access_files(session):
         with suppress(WorkloadManagerError, OSError):  # as for a reservation of another grid: the file stays
             mark = _MARK.search(text)
@@ -35,7 +35,7 @@ def remove_ended_access(session: Session, shown: Record = None) -> None:
                 _remove(session, path, made_for)
             elif shown is not None and _is_over_with(session, shown, public_key):
                 steps = f"{_disconnect(path)}rm {quote(str(path))}"
-                session.note(f"Unless you register the same file again, its way in is of no more use: {steps}")
+                session.note(f"Unless you register the same file again, its WireGuard file is of no more use: {steps}")
 
 
 def _remove(session: Session, path: Path, reservation: Record) -> None:
@@ -47,7 +47,7 @@ def _remove(session: Session, path: Path, reservation: Record) -> None:
 
 
 def _disconnect(path: Path) -> str:
-    """Return the command that takes the interface of a file down, before another one; empty if it is not up."""
+    """Return the command that takes a file's interface down, with a trailing semicolon; empty if it is not up."""
     is_up = any(name == path.stem for _, name in socket.if_nameindex())
     return f"sudo wg-quick down {quote(str(path))}; " if is_up else ""
 

@@ -1,4 +1,4 @@
-"""What commands share about entries: signers and their signatures, silent nodes, and dates."""
+"""Helpers that several commands share: signers and signatures, offline nodes, and dates."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ KEPT = "Reservations keep the farmers that they were registered with."
 """The note after a farm or a node gets another farmer."""
 
 
-def as_it_is(call: Callable[..., Record], **arguments: object) -> Record:
-    """Get or list reservations with the data of the revision that counts. Earlier servers have only one."""
+def with_current_revision(call: Callable[..., Record], **arguments: object) -> Record:
+    """Get or list reservations with the data of their current revision. Older servers have no revisions."""
     try:
         return call(**arguments, current=True)
     except InputError:
         return call(**arguments)
 
 
-def silences(manager: host.WorkloadManager, node_ids: Collection[str]) -> Iterator[str]:
-    """Yield a remark on each node that is silent, so that nobody pays for one that is gone."""
+def offline_warnings(manager: host.WorkloadManager, node_ids: Collection[str]) -> Iterator[str]:
+    """Yield a warning for each node that is offline, so that nobody pays for one that is gone."""
     with suppress(WorkloadManagerError):  # a server may hide its nodes from strangers
         farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
         for node in [node for farm_id in sorted(farms) for node in manager.nodes_find(farm_id=farm_id).nodes]:
@@ -69,7 +69,7 @@ def sign_reservation(
 ) -> Record:
     """Sign a reservation for a purpose, send the signature, and return the reply.
 
-    ``number`` and ``until`` are those of a request for a later end; by default the latest.
+    ``number`` and ``until`` are those of an extension request; by default the latest.
     """
     given: dict[str, Any] = dict(more)
     if purpose in ("extend", "extend-paid", "decline"):
@@ -96,8 +96,8 @@ def refuse_nothing(*given: object) -> None:
         raise InputError("nothing to change: give at least one option, as listed by --help")
 
 
-def when(manager: host.WorkloadManager, text: str) -> int:
-    """Return the date of ``--epoch`` in seconds since 1970, in any form that models or files accept; 0 if empty."""
+def epoch_of(manager: host.WorkloadManager, text: str) -> int:
+    """Return the date of ``--epoch`` as Unix time, from any form that models or files accept; 0 if empty."""
     if not text:
         return 0
     from ..amounts import moment_in

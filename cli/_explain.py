@@ -14,7 +14,7 @@ from ..errors import NotFound, printable
 from ._command import command
 from ._lazy import drafts, models, schema
 from ._session import Session
-from ._text import Column, Look, paint, table
+from ._text import Column, Style, paint, table
 
 OF_THE_CUSTOMER = ("customer_tid", "customer_signature", "json")
 """The fields of a reservation, besides its data, that the customer writes."""
@@ -29,25 +29,25 @@ NEEDED = frozenset(
 """The required fields of all parts. Others have a default, or are filled in."""
 
 TYPES = {
-    "S": "text",
+    "S": "string",
     "I": "whole number",
     "B": "yes or no",
     "T": "date or duration",
-    "dict": "names with texts",
+    "dict": "names with strings",
     "ipaddr": "IP address",
-    "iprange": "IP range",
+    "iprange": "CIDR range",
 }
 """The values of a field, by the letters of its type."""
 
 OPTIONS = {
-    "name": ("text", "its name, as in 7/db; other containers and mounts refer to it by this"),
-    "aliases": ("list of texts", "more names for it in its networks"),
-    "command": ("text or list", "arguments for the image's entry point; ${NAME} reads your variable, and seals it"),
-    "user": ("text", "who runs the program: USER or USER:GROUP, by name or number"),
-    "working_dir": ("text", "the folder in which the program starts"),
+    "name": ("string", "its name, as in 7/db; other containers and mounts refer to it by this"),
+    "aliases": ("list of strings", "more names for it in its networks"),
+    "command": ("string or list", "arguments for the image's entry point; ${NAME} reads your variable, and seals it"),
+    "user": ("string", "who runs the program: USER or USER:GROUP, by name or number"),
+    "working_dir": ("string", "the folder in which the program starts"),
     "init": ("yes or no", "whether an init process runs the program, which is process 1 otherwise"),
     "shm_size": ("size", "the size of /dev/shm, as 256m"),
-    "tmpfs": ("list of texts", "folders in memory, as /run or /run:size=16m"),
+    "tmpfs": ("list of strings", "folders in memory, as /run or /run:size=16m"),
     "files": ("paths with files", "small files from the folder of this one, as /etc/app.conf: ./app.conf; sealed"),
     "healthcheck": (
         "command or table",
@@ -67,8 +67,11 @@ OPTIONS = {
 NAME = "the name by which up finds the reservation; by default that of its network, or of the file"
 PUBLISH = "names at which a gateway serves it over HTTPS, as choir:80, or with name, port and gateway"
 IN_FILES = {
-    "containers.node_id": {"help": "the node it runs on; by default, one with room for everything"},
-    "containers.entrypoint": {"type": "text or list", "help": "replaces the entry point and the command of the image"},
+    "containers.node_id": {"help": "the node it runs on; by default, one with capacity for everything"},
+    "containers.entrypoint": {
+        "type": "string or list",
+        "help": "replaces the entry point and the command of the image",
+    },
     "containers.secret_environment": {
         "help": "variables that only the node can read; ${NAME} reads yours, and seals it"
     },
@@ -78,7 +81,7 @@ IN_FILES = {
     "containers.capacity.cpu": {"type": "number", "help": "virtual cores; 0.25 reserves and pays a quarter of one"},
     "containers.volumes.volume_id": {"help": "the volume by its name, as data or 7/data, or by its id, as -2 or 7-2"},
 }
-"""Where files take more than the models, by the place of the field."""
+"""Where files take more than the models, by the path of the field."""
 
 EXAMPLE = Path(__file__).with_name("explain.yaml")
 """An example of a whole reservation. Its blocks, with an empty line between them, are shown by what they explain."""
@@ -110,7 +113,7 @@ def explain(session: Session, name: Name = "") -> None:
         }
         for field in fields
     ]
-    rows += [{"name": "name", "type": "text", "needed": False, "help": NAME}] * (name == "reservation")
+    rows += [{"name": "name", "type": "string", "needed": False, "help": NAME}] * (name == "reservation")
     options = [option for option in drafts.OPTIONS.get(name, ()) if option not in {field.name for field in fields}]
     rows += [{"name": each, "type": OPTIONS[each][0], "needed": False, "help": OPTIONS[each][1]} for each in options]
     rows += [{"name": "publish", "type": "list", "needed": False, "help": PUBLISH}] * (name == "containers")
@@ -121,7 +124,7 @@ def explain(session: Session, name: Name = "") -> None:
 
 
 def _parts() -> dict[str, schema.Schema]:
-    """Return the models of a file by their places in it, as ``containers.capacity``."""
+    """Return the models of a file by their paths in it, as ``containers.capacity``."""
     registry = drafts.own_registry()
     parts = {"reservation": registry.get(drafts.RESERVATION), "data_reservation": registry.get(drafts.DATA_MODEL)}
 
@@ -136,18 +139,18 @@ def _parts() -> dict[str, schema.Schema]:
 
 
 def _find(parts: Mapping[str, schema.Schema], text: str) -> str:
-    """Return the place of a part, which is named by its place, url or name, or by one of its fields."""
+    """Return the path of a part, given its path, url or name, or the name of one of its fields."""
     names = [
-        *((name, place) for place, model in parts.items() for name in (place, model.url)),
-        *((name.split(".")[-1], place) for place, model in parts.items() for name in (place, model.url[:-2])),
-        *((field.name, place) for place, model in parts.items() for field in model.properties),
-        *((option, place) for place, options in drafts.OPTIONS.items() for option in options),
+        *((name, path) for path, model in parts.items() for name in (path, model.url)),
+        *((name.split(".")[-1], path) for path, model in parts.items() for name in (path, model.url[:-2])),
+        *((field.name, path) for path, model in parts.items() for field in model.properties),
+        *((option, path) for path, options in drafts.OPTIONS.items() for option in options),
         ("publish", "containers"),
     ]
     for wanted in (_bare(text), _bare(text).split(".")[-1]):
-        for name, place in names:
+        for name, path in names:
             if _bare(name) == wanted:
-                return place
+                return path
     raise NotFound(f'a reservation has no part "{printable(text)}"{schema.near_miss(text, parts)}', next_step="explain")
 
 
@@ -164,7 +167,7 @@ def _type(model: schema.Schema, field: schema.Property) -> str:
         return " or ".join(field.choices)
     if (model.url, field.name) in models.UNITS:
         return "size"
-    one = drafts.NAMED.get(field.name) or TYPES.get(letters.removeprefix("L"), "text")
+    one = drafts.NAMED.get(field.name) or TYPES.get(letters.removeprefix("L"), "string")
     return f"list of {one.replace('IP address', 'IP addresse')}s" if letters.startswith("L") else one
 
 
@@ -185,4 +188,4 @@ def _page(name: str, about: str, rows: Sequence[Mapping[str, Any]], fields: Sequ
         "More": "\n".join(f"workloadmanager explain {inside}{field.name}" for field in fields if field.reference),
         "Example": "\n".join(parts[each] for each in shown if each in parts),
     }
-    return "\n\n".join(f"{paint(Look.HEADING, title)}\n\n{text}" for title, text in blocks.items() if text)
+    return "\n\n".join(f"{paint(Style.HEADING, title)}\n\n{text}" for title, text in blocks.items() if text)

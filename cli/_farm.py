@@ -21,18 +21,18 @@ from ._farm_accept import (
     MaxTime,
     NoAccept,
     customer_arguments,
+    describe_rule,
     limit_arguments,
     rule_notes,
-    rule_words,
 )
-from ._farm_earnings import columns_of, period_of, sum_words
-from ._farm_prices import costs_something, left_out, price_arguments, price_words
+from ._farm_earnings import columns_of, describe_sum, period_of
+from ._farm_prices import costs_something, describe_price, left_out, price_arguments
 from ._lazy import address, drafts, schema
 from ._session import Session
-from ._text import COLUMNS, INDENT, Look, Record, describe, describe_mapping
+from ._text import COLUMNS, INDENT, Record, Style, describe, describe_mapping
 
 PRICE = "What 30 days cost, in any currency, as EUR:cru=3,mru=2,hru=0.05,sru=0.1 (a core, a GiB of memory, of hard \
-disk, of SSD). What you leave out is free. Orders cost the first price."
+disk, of SSD). What you leave out is free. Reservations cost the first price."
 WALLET = "Where to pay, as customers should read it; they see the first one."
 Prices: TypeAlias = Annotated[list[str] | None, Option(metavar="PRICE", help=PRICE)]
 Wallets: TypeAlias = Annotated[list[str] | None, Option("--wallet", metavar="TEXT", help=WALLET)]
@@ -80,7 +80,7 @@ def add_farm(
 
 
 def _logged_in_user(session: Session) -> int:
-    """Return the threebot id of the user who is logged in, for want of ``--farmer``."""
+    """Return the threebot id of the user who is logged in, as the default of ``--farmer``."""
     kind, _, tid = (session.client.role if session.server else "").partition(":")
     if kind != "user":
         raise Misuse("Missing option '--farmer': name the user who owns the farm, or log in as her")
@@ -97,7 +97,7 @@ def list_farms(session: Session) -> None:
 
 @command("farm show", "green-valley")
 def show_farm(session: Session, farm: Farm) -> None:
-    """Show a farm, its prices, its contact, and whose orders start without a confirmation."""
+    """Show a farm, its prices, its contact, and whose reservations start without a confirmation."""
     _show(session, session.manager.directory.get_farm(drafts.farm_of(session.manager, farm)))
 
 
@@ -125,10 +125,10 @@ def edit_farm(
     max_disk: MaxDisk = "",
     max_time: MaxTime = "",
 ) -> None:
-    """Rename a farm, give it to another farmer, or set its prices, accounts and contact, and whose orders it accepts.
+    """Rename a farm, give it to another farmer, or set its prices, accounts and contact, and whom it accepts.
 
-    Prices, accounts and contact replace the old ones; an empty text ("") removes them. Orders keep their prices.
-    Accepted customers are added to those that the farm has, and their waiting orders start, too.
+    Prices, accounts and contact replace the old ones; an empty string ("") removes them. Existing reservations
+    keep their prices. --accept adds to the accepted customers, and also starts their waiting reservations.
     """
     fields, limits = _fields(price, wallet, contact), limit_arguments(max_cpu, max_memory, max_disk, max_time)
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
@@ -152,8 +152,8 @@ def show_earnings(
 ) -> None:
     """Show what a farm was paid, as its farmer or the operator.
 
-    A payment counts when you confirmed it, and a refund when the customer had it back. Orders without a price are not
-    listed. --json has the months, the payments and the sums.
+    A payment counts when you confirmed it, and a refund when the customer had it back. Reservations without a price
+    are not listed. --json has the months, the payments and the sums.
     """
     from ..directory import Earnings  # slow to load
 
@@ -167,7 +167,7 @@ def show_earnings(
         empty="There are no payments in this period." if period or first or last else "There are no payments yet.",
     )
     for total in sums:
-        session.note(sum_words(total), Look.HEADING)
+        session.note(describe_sum(total), Style.HEADING)
 
 
 @command("farm token", "green-valley")
@@ -178,7 +178,7 @@ def make_token(session: Session, farm: Farm) -> None:
     """
     made = session.manager.farms_token(farm_id=drafts.farm_of(session.manager, farm))
     server = str(address.parse_address(session.server)) if session.server else "SERVER"  # without a secret
-    session.said(made, f"sudo workloadmanager node join {quote(server)} {made.token}")
+    session.say(made, f"sudo workloadmanager node join {quote(server)} {made.token}")
     session.note(f"Run this on the machine. It works once, until {date(made.until)}.")
     if not session.server:
         session.note("SERVER is the address at which this store is served.")
@@ -188,7 +188,7 @@ def make_token(session: Session, farm: Farm) -> None:
 def remove_farm(session: Session, farm: Farm) -> None:
     """Remove a farm that has no nodes."""
     removed = session.manager.farms_remove(farm_id=drafts.farm_of(session.manager, farm))
-    session.said(removed, f"Farm {removed.id} ({removed.name}) is removed.")
+    session.say(removed, f"Farm {removed.id} ({removed.name}) is removed.")
 
 
 def _fields(prices: list[str] | None, wallets: list[str] | None, contact: str | None) -> dict[str, Any]:
@@ -198,23 +198,23 @@ def _fields(prices: list[str] | None, wallets: list[str] | None, contact: str | 
 
 
 def _change(session: Session, farm_id: int, fields: dict[str, Any], rule: dict[str, Any]) -> None:
-    """Change the entry and the rule of a farm, and show it with what its farmer should know."""
+    """Change a farm's entry and its acceptance rule, then print the farm and any warnings."""
     manager = session.manager
     farm = manager.farms_edit(farm_id=farm_id, **fields) if fields else manager.directory.get_farm(farm_id)
     more = {"started": manager.farms_accept(farm_id=farm_id, **rule).started} if rule else {}
     terms = _show(session, farm, **more)
     is_about_money = fields.keys() & {"resource_prices", "wallet_addresses"}
     for warning in _money_warnings(farm, terms, fields) if is_about_money else ():
-        session.note(warning, Look.WARNING)
+        session.note(warning, Style.WARNING)
     if terms is not None and (rule or (terms.everybody and "resource_prices" in fields)):
         for sentence in rule_notes(terms, rule):
-            session.note(sentence, Look.WARNING)
+            session.note(sentence, Style.WARNING)
     if started := more.get("started"):
         session.note(f"Reservations that waited, and are accepted now: {', '.join(map(str, started))}.")
 
 
 def _money_warnings(farm: Record, terms: Record, fields: dict[str, Any]) -> Iterator[str]:
-    """Yield what is probably not meant in new prices or accounts."""
+    """Yield warnings about new prices or accounts that look unintended."""
     price = terms or next(iter(farm.resource_prices), None)
     if price is not None and costs_something(price):
         yield from filter(None, map(left_out, fields.get("resource_prices", [])[:1]))
@@ -231,12 +231,12 @@ def _show(session: Session, farm: Record, **more: object) -> Record:
         terms = session.manager.farms_terms(farm_id=farm.id)
 
     def text() -> str:
-        prices = [price_words(each) for each in farm.resource_prices]
+        prices = [describe_price(each) for each in farm.resource_prices]
         if terms is not None and terms.currency:
-            prices[:1] = [price_words(terms, terms.digits)]
+            prices[:1] = [describe_price(terms, terms.digits)]
         about = {"price for 30 days": prices[0] if prices else "none: it is agreed outside", "other prices": prices[1:]}
         about["contact"] = getattr(terms, "contact", "")  # older servers have none
-        about["orders that start by rule"] = "none" if terms is None else rule_words(session, terms)
+        about["accepted without confirmation"] = "none" if terms is None else describe_rule(session, terms)
         parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
         return "\n".join((describe(replace(farm, resource_prices=[])) or "", *parts))
 

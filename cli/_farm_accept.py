@@ -1,4 +1,4 @@
-"""Whose orders start without a farmer's confirmation: the options that set it, and the words for it."""
+"""A farm's acceptance rule, by which reservations start without confirmation: its options and its description."""
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
@@ -15,8 +15,8 @@ from ._lazy import drafts, rules
 from ._session import Session
 from ._text import NOT_SET, Record
 
-ACCEPT = "A customer whose orders start on credit, without your confirmation; can be repeated. Or the word \
-everybody, for all orders that cost nothing; or nobody, to take the whole rule back."
+ACCEPT = "A customer whose reservations start on credit, without your confirmation; can be repeated. Or the word \
+everybody, for all reservations that cost nothing; or nobody, to take the whole rule back."
 NO_ACCEPT = "Take --accept back for a customer, or for everybody; can be repeated."
 _LIMIT = "With --accept everybody: {}; none removes the limit."
 Accept: TypeAlias = Annotated[list[str] | None, Option(metavar="TID|NAME", help=ACCEPT)]
@@ -24,7 +24,7 @@ NoAccept: TypeAlias = Annotated[list[str] | None, Option("--no-accept", metavar=
 MaxCpu = Annotated[str, Option(metavar="CORES", help=_LIMIT.format("the cores of one customer, as 2 or 0.5"))]
 MaxMemory = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the memory of one customer, as 4GiB"))]
 MaxDisk = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the disk space of one customer, as 50GiB"))]
-MaxTime = Annotated[str, Option(metavar="DURATION", help=_LIMIT.format("how far ahead an order can end, as 7d"))]
+MaxTime = Annotated[str, Option(metavar="DURATION", help=_LIMIT.format("how far ahead a reservation can end, as 7d"))]
 
 _NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
 
@@ -89,22 +89,22 @@ def _customer(session: Session, text: str, option: str) -> int:
         raise NotFound(f"{error.message}{advice}", path=option, next_step="user list") from error
 
 
-def rule_words(session: Session, terms: Record) -> dict[str, str] | str:
-    """Return whose orders a farm accepts by itself."""
-    words = {}
+def describe_rule(session: Session, terms: Record) -> dict[str, str] | str:
+    """Describe whose reservations a farm accepts automatically."""
+    parts = {}
     if terms.customers:
-        words["on credit"] = ", ".join(_name_of(session, tid) for tid in terms.customers)
+        parts["on credit"] = ", ".join(_name_of(session, tid) for tid in terms.customers)
     if terms.everybody:
         limits = ", ".join(filter(None, _limits(terms).values()))
-        words["if they cost nothing"] = f"everybody, up to {limits}" if limits else "everybody, without limits"
-    return words or "none"
+        parts["if they cost nothing"] = f"everybody, up to {limits}" if limits else "everybody, without limits"
+    return parts or "none"
 
 
 def rule_notes(terms: Record, given: dict[str, Any]) -> Iterator[str]:
-    """Yield what a farmer should know about the rule that she has just changed with some arguments."""
+    """Yield notes on an acceptance rule that was just changed with the ``given`` arguments."""
     limits = _limits(terms)
     if given.get("add"):
-        yield "Orders of trusted customers start whatever they cost; you confirm their payments when they arrive."
+        yield "Reservations of trusted customers start whatever they cost; you confirm their payments when they arrive."
     if given.get("remove") or given.get("everybody") is False:
         yield "What has started goes on until its end."
     if not terms.everybody:
@@ -112,9 +112,9 @@ def rule_notes(terms: Record, given: dict[str, Any]) -> Iterator[str]:
             yield "The limits count only with --accept everybody; trusted customers have none."
         return
     if not terms.currency:
-        yield "The farm has no prices, so anybody's order starts for free, while the node has room."
+        yield "The farm has no prices, so anybody's reservation starts for free, while the node has capacity."
     elif costs_something(terms):
-        yield "Everybody's orders start only if they cost nothing, as on a node with --free-to-use."
+        yield "Everybody's reservations start only if they cost nothing, as on a node with --free-to-use."
     missing = [option for option, limit in limits.items() if not limit]
     if len(missing) == len(limits):
         yield f"Without limits, one customer can take the whole farm; set them with {', '.join(missing)}."

@@ -20,7 +20,7 @@ _NAMED_MONTH = re.compile(r"[a-z]{3,}\.?\s*[0-9]{4}", re.IGNORECASE)
 
 
 def columns_of(texts: Mapping[str, Callable[[Any], str]], *, as_csv: bool) -> list[Column]:
-    """Return the columns of a table of `Earnings`. A spreadsheet has room for more than a terminal."""
+    """Return the columns of a table of `Earnings`. CSV has more columns than a terminal."""
     shown = ((title, text) for title, text in texts.items() if as_csv or title not in _ONLY_IN_CSV)
     return [Column(title, text, right=title in _NUMBERS, folds=title == "customer") for title, text in shown]
 
@@ -67,7 +67,7 @@ def _start(year: int, month: int) -> int:
     return int(datetime(year, month, 1, tzinfo=UTC).timestamp())
 
 
-def sum_words(total: Mapping[str, Any]) -> str:
+def describe_sum(total: Mapping[str, Any]) -> str:
     """Return a sum as a sentence."""
     amounts = {name: f"{total[name]} {total['currency']}" for name in _SUMS}
     parts = {
@@ -75,5 +75,5 @@ def sum_words(total: Mapping[str, Any]) -> str:
         "owed": f"; {amounts['owed']} of it is still to be returned",
         "credit": f"; another {amounts['credit']} is on credit",
     }
-    rest = "".join(words for name, words in parts.items() if Decimal(total[name]))
+    rest = "".join(phrase for name, phrase in parts.items() if Decimal(total[name]))
     return f"Sum: {amounts['earned']} earned with {count(total['payments'], 'payment')}{rest}."

@@ -36,7 +36,7 @@ def price_arguments(texts: Sequence[str] | None) -> dict[str, Any]:
         if currencies.count(currency) > 1:
             raise InputError(f"is given twice for {currency}; write one, as {currency}:cru=3,mru=2", path="--price")
         if currency not in MODEL_CURRENCIES and len(prices) > 1:
-            message = f"a price in {currency} has to be the only one; orders cost only the first price anyway"
+            message = f"a price in {currency} has to be the only one; reservations cost only the first price anyway"
             raise InputError(message, path="--price")
     if set(currencies) <= set(MODEL_CURRENCIES):  # older servers take these, too
         return {"resource_prices": prices}
@@ -55,14 +55,16 @@ def costs_something(price: Record) -> bool:
     return any(getattr(price, name) for name in UNITS)
 
 
-def price_words(price: Record, digits: int = 2) -> dict[str, str] | str:
+def describe_price(price: Record, digits: int = 2) -> dict[str, str] | str:
     """Return what each unit costs, with at least some digits after the decimal point; or only ``free``."""
 
-    def words(number: float) -> str:
+    def amount_text(number: float) -> str:
         amount = Decimal(str(number)).normalize()
         return f"{amount:.{max(digits, -int(amount.as_tuple().exponent))}f} {price.currency!s}" if amount else "free"
 
-    return {unit: words(getattr(price, name)) for name, unit in UNITS.items()} if costs_something(price) else "free"
+    return (
+        {unit: amount_text(getattr(price, name)) for name, unit in UNITS.items()} if costs_something(price) else "free"
+    )
 
 
 def _price(text: str) -> Iterator[tuple[str, object]]:

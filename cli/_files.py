@@ -15,7 +15,7 @@ from ..text_files import text_of
 from ._lazy import bcdb
 
 STANDARD = "-"  # the name of stdin as an input, and of stdout as an output
-LARGEST = 65536  # the maximum size of a file with a secret, in bytes
+MAX_SECRET_SIZE = 65536  # the maximum size of a file with a secret, in bytes
 
 
 def read_text(file: str) -> str:
@@ -75,9 +75,9 @@ def read_private(path: Path) -> bytes:
             if is_open_to_others(status):
                 mode = f"{stat.S_IMODE(status.st_mode):04o}"
                 raise PermissionDenied(f"other users can access {path}, as its mode is {mode}: chmod 600 {path}")
-            if not stat.S_ISREG(status.st_mode) or status.st_size > LARGEST:
+            if not stat.S_ISREG(status.st_mode) or status.st_size > MAX_SECRET_SIZE:
                 raise InputError(f"{path} is not a regular file, or too large for a secret")
-            return os.read(descriptor, LARGEST)
+            return os.read(descriptor, MAX_SECRET_SIZE)
         finally:
             os.close(descriptor)
     except FileNotFoundError as error:

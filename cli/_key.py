@@ -64,8 +64,8 @@ def show(
     """Show a key: its public key, and the id that a node with this key has."""
     if qr:
         # The fragment of a link is not sent to the server. Without an address, only the dashboard's camera takes it.
-        place = f"{web.rstrip('/')}/login" if web else "workloadmanager:"
-        link = f"{place}#{urlencode({'key': session.key(name).seed_hex(), 'name': name})}"
+        target = f"{web.rstrip('/')}/login" if web else "workloadmanager:"
+        link = f"{target}#{urlencode({'key': session.key(name).seed_hex(), 'name': name})}"
         session.result({"name": name, "link": link}, lambda: _code_of(link))
         return
     keyring = session.keyring()
@@ -94,7 +94,7 @@ def export_key(session: Session, name: Known, file: NewFile, *, plain: Plain = F
     with open_output(file) as stream:
         stream.write(text)
     if file != STANDARD:
-        session.said({"name": name, "file": file}, f"Exported the key {name} to {file}.")
+        session.say({"name": name, "file": file}, f"Exported the key {name} to {file}.")
 
 
 @command("key sign", "alice login.txt", 'printf %s "$TEXT" | workloadmanager key sign alice -')
@@ -106,7 +106,7 @@ def sign(session: Session, name: KeyOrPath, file: Message) -> None:
     with open_input(file) as stream:
         message = stream.read()
     signature = session.key(name).sign_bytes(message).hex()
-    session.said({"signature": signature}, signature)
+    session.say({"signature": signature}, signature)
 
 
 @command("key passphrase", "alice")
@@ -130,7 +130,7 @@ def remove(session: Session, name: Known, *, yes: Yes = False) -> None:
         message = f"this deletes {keyring.path(name)}; without a copy, the key is lost forever: confirm with --yes"
         raise InputError(message, path="--yes")
     keyring.remove(name)
-    session.said({"name": name}, f"The key {name} is removed.")
+    session.say({"name": name}, f"The key {name} is removed.")
 
 
 @command("key secret", "", "operator >> secrets.toml")
@@ -142,11 +142,11 @@ def secret(session: Session, role: Role = "") -> None:
     if role:
         server.require_role(role)
     made = server.new_secret()
-    session.said({"role": role, "secret": made}, f'"{role}" = "{made}"' if role else made)
+    session.say({"role": role, "secret": made}, f'"{role}" = "{made}"' if role else made)
 
 
 def _code_of(text: str) -> str:
-    """Return a QR code, whose light parts are drawn, so that it is no negative."""
+    """Return a QR code in fixed colours, so that no terminal theme inverts it."""
     import segno
 
     lines = StringIO()

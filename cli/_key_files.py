@@ -78,7 +78,7 @@ class KeyFile(
 
     name: str  # what its owner calls the key
     public_key: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{64}$")]  # 64 hex digits
-    created: int  # seconds since 1970
+    created: int  # Unix time
     lock: Lock | None = None  # the encrypted seed; None if the key has no passphrase
     seed: str = ""  # the seed itself, 64 hex digits; empty if there is a lock
 
@@ -104,8 +104,8 @@ class KeyFile(
             key = signing.Key.from_hex(self.seed)
         else:
             given = _given()
-            words = ask_secret(f"Passphrase of the key {name}: ", VARIABLE) if given is None else given
-            key = signing.Key(self.lock.open(words))
+            passphrase = ask_secret(f"Passphrase of the key {name}: ", VARIABLE) if given is None else given
+            key = signing.Key(self.lock.open(passphrase))
         if key.public_key != self.public_key:
             raise InputError(f"the file of the key {self.name!r} is damaged: its seed and its public key do not match")
         return key
@@ -232,11 +232,11 @@ def _box_of(passphrase: str, salt: bytes, operations: int, memory: int) -> Secre
     from nacl.secret import SecretBox
 
     try:
-        words = passphrase.encode("utf-8", "surrogateescape")  # as a terminal with another encoding sends it
+        encoded = passphrase.encode("utf-8", "surrogateescape")  # as a terminal with another encoding sends it
     except UnicodeEncodeError:
         raise InputError("the passphrase has an invalid character; choose another one") from None
     try:
-        return SecretBox(pwhash.argon2id.kdf(SecretBox.KEY_SIZE, words, salt, opslimit=operations, memlimit=memory))
+        return SecretBox(pwhash.argon2id.kdf(SecretBox.KEY_SIZE, encoded, salt, opslimit=operations, memlimit=memory))
     except CryptoError as error:
         raise Unavailable(f"not enough memory: a passphrase takes {memory >> 20} MiB") from error
 
@@ -249,7 +249,7 @@ def ask_secret(question: str, variable: str) -> str:
         raise InputError(f"cannot ask for it without a terminal; set {variable}") from error
     try:
         return getpass.getpass(question)
-    except EOFError:  # Ctrl-D, which acts as Ctrl-C in all other questions, too
+    except EOFError:  # Ctrl-D, treated as Ctrl-C, as at all other prompts
         raise KeyboardInterrupt from None
 
 
@@ -275,7 +275,7 @@ def _given() -> str | None:
         error.message += f"; check {FILE_VARIABLE}"
         raise
     try:
-        words = text_of(text, file)
+        passphrase = text_of(text, file)
     except InputError:
-        words = text.decode("utf-8", "surrogateescape")  # as a terminal with another encoding sends it
-    return words.split("\n", 1)[0].removesuffix("\r")
+        passphrase = text.decode("utf-8", "surrogateescape")  # as a terminal with another encoding sends it
+    return passphrase.split("\n", 1)[0].removesuffix("\r")

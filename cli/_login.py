@@ -17,7 +17,7 @@ from ._command import NO_SETTINGS, REFUSED, command
 from ._files import Grid, Logins, read_logins, write_logins
 from ._lazy import address, bcdb, schema
 from ._session import Session
-from ._text import Column, Look
+from ._text import Column, Style
 
 HOW = "login ADDRESS --user NAME --key KEY"
 
@@ -37,7 +37,7 @@ def _require(name: str, logins: Logins) -> None:
 
 
 Name = Annotated[str, Argument(metavar="LOGIN", help="Its name; by default the one that commands use.")]
-Every = Annotated[bool, Option("--all", help="Forget all logins, even if their file is damaged.")]
+All = Annotated[bool, Option("--all", help="Forget all logins, even if their file is damaged.")]
 
 
 @command(
@@ -62,7 +62,7 @@ def log_in(
 
     With the name of an earlier login, commands use that one again, and --name or --key changes it. Without anything,
     all logins are listed. Secrets and passphrases are not stored. Shared options and variables, such as --store and
-    WORKLOADMANAGER_STORE, win.
+    WORKLOADMANAGER_STORE, override the login.
     """
     logins = read_logins(session.logins)
     grids = logins["grids"]
@@ -87,14 +87,14 @@ def log_in(
     replaced = grids.get(name)
     grids[name], logins["current"] = login, name
     write_logins(session.logins, logins)
-    session.said({"name": name, **login}, f"Commands now use {_described(name, login)}.")
+    session.say({"name": name, **login}, f"Commands now use {_described(name, login)}.")
     if replaced and not _is_same(replaced, login):
-        session.note(f"It replaces {_described(name, replaced)}.", Look.WARNING)
+        session.note(f"It replaces {_described(name, replaced)}.", Style.WARNING)
     _say_limits(session, login)
 
 
 def _say_limits(session: Session, login: Grid) -> None:
-    """Say what later commands need beside a login, and what wins over it."""
+    """Print what later commands need in addition to a login, and which variables override it."""
     if login["role"] and not login["login"]:
         session.note("The secret is not stored: give it to each command, or set WORKLOADMANAGER_SECRET.")
     for variable in ("WORKLOADMANAGER_STORE", "WORKLOADMANAGER_CONNECT"):
@@ -124,22 +124,22 @@ def _is_same(one: Grid, other: Grid) -> bool:
 
 
 def _try(session: Session, server: str, role: str, key: str) -> Grid:
-    """Log in at a server, and return what repeats it. Variables give what is not typed, as in every command."""
+    """Log in at a server, and return the login to store. Missing options come from environment variables."""
     server = address.server_beside(server)
-    place = address.parse_address(server)
+    parsed = address.parse_address(server)
     if "/" in key or (key and "keys" in session.obj):  # later commands run in other folders, without --keys
         key = str((Path(key).expanduser() if "/" in key else session.keyring().path(key)).absolute())
-    typed = {"connect": server, "role": role or place.role, "login": key}
+    typed = {"connect": server, "role": role or parsed.role, "login": key}
     session.obj |= {name: value for name, value in typed.items() if value}
     try:
         identity = session.client.role
     except PermissionDenied as error:  # a server does not tell whether the user or the key is unknown
         kind, _, user = role.partition(":")
         if kind == "user" and key and not user.isdecimal():
-            joining = shlex.join(("user", "add", user, "--key", key, "--connect", str(place)))
+            joining = shlex.join(("user", "add", user, "--key", key, "--connect", str(parsed)))
             error.add_note(f"If you are new there: workloadmanager {printable(joining)}")
         raise
-    login = _options(session, str(place))
+    login = _options(session, str(parsed))
     if login["role"]:
         login["identity"] = identity
     return login
@@ -158,8 +158,8 @@ def _described(name: str, login: Grid) -> str:
 def who_am_i(session: Session) -> None:
     """Say which server commands use, who logs in there, and whether the server agrees."""
     if session.server is None:
-        store = bcdb.without_password(str(session.place()))
-        session.said({"store": store}, f"You are not logged in: commands use the store at {store}.")
+        store = bcdb.without_password(str(session.location()))
+        session.say({"store": store}, f"You are not logged in: commands use the store at {store}.")
         session.next_step(HOW)
         return
     login = _options(session, str(address.parse_address(session.server, path="--connect")))  # without a secret
@@ -172,7 +172,7 @@ def who_am_i(session: Session) -> None:
         login["role"] = _stored_role(session, role)
     outcome = f"This fails: {problem}" if problem else f"The server agrees: your role is {role}."
     name = session.grid.get("name", "")
-    session.said({"name": name, **login, "server": role, "problem": problem}, f"{_described(name, login)}. {outcome}")
+    session.say({"name": name, **login, "server": role, "problem": problem}, f"{_described(name, login)}. {outcome}")
     if problem:
         raise typer.Exit(REFUSED)
 
@@ -190,13 +190,13 @@ def _stored_role(session: Session, identity: str) -> str:
 
 
 @command("logout", "", "home", "--all", shared=("as_json",))
-def log_out(session: Session, name: Name = "", *, every: Every = False) -> None:
+def log_out(session: Session, name: Name = "", *, forget_all: All = False) -> None:
     """Forget a login. Without one, commands use the store again."""
-    if every:
+    if forget_all:
         if name:
             raise InputError("give a name or --all, but not both")
         session.logins.unlink(missing_ok=True)
-        session.said({"forgotten": "all"}, "All logins are forgotten.")
+        session.say({"forgotten": "all"}, "All logins are forgotten.")
         return
     logins = read_logins(session.logins)
     name = name or logins["current"]
@@ -206,4 +206,4 @@ def log_out(session: Session, name: Name = "", *, every: Every = False) -> None:
     del logins["grids"][name]
     logins["current"] = "" if name == logins["current"] else logins["current"]
     write_logins(session.logins, logins)
-    session.said({"forgotten": name}, f"The login {name} is forgotten.")
+    session.say({"forgotten": name}, f"The login {name} is forgotten.")

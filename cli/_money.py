@@ -1,6 +1,6 @@
-"""Words for the money of a reservation: what it costs, how to pay, and what became of each payment.
+"""Output about a reservation's money: its price, how to pay, and the state of each payment.
 
-They all come from its status. Earlier servers tell only prices, and version 0.1.0 has no status.
+All of it comes from the reservation's status. Older servers report only prices, and version 0.1.0 has no status.
 """
 
 from collections import defaultdict
@@ -17,30 +17,30 @@ from ._text import NOT_SET, Column, Record, minute, table
 
 SIGNING = ("create", "sign", "pay")
 STATES = {"credit": "on credit"}
-"""The states of payments that are shown in other words."""
-PARTS = {"ran": "ran", "remaining": "to run", "forfeited": "given up", "owed": "owed", "returned": "returned"}
+"""The states of payments that are shown under another label."""
+PARTS = {"ran": "ran", "remaining": "to run", "forfeited": "forfeited", "owed": "owed", "returned": "returned"}
 """What can become of a payment, by the field with its amount."""
 
 
-def told(reply: Record, name: str) -> Record:
-    """Return a list in the status of a reply. It is empty without a reply, or if an earlier server does not tell it."""
+def status_list(reply: Record, name: str) -> Record:
+    """Return ``reply.status.<name>``, or ``()`` if there is no reply. Older servers leave the list empty."""
     return getattr(reply.status, name) if reply else ()
 
 
 def revision_of(payment: Record) -> int:
-    """Return the revision whose added room a payment or a refund is for; else 0, also at earlier servers."""
+    """Return the number of the revision that a payment or refund is for; 0 if none, or if the server is older."""
     return 0 if (number := getattr(payment, "revision", 0)) == NOT_SET else int(number)
 
 
-def is_for_order(payment: Record) -> bool:
-    """Tell whether a payment is for the order itself, not for a later end or more room."""
+def is_initial(payment: Record) -> bool:
+    """Tell whether a payment is for the reservation itself, not for an extension or a revision."""
     return not (payment.number or revision_of(payment))
 
 
 def payments_in(reply: Record) -> Sequence[Record]:
-    """Return the payments of a reservation. From an earlier server, they are what follows from its prices."""
+    """Return the payments of a reservation. For an older server, they are derived from its prices."""
     if not reply or reply.status.payments:
-        return list(told(reply, "payments"))
+        return list(status_list(reply, "payments"))
     order, status = reply.reservation, reply.status
     paid, waits = {each.tid for each in order.signatures_farmer}, str(order.next_action) in SIGNING
     first = [each for each in status.prices if waits or each.farmer_tid in paid]
@@ -52,10 +52,15 @@ def payments_in(reply: Record) -> Sequence[Record]:
 
 
 def as_payment(price: Record, number: int, ends: int, state: str = "due") -> Record:
-    """Return the price of the order, or of the request with a number, with the fields of a payment."""
+    """Return a price in the shape of a payment. ``number`` is that of an extension request, or 0."""
     fields = {name: getattr(price, name) for name in ("farm_id", "farmer_tid", "amount", "currency", "account")}
     rest = {"number": number, "state": state, "begins": 0, "ends": ends, "reference": price.reference}
     return SimpleNamespace(**fields, **rest, **dict.fromkeys(PARTS, ""))
+
+
+def is_free(payments: Sequence[Record]) -> bool:
+    """Tell whether there are payments, and all of them are free."""
+    return bool(payments) and all(each.state == "free" for each in payments)
 
 
 def costs(prices: Iterable[tuple[str, str, int]]) -> str:
@@ -82,10 +87,10 @@ def total_of(payments: Iterable[Record], field: str = "amount") -> str:
 
 
 def say_costs(session: Session, payments: Sequence[Record], subject: str = "It") -> None:
-    """Say what the order or the added time costs, to those who agree to that."""
+    """Print the price of a reservation, an extension or a revision."""
     if price := cost_of(payments):
         session.note(f"{subject} costs {price}.")
-    elif payments and all(each.state == "free" for each in payments):
+    elif is_free(payments):
         session.note(f"{subject} is free.")
 
 
@@ -108,7 +113,7 @@ def say_how_to_pay(session: Session, reply: Record) -> None:
             account = each.account or f"the farmer of farm {each.farm_id}"
             credit = f" {session.name_of(each.farmer_tid)} lets it run on credit." if each.state == "credit" else ""
             session.note(f'Pay {amount} to {account}, and write "{each.reference}" beside it.{credit}')
-    if reply.status.payments and any(each.amount and is_for_order(each) and each.state == "due" for each in unpaid):
+    if reply.status.payments and any(each.amount and is_initial(each) and each.state == "due" for each in unpaid):
         wait = span(rules.MAX_WAIT)
         session.note(f"Paid days are days that run: if it waits for over {wait}, its end moves by that time.")
     say_refunds(session, reply)
@@ -116,16 +121,17 @@ def say_how_to_pay(session: Session, reply: Record) -> None:
 
 def say_refunds(session: Session, reply: Record) -> None:
     """Say which farmers have to return money, and how the customer confirms that it is back."""
-    for farmer, owed in _refunds(told(reply, "refunds")):
+    for farmer, owed in _refunds(status_list(reply, "refunds")):
         name = session.name_of(farmer)
         session.note(f"The farmer {name} has to return {owed}.")
         if session.may_act_as(f"user:{reply.reservation.customer_tid}"):
-            session.next_step(f"reservation returned {reply.reservation.id} --from {_typed(name, farmer)}")
+            session.next_step(f"reservation returned {reply.reservation.id} --from {_typed(session, farmer)}")
 
 
-def _typed(name: str, tid: int) -> str:
+def _typed(session: Session, tid: int) -> str:
     """Return a user for a command line: the name, unless it is unknown or would be read as something else."""
-    return quote(name) if name[:1].isalpha() and name != f"threebot {tid}" else str(tid)
+    name = session.find_name(tid)
+    return quote(name) if name[:1].isalpha() else str(tid)
 
 
 def _refunds(refunds: Sequence[Record]) -> Iterator[tuple[int, str]]:
@@ -160,11 +166,11 @@ def payments_table(session: Session, payments: Sequence[Record]) -> str:
     """Return a table of payments, each with what became of it."""
 
     def parts(payment: Record) -> str:
-        amounts = ((getattr(payment, field), words) for field, words in PARTS.items())
-        return ", ".join(f"{amount} {words}" for amount, words in amounts if Decimal(amount or 0))
+        amounts = ((getattr(payment, field), label) for field, label in PARTS.items())
+        return ", ".join(f"{amount} {label}" for amount, label in amounts if Decimal(amount or 0))
 
     def subject(payment: Record) -> str:
-        if is_for_order(payment):
+        if is_initial(payment):
             return "order"
         return f"extension {payment.number}" if payment.number else f"revision {payment.revision}"
 
@@ -184,7 +190,7 @@ def payments_table(session: Session, payments: Sequence[Record]) -> str:
 
 def summary_of(payments: Sequence[Record]) -> str:
     """Return the payments of a reservation in a few words, as ``3.00 EUR paid, 1.50 EUR due``."""
-    if payments and all(each.state == "free" for each in payments):
+    if is_free(payments):
         return "free"
     sums = {state: total_of(each for each in payments if each.state == state) for state in ("paid", "credit", "due")}
     sums |= {field: total_of(payments, field) for field in ("owed", "returned")}
@@ -192,18 +198,18 @@ def summary_of(payments: Sequence[Record]) -> str:
 
 
 def end_of(reply: Record) -> int:
-    """Return the end that counts; for a reservation that is over, the one that it had."""
+    """Return the effective end of a reservation, with its extensions, also after it has ended."""
     if reply.status.ends:
         return int(reply.status.ends)
     late = {(each.farmer_tid, each.number) for each in reply.status.refunds}
     kept = [each for each in reply.status.payments if each.state != "due" and not Decimal(each.returned or 0)]
     ends = (
-        each.ends for each in kept if is_for_order(each) or (each.number and (each.farmer_tid, each.number) not in late)
+        each.ends for each in kept if is_initial(each) or (each.number and (each.farmer_tid, each.number) not in late)
     )
     return int(max(ends, default=reply.reservation.data_reservation.expiration_reservation))
 
 
 def say_end(session: Session, reply: Record) -> None:
-    """Say the end that counts, if it is not the one in the signed text."""
+    """Print the effective end, if it differs from the one in the signed text."""
     if reply and reply.status.ends not in (0, reply.reservation.data_reservation.expiration_reservation):
         session.note(f"It runs until {date(reply.status.ends)}; the signed text keeps its first end.")

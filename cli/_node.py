@@ -17,7 +17,7 @@ from ..amounts import address_in, size_in
 from ..errors import InputError, WorkloadManagerError
 from ..words import duration, size
 from . import _node_join  # noqa: F401 - it declares a command
-from ._command import Every, InFarm, command
+from ._command import InFarm, Interval, command
 from ._entries import KEPT, refuse_nothing
 from ._lazy import client, drafts, host, rules, schema
 from ._node_run import manager_for_node, say_that_it_polls
@@ -27,15 +27,15 @@ from ._text import NOT_SET, Column, Record, describe
 
 Kind = StrEnum("Kind", ["zdb", "container", "volume", "network", "kubernetes"])
 """The kinds of workloads, as in `workloadmanager.rules`, which is slow to load."""
-UPTIME_INTERVAL = 600.0  # seconds between two reports of the uptime; a node that sends none counts as silent
+UPTIME_INTERVAL = 600.0  # seconds between two reports of the uptime; a node that sends none counts as offline
 
 PUBLIC = "The address, as 192.0.2.7/24, where others reach it from the internet; none removes it."
-FREE = "Whether orders on it cost nothing, whatever its farm asks for."
-LOST = "The machine is gone for good: give up what runs, or should run, on it."
+FREE = "Whether reservations on it cost nothing, whatever its farm asks for."
+LOST = "The machine is gone for good: mark it as lost, with what runs or should run on it."
 FAIL = "Report these workloads as failed: zdb, container, volume, network or kubernetes."
 Node = Annotated[str, Argument(metavar="NODE", help="The node's id, its name, or the beginning of its id.")]
 OfFarm = Annotated[str, Option(metavar="ID|NAME", help="Only nodes of this farm.")]
-Revoke = Annotated[bool, Option("--revoke", help="No longer: it gets no new orders, and what runs goes on.")]
+Revoke = Annotated[bool, Option("--revoke", help="Revoke the approval: no new reservations, and what runs goes on.")]
 Lost = Annotated[bool, Option("--lost", help=LOST)]
 
 
@@ -85,7 +85,7 @@ def find_nodes(
     country: Annotated[str, Option(metavar="NAME", help="Only nodes in this country.")] = "",
     city: Annotated[str, Option(metavar="NAME", help="Only nodes in this city.")] = "",
     farm: OfFarm = "",
-    limit: Annotated[int, Option(metavar="N", min=0, help="The most nodes to list; 0 for all.")] = 20,
+    limit: Annotated[int, Option(metavar="N", min=0, help="List at most this many nodes; 0 for all.")] = 20,
 ) -> None:
     """Find nodes with enough free capacity, the one with the most first.
 
@@ -94,8 +94,8 @@ def find_nodes(
     typed = (("memory", memory, "MiB"), ("hdd", hdd, "GiB"), ("ssd", ssd, "GiB"))
     sizes = {name: size_in(text, unit, path=f"--{name}") for name, text, unit in typed if text}
     farm_id = drafts.farm_of(session.manager, farm) if farm else 0
-    place = {"country": country, "city": city, "farm_id": farm_id}
-    found = session.manager.nodes_find(cpu=cpu, **sizes, **place, limit=limit).nodes
+    location = {"country": country, "city": city, "farm_id": farm_id}
+    found = session.manager.nodes_find(cpu=cpu, **sizes, **location, limit=limit).nodes
     where = "No node there" if country or city or farm else "No node"
     empty = f"{where} has that much free; ask for less."
     session.rows(
@@ -157,43 +157,43 @@ def edit_node(
         session.note(KEPT)
     if free_to_use is not None:
         costs = "nothing" if free_to_use else "what its farm asks for"
-        session.note(f"New orders on it cost {costs}; existing ones keep their prices.")
+        session.note(f"New reservations on it cost {costs}; existing ones keep their prices.")
 
 
 @command("node approve", "nordlys-1", "nordlys-1 --revoke")
 def approve_node(session: Session, node: Node, *, revoke: Revoke = False) -> None:
-    """Let a node that added itself get orders, as its farmer or the operator."""
+    """Let a node that added itself get reservations, as its farmer or the operator."""
     approved = session.manager.nodes_approve(node_id=drafts.node_of(session.manager, node), approved=not revoke)
-    how = "gets no new orders; what runs on it goes on" if revoke else "gets orders from now on"
-    session.said(approved, f"Node {approved.node_id} {how}.")
+    how = "gets no new reservations; what runs on it goes on" if revoke else "gets reservations from now on"
+    session.say(approved, f"Node {approved.node_id} {how}.")
 
 
 @command("node pause", "nordlys-1")
 def pause_node(session: Session, node: Node) -> None:
-    """Give a node no new orders, as during a repair. What runs on it goes on."""
+    """Give a node no new reservations, as during a repair. What runs on it goes on."""
     paused = session.manager.nodes_pause(node_id=drafts.node_of(session.manager, node))
-    session.said(paused, f"Node {paused.node_id} gets no new orders; what runs on it goes on.")
+    session.say(paused, f"Node {paused.node_id} gets no new reservations; what runs on it goes on.")
     session.next_step(f"node resume {quote(node)}")
 
 
 @command("node resume", "nordlys-1")
 def resume_node(session: Session, node: Node) -> None:
-    """Let a paused node get orders again."""
+    """Let a paused node get reservations again."""
     resumed = session.manager.nodes_pause(node_id=drafts.node_of(session.manager, node), paused=False)
-    session.said(resumed, f"Node {resumed.node_id} gets orders again.")
+    session.say(resumed, f"Node {resumed.node_id} gets reservations again.")
 
 
 @command("node remove", "nordlys-1", "nordlys-1 --lost")
 def remove_node(session: Session, node: Node, *, lost: Lost = False) -> None:
     """Remove a node that has no unfinished reservation, or whose machine is lost.
 
-    Orders that wait for a lost node become invalid, and customers see which payments they get back. If the node comes
-    back with its login or a signed report, what runs on it goes on.
+    Reservations that wait for a lost node become invalid, and customers see their refunds. If the node comes back
+    with its login or a signed report, what runs on it goes on.
     """
     removed = session.manager.nodes_remove(
         node_id=drafts.node_of(session.manager, node), **({"lost": True} if lost else {})
     )
-    session.said(removed, f"Node {removed.node_id} is removed; if it still runs, it adds itself again.")
+    session.say(removed, f"Node {removed.node_id} is removed; if it still runs, it adds itself again.")
     if lost:
         session.next_step("attention")
 
@@ -210,7 +210,7 @@ def simulate(
     ssd: Annotated[str, Option(metavar="SIZE", help="The solid-state disk space that it reports.")] = "1TiB",
     gateway_domain: Annotated[str, Option(metavar="DOMAIN", help="Be a gateway with this domain.")] = "",
     fail: Annotated[list[Kind] | None, Option(metavar="KIND", help=FAIL)] = None,
-    every: Every = 1,
+    interval: Interval = 1,
     once: Annotated[bool, Option("--once", help="Poll once, and exit.")] = False,
 ) -> None:
     """Run a simulated node until Ctrl-C. It reports every workload as running.
@@ -242,7 +242,7 @@ def simulate(
     following = session.command_line("up")
     say_that_it_polls(session, manager, pair.node_id, str(farm_id), once=once, following=following)
     change = simulated_change(deploy)
-    with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, change=change, interval=every) as agent:
+    with client.NodeAgent(manager, key=pair, deploy=deploy, delete=delete, change=change, interval=interval) as agent:
         if once:
             agent.run_once()
         else:
@@ -290,9 +290,9 @@ def _show(session: Session, node: Record) -> None:
     if found.registries:
         session.note(f"Beside public registries, it pulls from {', '.join(found.registries)}.")
     if not found.approved:
-        session.note("It gets no orders until its farmer or the operator approves it.")
+        session.note("It gets no reservations until its farmer or the operator approves it.")
     elif found.paused:
-        session.note("It gets no new orders, as its farmer paused it.")
+        session.note("It gets no new reservations, as its farmer paused it.")
     else:
         return
     if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
@@ -312,11 +312,11 @@ def _name_price(session: Session, node: Record) -> str:
 
 
 def _offer(node: Record) -> str:
-    """Return which orders a node takes, as ``container (docker), volume``."""
+    """Return which workloads a node takes, as ``container (docker), volume``."""
     return rules.Availability(kinds=node.kinds, images=node.images, public_ip6=node.public_ip6).offer
 
 
-def _room(node: Record, name: str, unit: str = "") -> str:
+def _capacity(node: Record, name: str, unit: str = "") -> str:
     """Return how much of a resource is free on a node, and how much of it there is."""
     amounts: Record = (
         rules.cores_of(part.millicores) if name == "cpu" and part.millicores != NOT_SET else getattr(part, name)
@@ -333,30 +333,30 @@ def _room(node: Record, name: str, unit: str = "") -> str:
 COLUMNS = (
     Column("node", _name, folds=True),
     Column("farm", lambda node: node.farm),
-    Column("free cores", lambda node: _room(node, "cpu")),
-    Column("free memory", lambda node: _room(node, "memory", "MiB")),
-    Column("free hdd", lambda node: _room(node, "hdd", "GiB")),
-    Column("free ssd", lambda node: _room(node, "ssd", "GiB")),
+    Column("free cores", lambda node: _capacity(node, "cpu")),
+    Column("free memory", lambda node: _capacity(node, "memory", "MiB")),
+    Column("free hdd", lambda node: _capacity(node, "hdd", "GiB")),
+    Column("free ssd", lambda node: _capacity(node, "ssd", "GiB")),
     Column("seen", lambda node: f"{duration(max(int(time.time() - node.seen), 0))} ago"),
 )
 """The columns of a list of nodes with their capacity."""
 
 
 def _columns_of(session: Session, nodes: Sequence[Record]) -> Sequence[Column]:
-    """Return the columns of a list of nodes. More can say which orders they take, their features, and their names."""
+    """Return the columns of a list of nodes. Those for offers, features and gateways appear only if they apply."""
 
     def taken(node: Record) -> str:
         if not node.approved:
             return "nothing: waits for approval"
         return "nothing: paused" if node.paused else _offer(node)
 
-    orders = {node.node_id: taken(node) for node in nodes}
-    takes = Column("takes", lambda node: orders[node.node_id], folds=True)
-    *room, seen = COLUMNS
+    offers = {node.node_id: taken(node) for node in nodes}
+    takes = Column("takes", lambda node: offers[node.node_id], folds=True)
+    *capacity, seen = COLUMNS
     features = [Column("features", lambda node: ", ".join(node.features))] * any(node.features for node in nodes)
     prices = {node.node_id: _name_price(session, node) or "free" for node in nodes if node.gateway}
     names = [
         Column("gateway", lambda node: node.gateway),
         Column("names", lambda node: prices.get(node.node_id, ""), folds=True),
     ]
-    return (*room, *features, *names * bool(prices), seen, *[takes] * bool(set(orders.values()) - {"everything"}))
+    return (*capacity, *features, *names * bool(prices), seen, *[takes] * bool(set(offers.values()) - {"everything"}))

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from ..node import GatewayOptions
 
 _DOMAIN = "Be a gateway, which publishes containers below this domain. *.DOMAIN has to lead to this machine."
-_LISTEN = "Take the gateway's visitors only at this IPv4 address; by default at all addresses."
+_LISTEN = "The IPv4 address at which the gateway listens; by default all addresses."
 _ACME = "The ACME directory of the gateway's certificate authority; by default Let's Encrypt."
 _PRICE = "What the gateway asks for one name and 30 days, in the currency of the farm; by default 0."
 
@@ -48,8 +48,8 @@ def gateway_options(domain: str, listen: str, acme: str = "", name_price: str = 
 
 
 def gateway_warnings(manager: host.WorkloadManager, farm: str, node_id: str, name_price: str) -> Iterator[str]:
-    """Yield what keeps a gateway that has made its offer from working as its farmer expects."""
-    with suppress(Unavailable, NotFound):  # the server is away, or older
+    """Yield warnings for a gateway that has published its offer: an older server, or a price without effect."""
+    with suppress(Unavailable, NotFound):  # the server is unreachable, or older
         farm_id = drafts.farm_of(manager, farm)
         if any(each.node_id == node_id and not each.gateway for each in manager.nodes_find(farm_id=farm_id).nodes):
             yield "the server is older, and knows no gateways: nobody can order names."

@@ -15,7 +15,7 @@ from ._command import command
 from ._lazy import address, client, host
 from ._node_gateway import gateway_warnings
 from ._node_options import NodeOptions, with_node_options
-from ._node_run import CONNECTION, as_root, key_in, own_program, warn_of_nat
+from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
 from ._node_unit import LOG, NAME, has_systemd, last_lines, refuse_another_node, start_unit, unit_runs
 from ._session import Session
 from ._text import Record
@@ -23,8 +23,8 @@ from ._text import Record
 if TYPE_CHECKING:
     from ..node import Options
 
-PATIENCE = 180  # seconds until the node has to poll; it first makes a file system and starts a container
-INTERVAL = 0.5  # seconds between two looks at it
+START_TIMEOUT = 180  # seconds until the node has to poll; it first makes a file system and starts a container
+POLL_INTERVAL = 0.5  # seconds between two checks
 
 
 @command(
@@ -49,9 +49,9 @@ def join_farm(
     from ..directory import token_in
     from ..node import problems
 
-    token, words = token_in(token), typed.words()
+    token, argv = token_in(token), typed.argv()
     server = str(address.parse_address(address.server_beside(url.strip()), path="URL"))
-    typed.gateway()  # mistakes in what was typed come before those of the machine
+    typed.gateway()  # invalid options are reported before problems of the machine
     _refuse(problems(as_root=as_root()))
     options, _ = typed.checked()
     key = key_in(options.folder)
@@ -62,11 +62,11 @@ def join_farm(
     _examine(session, remote, server, options)
     warn_of_nat(session, typed)
     joined = manager.nodes_join(node_id=key.node_id, token=token)
-    run = [*own_program(), "node", "run", f"--connect={server}", f"--farm={joined.farm_id}", *words]
+    run = [*own_program(), "node", "run", f"--connect={server}", f"--farm={joined.farm_id}", *argv]
     result = {"node_id": key.node_id, "farm_id": joined.farm_id, "command": run, "polls": has_systemd()}
     said = f'This machine is node {key.node_id} of the farm "{joined.farm_name}"'
     if not has_systemd():
-        session.said(result, f"{said}. There is no systemd here, so it does not run yet.")
+        session.say(result, f"{said}. There is no systemd here, so it does not run yet.")
         session.note("Let your init system run this command as root, or run it now.")
         session.note(f"Next: sudo {join(run)}")
         return
@@ -74,12 +74,12 @@ def join_farm(
     begun = int(time.monotonic())
     start_unit(server, key.node_id, options.folder, run)
     found = _wait(manager, key.node_id, begun)
-    session.said(result, f"{said}, and polls for orders.")
+    session.say(result, f"{said}, and polls for workloads.")
     if options.gateway:
         for warning in gateway_warnings(manager, str(joined.farm_id), key.node_id, typed.name_price):
             session.note(f"Warning: {warning}")
     if found.paused or not found.approved:
-        session.note(f"Warning: it gets no orders until you {'resume' if found.approved else 'approve'} it.")
+        session.note(f"Warning: it gets no reservations until you {'resume' if found.approved else 'approve'} it.")
     session.note(f"The service {NAME} starts with the machine. Its log: sudo {LOG} --follow")
     session.note("Next: open Farm in the dashboard, where you see the machine, and confirm payments.")
 
@@ -87,10 +87,10 @@ def join_farm(
 def _examine(session: Session, remote: client.Client, server: str, options: Options) -> None:
     """Refuse what ``node doctor`` finds wrong, and print its warnings."""
     from ..node import check_containers_once, examine, examine_gateway
-    from ._doctor import look_at_server
+    from ._doctor import check_server
 
     session.note("Checking this machine…")
-    found = [check for check in look_at_server(remote, server) if check.name in CONNECTION]
+    found = [check for check in check_server(remote, server) if check.name in CONNECTION]
     found += examine(options.folder, as_root=as_root(), ssh_port=options.ssh_port)
     found += examine_gateway(options.folder, options.gateway) if options.gateway else ()
     _refuse(check for check in found if check.state is host.State.wrong)
@@ -101,24 +101,19 @@ def _examine(session: Session, remote: client.Client, server: str, options: Opti
 
 
 def _refuse(wrong: Iterable[host.Check]) -> None:
-    if found := list(wrong):
-        error = Unavailable(f"this machine cannot join yet: {'; '.join(check.sentence for check in found)}")
-        for check in found:
-            error.add_note(f"Next: {check.next}")
-        error.add_note("This has not used the token up.")
-        raise error
+    refuse_machine(list(wrong), "cannot join yet", "This has not used the token up.")
 
 
 def _wait(manager: host.WorkloadManager, node_id: str, begun: int) -> Record:
-    """Wait until the server has heard of a node that started at an uptime of this machine, and return its offer."""
-    while (runs := unit_runs()) and time.monotonic() < begun + PATIENCE:
-        with suppress(WorkloadManagerError):  # the server may be away for a moment
+    """Wait until the node has reported to the server, and return its offer. ``begun`` is the uptime at its start."""
+    while (runs := unit_runs()) and time.monotonic() < begun + START_TIMEOUT:
+        with suppress(WorkloadManagerError):  # the server may be unreachable for a moment
             if begun <= manager.nodes_get(node_id=node_id).uptime <= time.monotonic():
                 for found in manager.nodes_find(node_id=node_id).nodes:
                     if found.kinds:
                         return found
-        time.sleep(INTERVAL)
-    what = f"has not reached the server in {PATIENCE} seconds" if runs else "does not start"
+        time.sleep(POLL_INTERVAL)
+    what = f"has not reached the server in {START_TIMEOUT} seconds" if runs else "does not start"
     error = Unavailable(f"this machine has joined, but its node {what}; systemd keeps trying")
     for line in last_lines():
         error.add_note(f"  {printable(line)}")

@@ -13,26 +13,28 @@ from typer import Option
 
 from ..amounts import address_in, size_in
 from ..errors import InputError, printable
-from ._command import Every
+from ._command import Interval
 from ._lazy import rules
 from ._node_gateway import Acme, Domain, Listen, NamePrice, gateway_options
 
 if TYPE_CHECKING:
     from ..node import GatewayOptions, Options
 
-NodeFolder = Annotated[Path, Option("--folder", metavar="DIR", help="Where the node keeps its volumes and images.")]
+NodeFolder = Annotated[
+    Path, Option("--data-dir", "--folder", metavar="DIR", help="The node's key, volumes and images.")
+]
 NODE_FOLDER = Path("/var/lib/workloadmanager-node")
 """Not in /var/lib/workloadmanager: systemd gives all files there to the user of the server when that starts."""
 
 MAX_PREFIX = 96  # so that containers hardly ever get the same address, which is made of their names
 
 LIMIT = "Offer at most this; by default all that the machine has, except for a reserve."
-ADDRESS = "Where other nodes and customers reach this machine; by default its address on the way to the internet."
-PUBLIC = "Give containers that ask for it a public address of this IPv6 range, as 2001:db8:1::/64."
+ADDRESS = "Where other nodes and customers reach this machine; by default the source address of its default route."
+PUBLIC = "Give containers that ask for it a public address of this IPv6 CIDR range, as 2001:db8:1::/64."
 ROOT = "The root file system of each container; by default 2GiB."
 IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
 REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
-TRIAL = "How long a changed container has to run before its earlier version is given up."
+TRIAL = "How long a changed container has to run before its earlier version is removed."
 ZDB = "Offer 0-db, with this image."
 SSH = "The TCP port at which customers get logs, a shell and their data; 0 turns that off."
 SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]
@@ -43,7 +45,7 @@ SSH_PORT = 2222
 class NodeOptions:
     """The options as they were typed."""
 
-    cpu: Annotated[int, Option(metavar="N", min=0, help="The most cores that it offers; 0 for all.")] = 0
+    cpu: Annotated[int, Option(metavar="N", min=0, help="Offer at most this many cores; 0 for all.")] = 0
     memory: Annotated[str, Option(metavar="SIZE", help=f"Memory. {LIMIT}")] = ""
     ssd: Annotated[str, Option(metavar="SIZE", help=f"Solid-state disk. {LIMIT}")] = ""
     hdd: Annotated[str, Option(metavar="SIZE", help=f"Hard disk. {LIMIT}")] = ""
@@ -53,15 +55,15 @@ class NodeOptions:
     image_space: Annotated[str, Option(metavar="SIZE", help=IMAGES)] = ""
     allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None
     zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = ""
-    nameserver: Annotated[str, Option(metavar="ADDRESS", help="The name server of containers.")] = ""
+    nameserver: Annotated[str, Option(metavar="ADDRESS", help="The DNS server of containers.")] = ""
     trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10
     gateway_domain: Domain = ""
     gateway_listen: Listen = ""
     acme: Acme = ""
     name_price: NamePrice = ""
     ssh_port: SshPort = SSH_PORT
-    folder: NodeFolder = NODE_FOLDER
-    every: Every = 5
+    data_dir: NodeFolder = NODE_FOLDER
+    interval: Interval = 5
 
     def gateway(self) -> "GatewayOptions | None":
         """Return the checked options of the gateway; None for a node that is none."""
@@ -72,23 +74,23 @@ class NodeOptions:
         from ..node import Options, default_root_size
 
         root, images = _gibibytes(self.root_size, "--root-size"), _gibibytes(self.image_space, "--image-space")
-        registries, folder = tuple(map(_registry, self.allow_registry or ())), _folder(self.folder)
+        registries, folder = tuple(map(_registry, self.allow_registry or ())), _folder(self.data_dir)
         root, resolver, public = root or default_root_size(folder), _resolver(self.nameserver), _range(self.public_ip6)
         more = self.trial_time, self.gateway(), self.ssh_port
         options = Options(folder, root, self.zdb_image, resolver, public, images, registries, *more)
         return options, _offered(options, cpu=self.cpu, memory=self.memory, hdd=self.hdd, ssd=self.ssd)
 
-    def words(self) -> list[str]:
-        """Return those that are not the default, as ``--cpu=2``. They mean the same in any working folder."""
-        words = []
+    def argv(self) -> list[str]:
+        """Return the options that differ from their defaults, as ``--cpu=2``. Paths are absolute."""
+        argv = []
         for field in fields(self):
             given, option = getattr(self, field.name), f"--{field.name.replace('_', '-')}"
             for value in given if isinstance(given, list) else [given] * (given != field.default):
                 text = str(value.absolute()) if isinstance(value, Path) else " ".join(str(value).split())
                 if not text.isprintable():
                     raise InputError(f'"{printable(text)}" has a control character', path=option)
-                words.append(f"{option}={text}")
-        return words
+                argv.append(f"{option}={text}")
+        return argv
 
 
 def with_node_options(function: Callable[..., None]) -> Callable[..., None]:
@@ -120,7 +122,7 @@ def _offered(options: "Options", *, cpu: int, memory: str, hdd: str, ssd: str) -
     sizes = (("mru", "--memory", memory), ("hru", "--hdd", hdd), ("sru", "--ssd", ssd))
     limits = {name: size_in(text, "GiB", path=option) for name, option, text in sizes if text}
     limits |= {"cru": cpu} if cpu else {}
-    if len(named := [kind for kind in ("hru", "sru") if limits.get(kind)]) == 1:  # virtual disks tell the wrong kind
+    if len(named := [kind for kind in ("hru", "sru") if limits.get(kind)]) == 1:  # virtual disks misreport their type
         capacity |= {"hru": 0, "sru": 0, named[0]: capacity["hru"] + capacity["sru"]}
     return {name: min(amount, limits.get(name, amount)) for name, amount in capacity.items()}
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Annotated, cast
 from typer import Argument, Exit, Option, confirm
 
 from ..errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError, printable
-from ._access import address_towards
+from ._access import source_address
 from ._command import NO_SETTINGS, InFarm, command
 from ._lazy import client, drafts, host, server, signing
 from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from ..node import Node
 
 CONNECTION = ("server", "login", "version", "clock", "folder", "rights", "owner", "opening", "layout")
-"""The checks of a server or a store that are about the way to it, and not about its content."""
+"""The checks of a server or a store that are about reaching it, not about its content."""
 KEY = "node"
 """The name of the node's key, in its folder."""
 INTERNET = ("203.0.113.1", "2001:db8::1")  # nothing is sent there; it only chooses an address of this machine
@@ -68,35 +68,35 @@ def diagnose(
     For a node that runs as a gateway, or with --gateway-domain, it also checks Caddy, the ports and DNS.
     """
     from ..node import examine, examine_gateway
-    from ._doctor import look_at_manager, report
+    from ._doctor import check_manager, report
 
     gateway = gateway_options(gateway_domain, gateway_listen)
     has_named_store = session.option("store") is not None
     use_files_of_caller(session)
-    if session.server is None and not has_named_store and not os.path.lexists(session.place()):
+    if session.server is None and not has_named_store and not os.path.lexists(session.location()):
         advice = (
             "workloadmanager node join URL TOKEN, with the token from https://HOST/offer; --connect checks a server"
         )
         manager = [host.Check("server", host.State.ok, "no server is named, so only this machine is checked", advice)]
     else:
-        manager = [check for check in look_at_manager(session) if check.name in CONNECTION]
+        manager = [check for check in check_manager(session) if check.name in CONNECTION]
     report(
         session, [*examine(folder, as_root=as_root(), ssh_port=ssh_port), *examine_gateway(folder, gateway), *manager]
     )
 
 
 def own_program() -> list[str]:
-    """Return the words that start this program, whatever the PATH is."""
+    """Return the argv that starts this program, whatever the PATH is."""
     program = which(sys.argv[0])
     return [str(Path(program).absolute())] if program else [sys.executable, "-m", "workloadmanager.cli"]
 
 
 def as_root() -> str:
     """Return the command line of this process with sudo, which changes the PATH and the environment."""
-    words = own_program()
+    argv = own_program()
     if kept := sorted(name for name in os.environ if name.startswith("WORKLOADMANAGER_")):
-        words.insert(0, f"--preserve-env={','.join(kept)}")
-    return join(("sudo", *words, *sys.argv[1:]))
+        argv.insert(0, f"--preserve-env={','.join(kept)}")
+    return join(("sudo", *argv, *sys.argv[1:]))
 
 
 def use_files_of_caller(session: Session) -> None:
@@ -107,10 +107,10 @@ def use_files_of_caller(session: Session) -> None:
         return
     if session.logins.is_relative_to(Path.home()):
         session.obj["logins"] = home / session.logins.relative_to(Path.home())
-    places = {"keys": session.keyring().folder} | ({"store": session.place()} if session.server is None else {})
-    for name, place in places.items():
-        if session.option(name) is None and isinstance(place, Path) and place.is_relative_to(Path.home()):
-            session.obj[name] = str(home / place.relative_to(Path.home()))
+    paths = {"keys": session.keyring().folder} | ({"store": session.location()} if session.server is None else {})
+    for name, path in paths.items():
+        if session.option(name) is None and isinstance(path, Path) and path.is_relative_to(Path.home()):
+            session.obj[name] = str(home / path.relative_to(Path.home()))
 
 
 @command(
@@ -145,12 +145,12 @@ def run(
     session.with_resource(server.logging_to())
     manager = manager_for_node(session, key, farm)
     here = _address(typed)
-    with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, typed.every) as node:
+    with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, typed.interval) as node:
         _test_containers(session, options.folder, farm)
         warn_of_nat(session, typed)
         try:
             node.report()
-        except Unavailable:  # the server can be away, if the node knows its workloads
+        except Unavailable:  # with a journal, the node can start while the server is unreachable
             if not (options.folder / "journal").exists():
                 raise
         for warning in gateway_warnings(manager, farm, node.node_id, typed.name_price) if gateway else ():
@@ -170,10 +170,10 @@ def _poll(session: Session, node: Node, *, once: bool) -> None:
         time.sleep(ONCE_INTERVAL)
 
 
-@command("node podman", "-- ps", "--folder /srv/node -- images", shared=())
+@command("node podman", "-- ps", "--data-dir /srv/node -- images", shared=())
 def podman(
     session: Session,  # noqa: ARG001 - every command gets it
-    arguments: Annotated[list[str], Argument(metavar="-- ARGS", help="What podman gets.")],
+    arguments: Annotated[list[str], Argument(metavar="-- ARGS", help="The arguments for podman.")],
     *,
     folder: NodeFolder = NODE_FOLDER,
 ) -> None:
@@ -229,20 +229,26 @@ def trust(
             session.note("Nothing is changed.")
             raise Exit(1)
     trust_key(folder, known.tid, new)
-    session.said({"tid": known.tid, "public_key": new}, f"This node trusts the new key of {who}.")
+    session.say({"tid": known.tid, "public_key": new}, f"This node trusts the new key of {who}.")
 
 
 def _refuse(found: Sequence[host.Check], farm: str) -> None:
-    if found:
-        error = Unavailable(f"this machine cannot be a node yet: {'; '.join(check.sentence for check in found)}")
-        for check in found:
-            error.add_note(f"Next: {check.next}")  # whole: it can be a long command line to copy
-        error.add_note(f"For a node that only simulates: workloadmanager node simulate --farm {quote(farm)}")
+    otherwise = f"For a node that only simulates: workloadmanager node simulate --farm {quote(farm)}"
+    refuse_machine(found, "cannot be a node yet", otherwise)
+
+
+def refuse_machine(failed: Sequence[host.Check], consequence: str, last_note: str) -> None:
+    """Raise `Unavailable` with the advice of each failed check, if there is any."""
+    if failed:
+        error = Unavailable(f"this machine {consequence}: {'; '.join(check.sentence for check in failed)}")
+        for check in failed:
+            error.add_note(f"Next: {check.next}")  # a note is not shortened, so a long command can be copied
+        error.add_note(last_note)
         raise error
 
 
 def _test_containers(session: Session, folder: Path, farm: str) -> None:
-    """Refuse to offer a machine that cannot start containers. One that has workloads has to look after them."""
+    """Refuse to offer a machine that cannot start containers. If it has workloads, only warn: they need the node."""
     from ..node import check_containers_once
 
     found = check_containers_once(folder)
@@ -253,7 +259,7 @@ def _test_containers(session: Session, folder: Path, farm: str) -> None:
 
 
 def _address(typed: NodeOptions) -> str:
-    return typed.address or next(filter(None, map(address_towards, INTERNET)), "127.0.0.1")
+    return typed.address or next(filter(None, map(source_address, INTERNET)), "127.0.0.1")
 
 
 def warn_of_nat(session: Session, typed: NodeOptions) -> None:
@@ -273,9 +279,9 @@ def key_in(folder: Path) -> signing.Key:
 
 
 def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.WorkloadManager:
-    """Return the manager on the store, or a client that is logged in as the node: only its own polls show it alive.
+    """Return the local manager, or a client that is logged in as the node: only its own polls count as heartbeats.
 
-    Who else is logged in, or a guest at an open server, adds the node first, so that it needs no approval.
+    If the session has another login, or is a guest at an open server, it adds the node first, to spare the approval.
     """
     manager, role = session.manager, "host" if session.server is None else "stranger"
     with suppress(Unavailable):  # a server that does not answer may want a login
@@ -295,18 +301,18 @@ def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.Work
 def say_that_it_polls(
     session: Session, manager: host.WorkloadManager, node_id: str, farm: str, *, once: bool, following: str
 ) -> None:
-    """Print the id of a node that runs now, and suggest to approve it if it waits for that, or else what follows."""
+    """Print the id of a running node and the next command: its approval if it needs one, or else ``following``."""
     how = "once" if once else "until Ctrl-C; continue in another terminal"
     if is_journal():
         how, following = "once" if once else "until it is stopped", ""
-    session.said({"node_id": node_id}, f"Node {node_id} polls {how}.")
-    with suppress(WorkloadManagerError):  # the server is away, or older
+    session.say({"node_id": node_id}, f"Node {node_id} polls {how}.")
+    with suppress(WorkloadManagerError):  # the server is unreachable, or older
         nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes
         own = [node for node in nodes if node.node_id == node_id]
         if any(node.kinds and not node.features for node in own):
             session.note("Warning: the server is older: customers cannot use options, and roots are not counted.")
         if any(not node.approved for node in own):
-            session.note("It gets no orders until its farmer or the operator approves it.")
+            session.note("It gets no reservations until its farmer or the operator approves it.")
             following = f"workloadmanager node approve {node_id}"
     if following:
         session.note(f"Next: {following}")

@@ -66,13 +66,13 @@ def start_unit(server: str, node_id: str, folder: Path, command: Sequence[str]) 
     )
     replace_private_file(FILE, text.encode())
     FILE.chmod(0o644)  # it has no secret, and systemd warns of other modes
-    for words in (("daemon-reload",), ("enable", NAME), ("restart", NAME)):
-        if (done := _run("systemctl", *words)).returncode:
-            raise Unavailable(f"systemctl {' '.join(words)} fails: {' '.join(done.stderr.split())}")
+    for argv in (("daemon-reload",), ("enable", NAME), ("restart", NAME)):
+        if (done := _run("systemctl", *argv)).returncode:
+            raise Unavailable(f"systemctl {' '.join(argv)} fails: {' '.join(done.stderr.split())}")
 
 
 def unit_runs() -> bool:
-    """Return whether the node's process runs. It does not while systemd waits to try again."""
+    """Return whether the node's process runs. It does not while systemd waits to restart it."""
     return not _run("systemctl", "is-active", "--quiet", NAME).returncode
 
 
@@ -86,11 +86,11 @@ def _heading(server: str, node_id: str) -> str:
 
 
 def _quoted(word: str) -> str:
-    """Return a word as systemd reads it."""
+    """Quote a value for a unit file."""
     if not re.fullmatch(r"[A-Za-z0-9_@+=:,./-]+", word):
         word = '"{}"'.format(re.sub(r'["\\]', r"\\\g<0>", word))
     return word.replace("%", "%%")
 
 
-def _run(*words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(words, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603
+def _run(*argv: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(argv, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603

@@ -6,26 +6,26 @@ from contextlib import suppress
 from ..errors import InputError, PermissionDenied, printable
 from ._lazy import rules
 from ._session import Session
-from ._text import INDENT, NOT_SET, Look, Record, paint
+from ._text import INDENT, NOT_SET, Record, Style, paint
 
 
 def say_options(session: Session, reservation: Record, remarks: Iterable[str] = ()) -> None:
     """Print each container of a reservation with options, and then some remarks."""
     say_containers(session, reservation.data_reservation.containers, reservation.json)
     for remark in remarks:
-        session.note(remark, Look.WARNING)
+        session.note(remark, Style.WARNING)
 
 
 def say_containers(session: Session, containers: Iterable[Record], text: str) -> None:
     """Print containers with the options that a signed text gives them."""
     if not session.as_json:
-        with suppress(InputError):  # earlier servers stored any text under the name options
+        with suppress(InputError):  # older servers did not validate the field options
             for line in _lines(containers, text):
                 session.show(line)
 
 
-def present_text(session: Session, reply: Record) -> str:
-    """Return the text that counts, given a reservation with its status; empty if it is hidden."""
+def current_text(session: Session, reply: Record) -> str:
+    """Return the signed text of the current revision, given a reply with the status; empty if it is hidden."""
     if not 1 < reply.status.revision < NOT_SET:
         return str(reply.reservation.json)
     with suppress(PermissionDenied):
@@ -45,6 +45,6 @@ def _lines(containers: Iterable[Record], text: str) -> Iterator[str]:
         for mount in container.volumes:
             rows.append(("volume", f"{volumes.get(mount.volume_id, mount.volume_id)} at {mount.mountpoint}"))
         name = f" ({own.name})" if own and own.name else ""
-        yield paint(Look.HEADING, printable(f"container {container.workload_id}{name}"))
+        yield paint(Style.HEADING, printable(f"container {container.workload_id}{name}"))
         width = max(len(label) for label, _ in rows)
-        yield from (f"{INDENT}{paint(Look.NAME, f'{label:{width}}')}  {printable(text)}" for label, text in rows)
+        yield from (f"{INDENT}{paint(Style.NAME, f'{label:{width}}')}  {printable(text)}" for label, text in rows)

@@ -1,4 +1,4 @@
-"""Opens an order file with what this computer has for it: variables, local files, logins and the customer's key."""
+"""Reads an order file with its local inputs: environment variables, files, registry logins and the customer's key."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 from time import time
 
 from ..errors import InputError, NotFound, PermissionDenied, WorkloadManagerError
-from ._access import place_problem
+from ._access import access_folder_problem
 from ._files import STANDARD, read_text
 from ._lazy import drafts, signing
 from ._registries import asks_registries, given_logins, stored_login
@@ -27,18 +27,19 @@ def read_order(
     access: str | None,
     gateway: str = "",
 ) -> drafts.Order:
-    """Read an order, which ``key`` will sign. ``access`` is the file of that option; None keeps this computer out."""
+    """Read an order file, which ``key`` will sign. ``access`` is the value of ``--access``; None for --no-access."""
     text, is_stdin = read_text(file), file == STANDARD
     if access and not os.access(Path(access).parent, os.W_OK):
         raise InputError(f"{Path(access).parent} is no folder that you can write to", path="--access")
-    wish = drafts.Requirements(
+    requirements = drafts.Requirements(
         nodes=[node] if node else [],
         gateway=gateway,
         network="network" if is_stdin else Path(file).stem,
         with_access=access is not None,
     )
     sources = replace(
-        sources_for(Path() if is_stdin else Path(file).parent, logins, wish), customer=lambda: _own_tid(session, key)
+        sources_for(Path() if is_stdin else Path(file).parent, logins, requirements),
+        customer=lambda: _own_tid(session, key),
     )
     order = drafts.Order(session.manager, text, "stdin" if is_stdin else file, int(time()), sources)
     if node and not order.gets_node:
@@ -48,7 +49,7 @@ def read_order(
     if (logins or gateway) and order.is_signed:
         option = "--gateway" if gateway else "--registry-login"
         raise InputError("cannot be added to a file with json, the text that is signed", path=option)
-    if order.gets_network and access == "" and (problem := place_problem(session)):
+    if order.gets_network and access == "" and (problem := access_folder_problem(session)):
         message = f"the key of your computer in the network cannot be kept: {problem}"
         raise InputError(f"{message}; name a file with --access, or give --no-access")
     if key is not None:
@@ -57,14 +58,14 @@ def read_order(
     return order
 
 
-def sources_for(folder: Path, logins: Sequence[str], wish: drafts.Requirements) -> drafts.Sources:
-    """Return what this computer has for a file in a folder. ``logins`` are those of ``--registry-login``."""
+def sources_for(folder: Path, logins: Sequence[str], requirements: drafts.Requirements) -> drafts.Sources:
+    """Return the local inputs for a file in a folder. ``logins`` are those of ``--registry-login``."""
     return drafts.Sources(
         variables={name: value for name, value in os.environ.items() if not name.startswith("WORKLOADMANAGER_")},
         read_file=drafts.files_in(folder),
         logins=drafts.Logins(given_logins(logins), stored_login),
         asks_registries=asks_registries(),
-        wish=wish,
+        wish=requirements,
     )
 
 

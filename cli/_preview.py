@@ -11,7 +11,7 @@ from ..errors import WorkloadManagerError
 from ._lazy import rules
 from ._money import costs
 from ._session import Session
-from ._text import INDENT, Column, Record, table
+from ._text import Column, Record, indented_rows, table
 
 
 def preview(session: Session, reservation: Record, prices: list[dict[str, Any]]) -> str:
@@ -21,8 +21,8 @@ def preview(session: Session, reservation: Record, prices: list[dict[str, Any]])
     for found in rules.workloads_of(data, rules.options_of(reservation.json)):
         kind, workload = found.kind.name, found.workload
         name = f" ({found.options.name})" if found.options and found.options.name else ""
-        for place, node_id in enumerate(found.node_ids):
-            part = workload.network_resources[place] if kind == "network" else workload
+        for index, node_id in enumerate(found.node_ids):
+            part = workload.network_resources[index] if kind == "network" else workload
             gets = _capacity(found) if kind == "container" else GETS[kind](part)
             rows.append((node_id, f"{kind} {workload.workload_id}{name}", gets))
             with suppress(WorkloadManagerError):  # the directory may not tell it
@@ -35,7 +35,7 @@ def preview(session: Session, reservation: Record, prices: list[dict[str, Any]])
 
     needed = rules.quorum(case, rules.Purpose.provision).needed if data.signing_request_provision.signers else 0
     co_signers = f"by {needed} of {signers(rules.Purpose.provision)}; " if needed else ""
-    columns = [Column(title, itemgetter(place)) for place, title in enumerate(("node", "workload", "gets"))]
+    columns = [Column(title, itemgetter(index)) for index, title in enumerate(("node", "workload", "gets"))]
     total = costs((each["amount"], each["currency"], each["farm"]) for each in prices)
     price = f"It costs {total}.\n" if total else ""
     return (
@@ -56,13 +56,12 @@ def workload_lines(data: Record, text: str) -> str:
             image = f"{workload.flist.removeprefix('docker://')}, " if kind == "container" else ""
             name = found.options.name if found.options and found.options.name else str(workload.workload_id)
             rows.append((kind, name, image + _capacity(found) if image else GETS[kind](workload)))
-    _, *lines = table([Column("", itemgetter(place)) for place in range(3)], rows).split("\n")
-    return "\n".join(f"{INDENT}{line}" for line in lines)
+    return "\n".join(indented_rows(rows))
 
 
 def _capacity(container: rules.WorkloadRef) -> str:
-    ((_, room),) = rules.node_resources([container])
-    return f"{room.cpu:,} core{'s' * (room.cpu != 1)}, {room.memory} MiB of memory"
+    ((_, resources),) = rules.node_resources([container])
+    return f"{resources.cpu:,} core{'s' * (resources.cpu != 1)}, {resources.memory} MiB of memory"
 
 
 GETS: Mapping[str, Callable[[Any], str]] = {

@@ -26,7 +26,7 @@ _DOCKER_HUB = "https://index.docker.io/v1/"  # as docker names it
 
 
 def asks_registries() -> bool:
-    """Tell whether commands may ask registries about the images of an order."""
+    """Tell whether commands may ask registries about the images of a reservation."""
     return truth_in(os.environ.get(CHECK_IMAGES, "")) is not False
 
 
@@ -93,7 +93,7 @@ def _login_in(stored: Mapping[str, Any], image: str) -> rules.RegistryLogin | No
 
 
 def _from_helper(helper: str, registry: str) -> rules.RegistryLogin | None:
-    """Ask the program that keeps docker's logins, as in the key chain of a desktop."""
+    """Ask a Docker credential helper, such as that of a desktop's key chain."""
     import subprocess  # slow to load
 
     server = _DOCKER_HUB if registry == "docker.io" else registry

@@ -15,14 +15,14 @@ from ..errors import InputError, WorkloadManagerError, printable
 from . import _reservation_history, _reservation_new  # noqa: F401 - they declare commands
 from ._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
 from ._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
-from ._confirming import Amount, Expected, Extension, check_order, next_signature
+from ._confirming import Amount, Expected, Extension, check_reservation, next_signature
 from ._ended_access import marked, remove_ended_access
-from ._entries import as_it_is, counted_signatures, sign_reservation, signer_of, silences, when
+from ._entries import counted_signatures, epoch_of, offline_warnings, sign_reservation, signer_of, with_current_revision
 from ._lazy import drafts, rules, schema, signing
 from ._money import (
     after_deletion,
     end_of,
-    is_for_order,
+    is_initial,
     payments_in,
     payments_table,
     revision_of,
@@ -31,15 +31,15 @@ from ._money import (
     say_how_to_pay,
     summary_of,
 )
-from ._options import present_text, say_containers, say_options
+from ._options import current_text, say_containers, say_options
 from ._order import read_order
 from ._preview import preview
 from ._registries import RegistryLogins
 from ._reservation_running import State, answer_request, say_warnings, wait_until_running, what_happened, who_did
 from ._revision_signing import Revision, sign_revision
 from ._session import Session
-from ._sites import Gateway, naming_places, say_site_status, say_sites
-from ._text import COLUMNS, NOT_SET, Column, Look, Record, is_in, minute, paint, table
+from ._sites import Gateway, naming_node_options, say_site_status, say_sites
+from ._text import COLUMNS, NOT_SET, Column, Record, Style, is_in, minute, paint, status_of, table
 
 Purpose = StrEnum(
     "Purpose",
@@ -48,12 +48,12 @@ Purpose = StrEnum(
 """The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
 PURPOSES = "customer, provision, farmer, delete, extend, extend-paid, change, change-paid or decline."
 OF_STATE = "Only those in create, sign, pay, deploy, delete, invalid or deleted; can be repeated."
-NODE = "The node for the workloads that name none; by default a gateway, or the one with the most room."
+NODE = "The node for the workloads that name none; by default a gateway, or the one with the most free capacity."
 WORKLOADS = (
     Column("workload", lambda each: each.workload_id),
     Column("name", lambda each: each.name),
     Column("node", lambda each: each.node_id),
-    Column("status", lambda each: "reverted" if each.reverted else "done" if each.done else each.status),
+    Column("status", status_of),
     Column("revision", lambda each: str(each.revision), right=True),
     Column("address", lambda each: each.address),
     Column("message", lambda each: " | ".join(each.message.splitlines()), folds=True),
@@ -76,7 +76,7 @@ def register(
     sign_with: Annotated[str, Option(metavar="KEY", help="The customer's key, to sign the reservation at once.")] = "",
     dry_run: Annotated[bool, Option("--dry-run", help="Check it and say what would happen; store nothing.")] = False,
     once: Annotated[bool, Option("--once", help="Do not order the same again within 30 days.")] = False,
-    wait: Annotated[bool, Option("--wait", help="Come back when everything runs, or something failed.")] = False,
+    wait: Annotated[bool, Option("--wait", help="Wait until everything runs, or something fails.")] = False,
     timeout: Timeout = 0,
     node: Annotated[str, Option(metavar="NODE", help=NODE)] = "",
     gateway: Gateway = "",
@@ -98,7 +98,7 @@ def register(
     key, manager = session.key(sign_with) if sign_with else None, session.manager
     logins = registry_login or ()
     order = read_order(session, file, key, node, logins, access=None if no_access else access, gateway=gateway)
-    with naming_places():
+    with naming_node_options():
         registered, earlier = order.register(once=once, dry_run=dry_run)
     is_new, reply = earlier != registered.id, None
     remarks = [*order.remarks] if is_new else []
@@ -112,10 +112,10 @@ def register(
             remarks.append(write_access_file(session, access, network, text))
         registered, reply = _show_and_sign(session, registered, remarks, None if dry_run else key)
     if earlier:
-        reason = "--once avoids a second order" if is_new else "nothing new is registered"
+        reason = "--once avoids a second reservation" if is_new else "nothing new is registered"
         session.note(f"The same was ordered before, as reservation {earlier}: {reason}.")
-    node_ids = {place.node_id for place in rules.placements_of(registered.data_reservation)}
-    for remark in () if session.as_json else silences(manager, node_ids):
+    node_ids = {placement.node_id for placement in rules.placements_of(registered.data_reservation)}
+    for remark in () if session.as_json else offline_warnings(manager, node_ids):
         session.note(remark)
     if not dry_run:
         otherwise = "" if wait else f"reservation get {registered.id}"
@@ -127,7 +127,7 @@ def register(
 def _show_dry_run(session: Session, order: drafts.Order, tried: Record, remarks: list[str]) -> None:
     session.result(_with_remarks(tried, remarks), lambda: preview(session, tried, order.prices))
     say_options(session, tried, remarks)
-    with suppress(InputError):  # earlier servers do not tell them yet
+    with suppress(InputError):  # older servers have no status for a dry run
         foreseen = session.manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
         say_sites(session, foreseen)
         say_costs(session, [] if order.prices else payments_in(foreseen))
@@ -143,7 +143,7 @@ def _show_and_sign(
     say_options(session, registered, remarks)
     say_sites(session, reply)
     say_warnings(session, reply)
-    say_costs(session, [each for each in payments_in(reply) if is_for_order(each)])
+    say_costs(session, [each for each in payments_in(reply) if is_initial(each)])
     if key is not None and not registered.customer_signature:
         sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
         registered = session.manager.reservation_get(reservation_id=registered.id)
@@ -160,17 +160,19 @@ def _with_remarks(reservation: Record, remarks: list[str]) -> Record:
 @command("reservation get", "12 --history")
 def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
     """Show how a reservation is doing and where it answers, then its parts. Only --json shows its secrets."""
-    reply = as_it_is(session.manager.reservation_get, reservation_id=reservation, history=history, status=True)
+    reply = with_current_revision(
+        session.manager.reservation_get, reservation_id=reservation, history=history, status=True
+    )
     if session.as_json:
         session.result(reply if history else _with_status(reply.reservation, reply.status))
         return
     payments = payments_in(reply)
-    session.show(paint(Look.HEADING, _state_of(reply.reservation, reply)))
+    session.show(paint(Style.HEADING, _state_of(reply.reservation, reply)))
     say_how_to_reach(session, reply)
     say_end(session, reply)
     say_warnings(session, reply)
     say_costs(session, [each for each in payments if each.number and each.state == "due"], "The added time")
-    say_costs(session, [each for each in payments if revision_of(each) and each.state == "due"], "The added room")
+    say_costs(session, [each for each in payments if revision_of(each) and each.state == "due"], "The added capacity")
     say_how_to_pay(session, reply)
     session.show("")
     has = {"name": any(each.name for each in reply.status.workloads), "revision": 1 < reply.status.revision < NOT_SET}
@@ -178,7 +180,7 @@ def get(session: Session, reservation: ReservationId, *, history: History = Fals
     say_site_status(session, reply)
     if payments:
         session.show(payments_table(session, payments))
-    say_containers(session, reply.reservation.data_reservation.containers, present_text(session, reply))
+    say_containers(session, reply.reservation.data_reservation.containers, current_text(session, reply))
     session.show("")
     session.result(reply.reservation)
     if history:
@@ -203,14 +205,16 @@ def list_reservations(
 ) -> None:
     """List reservations in the order of their ids."""
     manager = session.manager
-    filters: dict[str, Any] = {"epoch": when(manager, epoch), "cursor": cursor, "limit": limit}
+    filters: dict[str, Any] = {"epoch": epoch_of(manager, epoch), "cursor": cursor, "limit": limit}
     if customer:
         filters["customer_tid"] = drafts.user_of(manager, customer)
     if node:
         filters["node_id"] = drafts.node_of(manager, node)
     if farm:
         filters["farm_id"] = drafts.farm_of(manager, farm)
-    reply = as_it_is(manager.reservation_list, state=[str(each) for each in state or ()], status=True, **filters)
+    reply = with_current_revision(
+        manager.reservation_list, state=[str(each) for each in state or ()], status=True, **filters
+    )
     found = reply.reservations
     replies = {
         each.id: SimpleNamespace(reservation=each, status=status)
@@ -264,7 +268,7 @@ def sign(
 ) -> None:
     """Sign a reservation, as its customer, a co-signer or a farmer.
 
-    It first shows what the signature confirms. If the customer has replaced a request for a later end, you are asked,
+    It first shows what the signature confirms. If the customer has replaced an extension request, you are asked,
     or give --until or --amount, which have to match. For a revision that replaced another, give --revision.
     """
     expected, manager = Expected(until, amount, extension), session.manager
@@ -285,7 +289,7 @@ def sign(
     else:
         _show_what_is_signed(session, wanted, purpose, signer, expected)
         reply = sign_reservation(manager, wanted, purpose, signer, pair)
-    session.said(reply, f"{counted_signatures(session, reply)}; reservation {reservation} {is_in(reply.next_action)}.")
+    session.say(reply, f"{counted_signatures(session, reply)}; reservation {reservation} {is_in(reply.next_action)}.")
     after = _read_again(session, reservation)
     say_end(session, after)
     say_how_to_pay(session, after)
@@ -294,7 +298,7 @@ def sign(
 
 
 def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, signer: int, expected: Expected) -> None:
-    """Show what a signature of the order itself means, and refuse it if the signer expects something else."""
+    """Show what a signature for the reservation itself means, and refuse it if the signer expects something else."""
     if any(expected):
         before = session.manager.reservation_get(reservation_id=wanted.id, status=True)
     else:
@@ -305,9 +309,9 @@ def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, sig
         say_sites(session, before, with_records=purpose is Purpose.customer)
     say_warnings(session, before)
     if before and is_of_order:
-        check_order(session, before, signer, expected, as_farmer=purpose is Purpose.farmer)
+        check_reservation(session, before, signer, expected, as_farmer=purpose is Purpose.farmer)
     for sentence in after_deletion(session, before, "signers") if purpose is Purpose.delete else ():
-        session.note(sentence, Look.WARNING)
+        session.note(sentence, Style.WARNING)
 
 
 @command("reservation delete", "12 --key alice", "12 --yes")
@@ -329,9 +333,9 @@ def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", ye
             error.add_note(sentence)
         raise error
     for sentence in after_deletion(session, _read_again(session, reservation), "operator"):
-        session.note(sentence, Look.WARNING)
+        session.note(sentence, Style.WARNING)
     reply = session.ask_as_person("sign_delete", reservation_id=reservation)
-    session.said(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
+    session.say(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
 
 
 def _with_status(reservation: Record, status: Record) -> dict[str, Any]:
@@ -339,10 +343,10 @@ def _with_status(reservation: Record, status: Record) -> dict[str, Any]:
 
 
 def _read_again(session: Session, reservation_id: int) -> Record:
-    """Return a reservation with its status after a change, for people.
+    """Return a reservation with its status after a change; None with ``--json``.
 
-    It is None if it cannot be read, which does not undo the change: a server may hide it from strangers, and version
-    0.1.0 has no status.
+    It is also None if it cannot be read, which does not undo the change: a server may hide it from strangers, and
+    version 0.1.0 has no status.
     """
     with suppress(WorkloadManagerError):
         return None if session.as_json else session.manager.reservation_get(reservation_id=reservation_id, status=True)

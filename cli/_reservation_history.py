@@ -1,4 +1,4 @@
-"""``workloadmanager reservation history`` and ``rollback``: the revisions of a reservation, and the way back."""
+"""``workloadmanager reservation history`` and ``rollback``: the revisions of a reservation, and rolling back to one."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ TO = "The revision whose containers come back; by default the last earlier one t
 
 @command("reservation history", "7")
 def history(session: Session, reservation: ReservationId) -> None:
-    """List the revisions of a reservation: what each changed, and what became of it. A * marks the one that counts."""
+    """List the revisions of a reservation: what each changed, and what became of it. A * marks the current one."""
     reply = revisions_of(session, reservation)
 
     def plan(revision: Record) -> str:
-        nothing = "the order" if revision.number == 1 else "no workload changes"
+        nothing = "the first version" if revision.number == 1 else "no workload changes"
         return " | ".join(step.text for step in revision.plan) or nothing
 
     columns = (

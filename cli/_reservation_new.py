@@ -16,18 +16,18 @@ from typer import Argument, Option
 
 from ..amounts import duration_in, millicores_in, size_in
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
-from ._access import Access, NoAccess, check_access_file, place_problem, write_access_file
+from ._access import Access, NoAccess, access_folder_problem, check_access_file, write_access_file
 from ._command import command
-from ._entries import silences
+from ._entries import offline_warnings
 from ._files import STANDARD, open_output, read_text, refuse_existing
 from ._lazy import drafts, rules
 from ._registries import asks_registries
 from ._session import Session
-from ._sites import Gateway, naming_places
+from ._sites import Gateway, naming_node_options
 from ._text import Record
 
 DURATION = "30 days"
-LARGEST_DISK = 1024 * 1024  # in GiB; more is refused by the registration
+MAX_VOLUME_SIZE = 1024 * 1024  # in GiB; more is refused by the registration
 MIN_MILLICORES = 10  # less is refused by the registration
 SSH_KEYS = ("id_ed25519.pub", "id_ecdsa.pub", "id_rsa.pub")
 IN_A_NETWORK = "is for containers, databases and kubernetes machines, which are in a network"
@@ -35,10 +35,10 @@ IN_A_NETWORK = "is for containers, databases and kubernetes machines, which are 
 Several: TypeAlias = list[str] | None
 CONTAINER = "Run a container of this image, as nginx:1.27, or of a flist; can be repeated."
 VARIABLE = "An environment variable of the containers; can be repeated."
-VOLUME = "A disk, mounted in the containers at PATH; can be repeated."
+VOLUME = "A volume, mounted in the containers at PATH; can be repeated."
 HIDDEN = "A variable that only the node can read. Its value is read from your own variable NAME, or the terminal."
 PUBLISH = "Serve the first container over HTTPS. A name with a dot is a whole host name; can be repeated."
-NODE = "A node to use; with several, they take turns. By default, nodes that have room."
+NODE = "A node to use; with several, they take turns. By default, nodes with free capacity."
 
 
 @command(
@@ -71,7 +71,7 @@ def new(
     no_access: NoAccess = False,
     yes: Annotated[bool, Option("--yes", help="Ask nothing, and use the defaults.")] = False,
 ) -> None:
-    """Create a file for a reservation of containers, disks or a cluster. Change it, then register it.
+    """Create a file for a reservation of containers, volumes or a cluster. Change it, then register it.
 
     At a terminal, you are asked for what the options leave out. Nodes, keys and addresses are chosen for you.
     """
@@ -80,11 +80,13 @@ def new(
         raise InputError("is for kubernetes machines; a container can get a key with --env", path="--ssh-key")
     disks = [_volume(text) for text in volume or ()]
     images = [drafts.image_address(text, path="--container") for text in container or ()]
-    one = _container(cpu, memory, env or [], secret or [], [(size, place) for size, place in disks if place])
+    one = _container(
+        cpu, memory, env or [], secret or [], [(size, mountpoint) for size, mountpoint in disks if mountpoint]
+    )
     one.publish = [drafts.publication_of(text, path="--publish") for text in publish or ()]
-    wish = drafts.Requirements(
+    requirements = drafts.Requirements(
         containers=[replace(one, image=image, publish=() if at else one.publish) for at, image in enumerate(images)],
-        disks=[size for size, place in disks if not place],
+        disks=[size for size, mountpoint in disks if not mountpoint],
         zdbs=[_disk(text, "--zdb") for text in zdb or ()],
         machines=kubernetes,
         nodes=node or [],
@@ -95,10 +97,10 @@ def new(
     )
     questions = Questions(defaults=yes)
     user = _customer(session, customer, questions)
-    _complete(session, wish, one, ssh_key, questions)
+    _complete(session, requirements, one, ssh_key, questions)
     duration = _duration(duration or questions.answer("--for", "Duration", DURATION, _duration))
     questions.refuse_unanswered()
-    _write(session, files, user, duration, _draft(session, user.id, wish, access))
+    _write(session, files, user, duration, _draft(session, user.id, requirements, access))
 
 
 def _customer(session: Session, text: str, questions: Questions) -> Record:
@@ -117,17 +119,19 @@ def _customer(session: Session, text: str, questions: Questions) -> Record:
     return manager.phonebook.get(drafts.user_of(manager, text))
 
 
-def _draft(session: Session, customer_tid: int, wish: drafts.Requirements, access: str) -> drafts.Draft:
+def _draft(session: Session, customer_tid: int, requirements: drafts.Requirements, access: str) -> drafts.Draft:
     """Make the reservation, as files have it: with the names of nodes, and sizes with their units.
 
-    Without a place for its key, the customer's own computer stays out of the network.
+    If its key cannot be stored, the customer's own computer stays out of the network.
     """
-    problem = place_problem(session) if wish.has_network and wish.with_access and not access else ""
-    wish.with_access = wish.with_access and not problem
-    if wish.gateway and not wish.has_network:
+    problem = (
+        access_folder_problem(session) if requirements.has_network and requirements.with_access and not access else ""
+    )
+    requirements.with_access = requirements.with_access and not problem
+    if requirements.gateway and not requirements.has_network:
         raise InputError(IN_A_NETWORK, path="--gateway")
-    with naming_places():
-        draft = drafts.draft_of(session.manager, customer_tid, wish, asks_registries=asks_registries())
+    with naming_node_options():
+        draft = drafts.draft_of(session.manager, customer_tid, requirements, asks_registries=asks_registries())
     if problem:
         draft.remarks.append(f"Your own computer is not in the network, as its key cannot be kept: {problem}")
     containers = draft.data.get("containers", [])
@@ -152,7 +156,7 @@ def _draft(session: Session, customer_tid: int, wish: drafts.Requirements, acces
         if "capacity" in part:
             memory = part["capacity"]["memory"]
             part["capacity"]["memory"] = f"{memory} MiB" if memory % 1024 else f"{memory // 1024} GiB"
-    draft.remarks.extend(silences(session.manager, node_ids))
+    draft.remarks.extend(offline_warnings(session.manager, node_ids))
     return draft
 
 
@@ -160,7 +164,7 @@ class Files(NamedTuple):
     """The new files."""
 
     order: str
-    form: str  # the format of the order
+    form: str  # the format of the order file
     access: str  # the file for wg-quick; empty to keep it with the keys
 
 
@@ -200,7 +204,7 @@ def _write(session: Session, files: Files, user: Record, duration: str, draft: d
     if file == STANDARD:
         sys.stderr.writelines(f"{printable(remark)}\n" for remark in remarks)
         return
-    session.said({"file": file, "remarks": remarks}, f"Wrote {file}. Check it, and edit what you like.")
+    session.say({"file": file, "remarks": remarks}, f"Wrote {file}. Check it, and edit what you like.")
     for remark in remarks:
         session.note(remark)
     key = session.keyring().name_of(user.pubkey) or "KEY"
@@ -208,19 +212,19 @@ def _write(session: Session, files: Files, user: Record, duration: str, draft: d
 
 
 def _complete(
-    session: Session, wish: drafts.Requirements, one: drafts.Container, ssh_key: str, questions: Questions
+    session: Session, requirements: drafts.Requirements, one: drafts.Container, ssh_key: str, questions: Questions
 ) -> None:
     """Ask for what the options leave out of the workloads. ``one`` is a container without its image."""
     for_containers = one.environment or one.secret_environment or one.mounts or one.publish
-    if not wish.containers and (for_containers or not wish.parts()):
-        wish.containers = [one]
-        default = drafts.default_image(session.manager, wish)
+    if not requirements.containers and (for_containers or not requirements.parts()):
+        requirements.containers = [one]
+        default = drafts.default_image(session.manager, requirements)
         one.image = drafts.image_address(questions.answer("--container", "Image to run", default, drafts.image_address))
-    if wish.machines and not ssh_key:
+    if requirements.machines and not ssh_key:
         own = (Path.home() / ".ssh" / name for name in SSH_KEYS)
         default = next((str(path) for path in own if path.is_file()), "")
         ssh_key = questions.answer("--ssh-key", "File of the SSH public key for the machines", default, _ssh_keys)
-    wish.ssh_keys = _ssh_keys(ssh_key) if ssh_key else []
+    requirements.ssh_keys = _ssh_keys(ssh_key) if ssh_key else []
 
 
 def _container(
@@ -254,8 +258,8 @@ def _volume(text: str) -> tuple[int, str]:
 
 def _disk(text: str, option: str) -> int:
     size = size_in(text, "GiB", path=option)
-    if not 0 < size <= LARGEST_DISK:
-        raise InputError(f'"{text}" is not a valid size for a disk: use 1GiB to 1PiB', path=option)
+    if not 0 < size <= MAX_VOLUME_SIZE:
+        raise InputError(f'"{text}" is not a valid size for a volume: use 1GiB to 1PiB', path=option)
     return size
 
 

@@ -1,4 +1,4 @@
-"""``workloadmanager reservation watch``, ``extend``, ``decline`` and ``returned``: what happens after an order."""
+"""``workloadmanager reservation watch``, ``extend``, ``decline`` and ``returned``: the life of a reservation."""
 
 from __future__ import annotations
 
@@ -15,37 +15,37 @@ from ..amounts import duration_in, moment_in
 from ..errors import Conflict, InputError, Unavailable, printable
 from ..words import as_sentence
 from ._access import say_how_to_reach
-from ._command import Key, ReservationId, Signer, Timeout, command
+from ._command import Interval, Key, ReservationId, Signer, Timeout, command
 from ._confirming import Amount, Expected, Extension, checked_request
 from ._ended_access import remove_ended_access
-from ._entries import as_it_is, counted_signatures, sign_reservation, signer_of
+from ._entries import counted_signatures, sign_reservation, signer_of, with_current_revision
 from ._lazy import drafts, rules, signing
-from ._money import cost_of, say_end, say_how_to_pay, summary_of, told
+from ._money import cost_of, is_free, say_end, say_how_to_pay, status_list
 from ._revision_signing import Revision, decline_revision, waiting_revision
 from ._session import Session
 from ._sites import record_lines
-from ._text import NOT_SET, Look, Record, is_in, paint, time_text
+from ._text import NOT_SET, Record, Style, is_in, paint, time_text
 
 State = StrEnum("State", ["create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """The states of a reservation, as in `workloadmanager.rules`."""
 Goal = StrEnum("Goal", ["running", "create", "sign", "pay", "deploy", "delete", "invalid", "deleted"])
 """What a watch can wait for: that everything runs, or a state."""
 RUNNING = Goal("running")
-QUICKLY = 0.2  # seconds between two looks, while somebody waits for the result of a command
-NAME_TIMEOUT = 120  # seconds for which a gateway can try a name again, before a wait without a timeout ends
+POLL_INTERVAL = 0.2  # seconds between two polls while a command waits
+NAME_TIMEOUT = 120  # seconds that a gateway may retry a name before a wait without --timeout fails
 WENT_BACK = "went back to its earlier version"
 
 UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
-LATER = "The later end, as 2027-03-01 (UTC). Others than the customer sign only if it is this one."
+LATER = "The new end, as 2027-03-01 (UTC). A co-signer or farmer signs only if the request has this end."
 
 
 def say_warnings(session: Session, reply: Record) -> None:
-    """Say what can cost a reservation data or end it early, and what it asks for in vain. Each is said once."""
+    """Print the warnings in a reservation's status, each only once per command."""
     said: set[str] = session.obj.setdefault("warnings", set())
-    for warning in (each for each in told(reply, "warnings") if each not in said):
+    for warning in (each for each in status_list(reply, "warnings") if each not in said):
         said.add(warning)
         named = re.sub("^threebot ([0-9]+)", lambda found: f"the farmer {session.name_of(int(found[1]))}", warning)
-        session.note(as_sentence(named), Look.WARNING)
+        session.note(as_sentence(named), Style.WARNING)
 
 
 def who_did(session: Session, entry: Record) -> str:
@@ -56,7 +56,9 @@ def who_did(session: Session, entry: Record) -> str:
 
 def what_happened(entry: Record) -> str:
     """Return the call of a change in the history, with the reason if a rule made it."""
-    reason = {**rules.ACCEPTED, "hold_released": "unpaid, it holds no room, names or ports any more"}.get(entry.call)
+    reason = {**rules.ACCEPTED, "hold_released": "unpaid, it holds no capacity, names or ports any more"}.get(
+        entry.call
+    )
     return f"{entry.call} ({reason})" if reason else str(entry.call)
 
 
@@ -88,9 +90,9 @@ def extend(
     extension: Extension = 0,
     tid: Signer = "",
 ) -> None:
-    """Ask for a later end of a running reservation, as its customer.
+    """Ask for an extension of a running reservation, as its customer.
 
-    Co-signers agree to the later end that the customer asks for, and farmers confirm that it is paid. If the customer
+    Co-signers agree to the extension that the customer asks for, and farmers confirm that it is paid. If the customer
     has replaced the request, they are asked, or give --until or --amount, which have to match.
     """
     signer, pair = signer_of(session, key, tid)
@@ -108,7 +110,7 @@ def extend(
         own = [each for each in status.payments if each.farmer_tid == signer and each.number]
         is_on_credit = any(each.state == "credit" for each in own)
         if not (waiting or is_on_credit or until or amount or extension):
-            raise InputError("nobody asked for a later end yet; give --for or --until to do so", path="--until")
+            raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
         is_farmer = any(each.farmer_tid == signer for each in status.payments)
         agrees = ("sign_extend", str(signer)) in waiting or ("sign_extend" in dict(waiting) and not is_farmer)
         purpose = "extend" if agrees and not extension else "extend-paid"
@@ -117,7 +119,7 @@ def extend(
     ends, asked = now.status.ends, now.status.asked
     state = f"runs until {time_text(ends)}" if ends else is_in(now.reservation.next_action)
     later = f", and its customer asks for {time_text(asked)}" if 0 < ends < asked else ""
-    session.said(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
+    session.say(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
     say_how_to_pay(session, now)
     session.next_step(f"reservation get {reservation}")
 
@@ -128,7 +130,7 @@ def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *,
     foreseen = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
     if price := cost_of(foreseen.status.added):
         session.note(f"The added time costs {price}.")
-    elif end > status.ends and summary_of(status.payments) == "free":
+    elif end > status.ends and is_free(status.payments):
         session.note("The added time is free.")
     say_warnings(session, foreseen)
     number = status.requests + (not (is_waiting and end == status.asked))
@@ -138,7 +140,7 @@ def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *,
 def answer_request(
     session: Session, reply: Record, purpose: str, signer: tuple[int, signing.Key], expected: Expected
 ) -> Record:
-    """Sign the request for a later end that a co-signer or a farmer is shown, even if it is replaced meanwhile."""
+    """Show an extension request to a co-signer or farmer, and sign that one, even if it is replaced meanwhile."""
     asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose == "extend-paid")
     say_warnings(session, reply)
     order = reply.reservation
@@ -146,7 +148,7 @@ def answer_request(
 
 
 def _wanted_end(until: str, added: str, status: Record) -> int:
-    """Return the end that the options ask for, in seconds since 1970."""
+    """Return the end that the options ask for, as Unix time."""
     if until and added:
         raise InputError("use --until or --for, but not both")
     end = moment_in(until) if until else duration_in(added)
@@ -166,21 +168,21 @@ def decline(
     revision: Revision = 0,
     tid: Signer = "",
 ) -> None:
-    """Decline an order, a later end, or a revision that needs more room, as one of its farmers."""
+    """Decline a reservation, an extension, or a revision that needs more capacity, as one of its farmers."""
     signer, pair = signer_of(session, key, tid)
     if number := revision or waiting_revision(session, reservation, signer):
         decline_revision(session, reservation, number, (signer, pair), reason)
         return
     order = session.manager.reservation_get(reservation_id=reservation)
     reply = sign_reservation(session.manager, order, "decline", signer, pair, reason=reason)
-    session.said(reply, f"Declined; reservation {reservation} {is_in(reply.next_action)}.")
+    session.say(reply, f"Declined; reservation {reservation} {is_in(reply.next_action)}.")
 
 
 @command("reservation returned", "7 --from fred")
 def returned(session: Session, reservation: ReservationId, *, farmer: Farmer) -> None:
     """Say that a farmer has returned the money for time that did not run, as the customer."""
     reply = session.manager.payment_returned(reservation_id=reservation, tid=drafts.user_of(session.manager, farmer))
-    session.said(reply, f"The money is back from {farmer}; reservation {reservation} {is_in(reply.next_action)}.")
+    session.say(reply, f"The money is back from {farmer}; reservation {reservation} {is_in(reply.next_action)}.")
 
 
 @command("reservation watch", "12 --until running", "12 --until deploy --timeout 600")
@@ -190,17 +192,17 @@ def watch(
     *,
     until: Annotated[list[Goal] | None, Option(metavar="STATE", help=UNTIL)] = None,
     timeout: Timeout = 0,
-    every: Annotated[float, Option(metavar="SECONDS", min=0.05, help="How often to look.")] = 1,
+    interval: Interval = 1,
 ) -> None:
     """Print a line for each change of a reservation and for what its nodes do, until it reaches a final state."""
     wanted, seen, reply = frozenset(map(str, until or (State.invalid, State.deleted))), 0, cast("Record", None)
     before = list[str]()
-    for reply in _follow(session, reservation, wanted, timeout=timeout, every=every):
+    for reply in _follow(session, reservation, wanted, timeout=timeout, interval=interval):
         for entry in () if session.as_json else reply.history[seen:]:
             session.show(_happened(session, entry))
         progress = [] if session.as_json else _progress_of(reply)
         for line in (each for each in progress if each not in before):
-            session.show(f"{paint(Look.DIM, time_text(int(time())))}  {printable(line)}")
+            session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(line)}")
         seen, before = len(reply.history), progress
     if session.as_json:
         session.result(reply.reservation)
@@ -219,7 +221,9 @@ def wait_until_running(session: Session, reservation_id: int, timeout: float) ->
 def await_running(session: Session, reservation_id: int, timeout: float) -> Record:
     """Wait until everything runs, and return the reservation with its status. Meanwhile, show what its nodes do."""
     reply: Record = None
-    replies = _follow(session, reservation_id, frozenset({RUNNING}), timeout=timeout, every=QUICKLY, history=False)
+    replies = _follow(
+        session, reservation_id, frozenset({RUNNING}), timeout=timeout, interval=POLL_INTERVAL, history=False
+    )
     if session.as_json or not sys.stderr.isatty():
         before = list[str]()
         for reply in replies:
@@ -242,7 +246,7 @@ def _progress_of(reply: Record) -> list[str]:
         return []
     pending = (each for each in reply.status.workloads if each.status == "pending" and each.message)
     lines = [f"{label_of(each)}: {each.message}" for each in pending]
-    lines += [f"The gateway tries again: {each.message}" for each in reply.status.sites if each.status == "error"]
+    lines += [f"The gateway retries: {each.message}" for each in reply.status.sites if each.status == "error"]
     return list(dict.fromkeys(lines))
 
 
@@ -256,15 +260,23 @@ def say_that_it_runs(session: Session, reply: Record) -> None:
 
 
 def _follow(
-    session: Session, reservation_id: int, wanted: frozenset[str], *, timeout: float, every: float, history: bool = True
+    session: Session,
+    reservation_id: int,
+    wanted: frozenset[str],
+    *,
+    timeout: float,
+    interval: float,
+    history: bool = True,
 ) -> Iterator[Record]:
     """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
     deadline = monotonic() + timeout if timeout else float("inf")
-    look = f"reservation get {reservation_id}"
+    next_step = f"reservation get {reservation_id}"
     status, last_try = {"status": True}, monotonic() + NAME_TIMEOUT
     while True:
         try:
-            reply = as_it_is(session.manager.reservation_get, reservation_id=reservation_id, history=history, **status)
+            reply = with_current_revision(
+                session.manager.reservation_get, reservation_id=reservation_id, history=history, **status
+            )
         except InputError:
             if RUNNING in wanted or not status:
                 raise
@@ -272,7 +284,7 @@ def _follow(
             continue
         yield reply
         reservation, state = reply.reservation, str(reply.reservation.next_action)
-        reports = reply.status.workloads if status else reservation.results  # a result stays while it is tried again
+        reports = reply.status.workloads if status else reservation.results  # a result stays during a retry
         failed = [each for each in reports if str(each.status if status else each.state) == "error"]
         failed += [each for each in reports if status and RUNNING in wanted and each.reverted]
         unserved = [each for each in reply.status.sites if each.status == "error"] if RUNNING in wanted else []
@@ -287,17 +299,19 @@ def _follow(
         if unserved and state == State.deploy and monotonic() >= (deadline if timeout else last_try):
             raise _unserved(session, reservation_id, unserved)
         if reservation.next_action not in (rules.LIVE if wanted == {RUNNING} else rules.OPEN):
-            ways = " or ".join(sorted(wanted))
-            raise Conflict(f"reservation {reservation_id} ended as {state} and cannot reach {ways}", next_step=look)
+            goals = " or ".join(sorted(wanted))
+            raise Conflict(
+                f"reservation {reservation_id} ended as {state} and cannot reach {goals}", next_step=next_step
+            )
         if (left := deadline - monotonic()) <= 0:
             waits = f" ({printable(reply.status.summary)})" if status else ""
             message = f"reservation {reservation_id} {is_in(state)} after {timeout:g} s{waits}"
-            raise Unavailable(f"{message}; try again with a longer --timeout", next_step=look)
-        sleep(min(every, left))
+            raise Unavailable(f"{message}; retry with a longer --timeout", next_step=next_step)
+        sleep(min(interval, left))
 
 
 def _is_network_at(workload: Record, sites: Sequence[Record], data: Record) -> bool:
-    """Tell whether a workload of a status is the network at the gateway of one of some names."""
+    """Tell whether a workload is the network on the gateway of one of ``sites``."""
     is_there = any(each.node_id == workload.node_id for each in sites)
     return is_there and rules.parse_gwid(workload.workload_id).workload_id in {
         each.workload_id for each in data.networks
@@ -338,5 +352,5 @@ def _failure(reservation_id: int, failed: Sequence[Record], *, in_one_line: bool
 def _happened(session: Session, entry: Record) -> str:
     before = f"{entry.from_state} → " if entry.from_state and entry.from_state != entry.to_state else ""
     who = f" by {printable(who_did(session, entry))}" if entry.who else ""
-    state = paint(Look.NAME, f"{before}{entry.to_state}")
-    return f"{paint(Look.DIM, time_text(entry.epoch))}  {state}  {printable(what_happened(entry))}{who}"
+    state = paint(Style.NAME, f"{before}{entry.to_state}")
+    return f"{paint(Style.DIM, time_text(entry.epoch))}  {state}  {printable(what_happened(entry))}{who}"

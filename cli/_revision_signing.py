@@ -1,7 +1,7 @@
-"""Shows a revision to those who sign it, and lets a signature confirm what its signer saw (``docs/changing.md``).
+"""Shows a revision to its signers, and makes sure that they sign the one that they saw (``docs/changing.md``).
 
-A customer can replace the revision that waits between a signer's look and her command. So one that replaced another is
-only signed if the signer names it, or agrees to it at a terminal.
+A customer can replace a pending revision after a signer has read it. So a revision that replaced another is only
+signed if the signer gives its number, or confirms it at a terminal.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from ._lazy import drafts, signing
 from ._money import as_payment, cost_of, payments_in, revision_of, say_costs, total_of
 from ._options import say_containers
 from ._session import Session
-from ._text import INDENT, Look, Record, paint
+from ._text import INDENT, Record, Style, paint
 
 REVISION = "Sign only the revision with this number; by default the one that waits."
 Revision = Annotated[int, Option(metavar="N", min=0, help=REVISION)]
-LOOKS = {"add": Look.FINE, "change": Look.NAME, "remove": Look.ERROR}
-EARLIER_SERVER = "this server is an earlier version, whose reservations have no revisions"
+STYLES = {"add": Style.FINE, "change": Style.NAME, "remove": Style.ERROR}
+OLDER_SERVER = "this server is an earlier version, whose reservations have no revisions"
 
 
 def revisions_of(session: Session, reservation_id: int, **which: object) -> Record:
@@ -36,16 +36,16 @@ def revisions_of(session: Session, reservation_id: int, **which: object) -> Reco
         try:
             session.manager.reservation_get(reservation_id=reservation_id, current=True)
         except InputError:
-            raise Conflict(f"{EARLIER_SERVER}; ask its operator to upgrade it") from error
+            raise Conflict(f"{OLDER_SERVER}; ask its operator to upgrade it") from error
         raise
 
 
 def say_plan(session: Session, heading: str, revision: Record) -> None:
     """Print what a revision does to each workload."""
     if not session.as_json:
-        session.show(paint(Look.HEADING, printable(heading)))
+        session.show(paint(Style.HEADING, printable(heading)))
         for step in revision.plan:
-            session.show(INDENT + paint(LOOKS.get(step.action, ""), printable(step.text)))
+            session.show(INDENT + paint(STYLES.get(step.action, ""), printable(step.text)))
         if not revision.plan:
             session.show(f"{INDENT}no workload changes")
 
@@ -90,8 +90,10 @@ def sign_revision(
     replaces = any((each.number, each.outcome) == (number - 1, "replaced") for each in history.revisions)
     change = f"the customer has replaced revision {number - 1} by revision {number}"
     if replaces and not (named or (farmer and expected.amount) or agrees(session, change)):
-        words = f"reservation sign {purpose} {reservation_id} --key {quote(session.params['key'])} --revision {number}"
-        raise Conflict(f"{change}; nothing is signed without its number", path="--revision", next_step=words)
+        command = (
+            f"reservation sign {purpose} {reservation_id} --key {quote(session.params['key'])} --revision {number}"
+        )
+        raise Conflict(f"{change}; nothing is signed without its number", path="--revision", next_step=command)
     return answer_revision(session, reservation_id, (number, revision.json), purpose, signer)
 
 
@@ -114,20 +116,20 @@ def _show(session: Session, reservation_id: int, revision: Record, asked: Asked,
         touched = {step.workload_id for step in revision.plan}
         data: Any = drafts.data_in(session.manager, revision.json)
         say_containers(session, [each for each in data.containers if each.workload_id in touched], revision.json)
-        say_costs(session, asked.payments, "The added room")
+        say_costs(session, asked.payments, "The added capacity")
     elif asked.is_free:
-        session.note("This accepts the added room, which is free.")
+        session.note("This accepts the added capacity, which is free.")
     else:
         references = " and ".join(f'"{each.reference}"' for each in asked.payments if each.reference)
         session.note(f"This confirms the payment of {cost_of(asked.payments) or 'the agreed price'}.")
         if revision.outcome == "waiting" or revision.since:
-            session.note(f"It is for {references or 'the added room'}, until {date(asked.until)}.")
+            session.note(f"It is for {references or 'the added capacity'}, until {date(asked.until)}.")
         else:
-            session.note(f"The revision is {revision.outcome}, so you have to return that money.", Look.WARNING)
+            session.note(f"The revision is {revision.outcome}, so you have to return that money.", Style.WARNING)
 
 
 def waiting_revision(session: Session, reservation_id: int, farmer: int) -> int:
-    """Return the number of the revision that waits for room at a farmer's nodes; 0 if there is none."""
+    """Return the number of the revision that waits for a farmer to confirm added capacity; 0 if there is none."""
     with suppress(WorkloadManagerError):  # version 0.1.0 has no status
         reply = session.manager.reservation_get(reservation_id=reservation_id, status=True)
         own = {revision_of(each) for each in payments_in(reply) if each.farmer_tid == farmer}
@@ -139,8 +141,8 @@ def waiting_revision(session: Session, reservation_id: int, farmer: int) -> int:
 def decline_revision(
     session: Session, reservation_id: int, number: int, signer: tuple[int, signing.Key], reason: str
 ) -> None:
-    """Decline the room that a revision adds, as a farmer."""
+    """Decline the capacity that a revision adds, as a farmer."""
     (revision,) = revisions_of(session, reservation_id, number=number).revisions
     reply = answer_revision(session, reservation_id, (number, revision.json), "decline", signer, reason=reason)
     say_plan(session, f"Revision {number} of reservation {reservation_id}:", revision)
-    session.said(reply, f"Declined; reservation {reservation_id} goes on as it is.")
+    session.say(reply, f"Declined; reservation {reservation_id} goes on as it is.")

@@ -20,7 +20,7 @@ from ..errors import WorkloadManagerError, printable
 from ._command import REFUSED, Misuse, command
 from ._lazy import address, server
 from ._session import Session
-from ._text import Look, is_journal, paint
+from ._text import Style, is_journal, paint
 
 TRY = "tfgrid.workloads.workload_manager.reservation_list '{}'"
 ANYWHERE = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - a client on this machine uses the second
@@ -41,8 +41,8 @@ def _take_configuration(function: Callable[..., None]) -> Callable[..., None]:
     parameters = [each for each in own.parameters.values() if each.kind is not Parameter.VAR_KEYWORD]
     for name, option in OPTIONS.items():
         if option.help:
-            words = StrEnum(name, [*option.words]) if option.words else str
-            kind: Any = bool if option.takes == "flag" else list[str] if option.has_several else words
+            choice = StrEnum(name, [*option.words]) if option.words else str
+            kind: Any = bool if option.takes == "flag" else list[str] if option.has_several else choice
             help_text = f"{option.help}{'; can be repeated' * option.has_several}."
             metavar = METAVARS.get(option.takes, name.rpartition("_")[2].upper())
             typed = Annotated[kind, _option(name, help_text, metavar)]
@@ -68,7 +68,8 @@ def serve(
     *,
     check_config: Annotated[bool, Option("--check-config", help="Check the configuration, and start nothing.")] = False,
     notify: Annotated[
-        str, Option(metavar="NAME", help="With --check-config, try a service for notifications, as mail or ntfy:bob.")
+        str,
+        Option(metavar="NAME", help="With --check-config, send a test message through a service, as mail or ntfy:bob."),
     ] = "",
     **given: Any,  # noqa: ANN401 - the options of the configuration
 ) -> None:
@@ -91,7 +92,7 @@ def serve(
         checked = server.check(configuration, problems)
         if notify:
             server.send_trial(checked.http, notify)
-        session.said({"fine": True}, f"The configuration is valid{', and a trial was sent' if notify else ''}.")
+        session.say({"fine": True}, f"The configuration is valid{', and a test message was sent' if notify else ''}.")
         return
     if notify:
         raise Misuse("--notify needs --check-config")
@@ -113,12 +114,12 @@ def _announce(session: Session, configuration: Configuration, ready: server.Read
     )
     document: dict[str, Any] = {"addresses": gedis, "store": ready.store, "process": os.getpid()}
     document |= {name: found for name, found in (("http", http), ("metrics", list(ready.metrics))) if found}
-    lines = [paint(Look.HEADING, f"Serving {printable(ready.store)}")]
-    lines += (f"  {paint(Look.NAME, printable(place))}  {paint(Look.DIM, how)}" for place, how, _ in ready.described())
+    lines = [paint(Style.HEADING, f"Serving {printable(ready.store)}")]
+    lines += (f"  {paint(Style.NAME, printable(url))}  {paint(Style.DIM, how)}" for url, how, _ in ready.described())
     if not is_journal():
         first, *more = _first_steps(ready, configuration)
-        lines += (f"{paint(Look.DIM, 'Next')}  {first}", *(f"      {each}" for each in more))
-        lines.append(f"{paint(Look.DIM, 'Stop')}  Ctrl-C, or kill {os.getpid()}")
+        lines += (f"{paint(Style.DIM, 'Next')}  {first}", *(f"      {each}" for each in more))
+        lines.append(f"{paint(Style.DIM, 'Stop')}  Ctrl-C, or kill {os.getpid()}")
     session.result(document, "\n".join(lines))
 
 
@@ -137,11 +138,11 @@ def _first_steps(ready: server.Ready, configuration: Configuration) -> Iterator[
             yield f"Hand out {configuration.url or _reached(web)}: there people join, order, and offer machines."
     if is_open:
         return
-    place = shlex.quote(str(replace(easiest, host=name) if name and easiest.host in ANYWHERE else first))
+    url = shlex.quote(str(replace(easiest, host=name) if name and easiest.host in ANYWHERE else first))
     if not webs:
-        yield f"People join with: workloadmanager user add NAME --connect {place}"
+        yield f"People join with: workloadmanager user add NAME --connect {url}"
     if ready.has_operator:
-        yield f"You log in with: workloadmanager login {place} --operator"
+        yield f"You log in with: workloadmanager login {url} --operator"
     else:
         yield "Nobody can log in as the operator. For a file of --secrets: workloadmanager key secret operator"
 

@@ -17,14 +17,26 @@ import typer
 from ..errors import InputError, NotFound, Problem, WorkloadManagerError, printable
 from ._files import read_logins, read_private, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
-from ._text import Column, Look, Record, csv_text, describe, is_terminal, json_text, on_screen, paint, repeated, table
+from ._text import (
+    Column,
+    Record,
+    Style,
+    csv_text,
+    describe,
+    is_terminal,
+    json_text,
+    on_screen,
+    paint,
+    shell_argument,
+    table,
+)
 
 if TYPE_CHECKING:
     from ..configuration import Configuration
     from ._key_files import KeyFile, Keyring
 
 FIRST = frozenset({"user add"})
-"""The commands whose `Session.manager` creates a missing store. All others need a user, so the place is mistyped."""
+"""The commands whose `Session.manager` creates a missing store. All others need a user, so the path is mistyped."""
 
 READING = frozenset({"list", "get", "show", "find", "watch", "history", "logs", "attention", "earnings"})
 """The verbs that only read. They find the user's own store empty until a first command creates it."""
@@ -35,7 +47,7 @@ LOCAL = ("store", "config")
 REMOTE = ("connect", "role", "login")
 """The shared options for a server, which `workloadmanager login` stores."""
 
-NO_TEXTS = frozenset({"path", "phonebook", "directory", "clock", "packages", "gedis", "http"})
+NOT_SETTABLE = frozenset({"path", "phonebook", "directory", "clock", "packages", "gedis", "http"})
 """Arguments of `workloadmanager.start` that ``--set`` cannot set."""
 
 
@@ -52,6 +64,11 @@ class Session(typer.Context):
         """Whether the output is JSON."""
         return "as_json" in self.obj
 
+    @property
+    def can_ask(self) -> bool:
+        """Whether somebody at a terminal can answer a prompt."""
+        return not self.as_json and sys.stdin.isatty() and sys.stderr.isatty()
+
     def option(self, name: str) -> str | None:
         """Return a shared option, from the command line, the environment, the configuration or the stored login."""
         value = self.given(name)
@@ -65,7 +82,7 @@ class Session(typer.Context):
 
     @cached_property
     def configuration(self) -> Configuration | None:
-        """The configuration in the file of ``--config``, if there is one. A file with a mistake is refused."""
+        """The configuration in the file of ``--config``, if there is one. An invalid file is refused."""
         if (file := self.given("config")) is None:
             return None
         found, problems = server.read_configuration(file)
@@ -82,7 +99,7 @@ class Session(typer.Context):
 
     @property
     def grid(self) -> Mapping[str, str]:
-        """The stored login that applies: its name, and the options for it. Whatever is given wins over it."""
+        """The stored login that applies: its name, and the options for it. Options and variables override it."""
         if "config" in self.obj or any(self.given(name) is not None for name in ("store", "connect")):
             return {}
         logins = read_logins(self.logins)
@@ -100,7 +117,10 @@ class Session(typer.Context):
     def settings(self) -> dict[str, Any]:
         """Return the settings of the configuration and of ``--set``, as `workloadmanager.start` takes them."""
         configured = self.configuration.settings if self.configuration else {}
-        return {**{name: value for name, value in configured.items() if name not in NO_TEXTS}, **self.typed_settings()}
+        return {
+            **{name: value for name, value in configured.items() if name not in NOT_SETTABLE},
+            **self.typed_settings(),
+        }
 
     def typed_settings(self) -> dict[str, Any]:
         """Return the settings of ``--set`` by their names, or refuse all that are wrong."""
@@ -109,7 +129,7 @@ class Session(typer.Context):
             name, equals, value = text.partition("=")
             if not (name and equals):
                 problems.append(Problem(f"{name!r} has no value; use NAME=VALUE", path="--set"))
-            elif name in NO_TEXTS:
+            elif name in NOT_SETTABLE:
                 problems.append(Problem(f"{name} cannot be set here", path="--set"))
             settings[name] = _read_value(value)
         InputError.raise_if_any(problems)
@@ -125,12 +145,12 @@ class Session(typer.Context):
             return cast("host.WorkloadManager", self.client)
         settings = self.settings()
         if self.command_path.partition(" ")[2] in FIRST:
-            place = self.place()
-        elif not any(map(self.given, LOCAL)) and self.info_name in READING and not bcdb.store_exists(self.place()):
-            place = ":memory:"
+            location = self.location()
+        elif not any(map(self.given, LOCAL)) and self.info_name in READING and not bcdb.store_exists(self.location()):
+            location = ":memory:"
         else:
-            place = self._existing_place()
-        return self.with_resource(launcher.start(path=place, packages=None, **settings))
+            location = self._existing_location()
+        return self.with_resource(launcher.start(path=location, packages=None, **settings))
 
     @cached_property
     def client(self) -> client.Client:
@@ -161,7 +181,7 @@ class Session(typer.Context):
         return "operator" if self.server is None else self.client.role
 
     def may_act_as(self, role: str) -> bool:
-        """Tell whether a hint for a role fits the reader. A guest may be anybody."""
+        """Tell whether the user may have a role, to decide on a hint. A guest may be anybody."""
         return self.role in (role, "operator", "guest")
 
     def update_login(self) -> None:
@@ -176,31 +196,31 @@ class Session(typer.Context):
                 write_logins(self.logins, logins)
 
     def ask_as_person(self, call: str, **arguments: object) -> Record:
-        """Make a call with the login at a server, or else as the operator, who can open the store."""
+        """Make a call with the login's role at a server, or as the operator on a local store."""
         if self.server:
             return getattr(self.manager, call)(**arguments)
         return self.manager.actors[call].ask(actors.Request(arguments, actors.Caller(actors.Role.operator)))
 
-    def store(self, place: str | Path | None = None, *, new: bool = False) -> bcdb.Store:
-        """Open the store of this session, or one at a place, without any actors. Only a `new` one may be missing."""
-        if place is None:
-            place = self.place() if new else self._existing_place()
-        elif not bcdb.store_exists(place):
-            raise NotFound(f"there is no folder {place}; check the path of the store")
-        return bcdb.open_store(place, allow_read_only=not new)
+    def store(self, location: str | Path | None = None, *, new: bool = False) -> bcdb.Store:
+        """Open the store of this session, or one at a location, without any actors. Only a `new` one may be missing."""
+        if location is None:
+            location = self.location() if new else self._existing_location()
+        elif not bcdb.store_exists(location):
+            raise NotFound(f"there is no folder {location}; check the path of the store")
+        return bcdb.open_store(location, allow_read_only=not new)
 
-    def _existing_place(self) -> str | Path:
+    def _existing_location(self) -> str | Path:
         """Return where the store is, for a command that creates none. The path may be mistyped."""
-        place = self.place()
-        if not bcdb.store_exists(place):
+        location = self.location()
+        if not bcdb.store_exists(location):
             if self.given("store") is None and (file := self.given("config")):
-                raise NotFound(f"there is no store at {place}; check store in {file}, or start the server once")
-            message = f"there is no store at {place}; name another one with --store, or a server's with --config"
+                raise NotFound(f"there is no store at {location}; check store in {file}, or start the server once")
+            message = f"there is no store at {location}; name another one with --store, or a server's with --config"
             raise NotFound(message, next_step="" if " bcdb " in self.command_path else "user add NAME")
-        return place
+        return location
 
-    def place(self) -> str | Path:
-        """Return the folder of the store, or the text that was given if the store is in memory or a database."""
+    def location(self) -> str | Path:
+        """Return the folder of the store, or the string that names a store in memory or in a database."""
         given = self.option("store")
         if given is None:
             return host.default_path()
@@ -208,9 +228,9 @@ class Session(typer.Context):
 
     def folder(self) -> Path:
         """Return the folder of the store. A store in memory or a database is refused."""
-        place = self.place()
-        if isinstance(place, Path):
-            return place
+        location = self.location()
+        if isinstance(location, Path):
+            return location
         raise InputError("this command needs the folder of a store on disk", path="--store")
 
     def keyring(self) -> Keyring:
@@ -246,7 +266,7 @@ class Session(typer.Context):
         else:
             self.show(describe(document) or "")
 
-    def said(self, document: object, sentence: str) -> None:
+    def say(self, document: object, sentence: str) -> None:
         """Print the result: a sentence for people, and a document for programs."""
         self.result(document, printable(sentence))
 
@@ -263,10 +283,14 @@ class Session(typer.Context):
         self.next_step("" if rows else next_step)
 
     def name_of(self, tid: int) -> str:
-        """Return the name of a user, or ``threebot 3`` if the manager does not tell it. Each is looked up once."""
+        """Return the name of a user, or ``threebot 3`` if it is unknown."""
+        return self.find_name(tid) or f"threebot {tid}"
+
+    def find_name(self, tid: int) -> str:
+        """Return the name of a user; empty if it is unknown. The result is cached."""
         names: dict[int, str] = self.obj.setdefault("names", {})
         if tid not in names:
-            names[tid] = f"threebot {tid}"
+            names[tid] = ""
             with suppress(WorkloadManagerError):  # the user is removed, or a server hides her from strangers
                 names[tid] = self.manager.phonebook.get(tid).name
         return names[tid]
@@ -290,25 +314,25 @@ class Session(typer.Context):
         """Print a text for people at once, with styles if it goes to a terminal."""
         self._write(on_screen(text))
 
-    def note(self, sentence: str, look: str = Look.DIM) -> None:
+    def note(self, sentence: str, style: str = Style.DIM) -> None:
         """Print a remark for people after the result; beside CSV, it goes to stderr."""
         if "as_csv" in self.obj:
             sys.stderr.write(f"{printable(sentence)}\n")
         elif not self.as_json:
-            self.show(paint(look, printable(sentence)))
+            self.show(paint(style, printable(sentence)))
 
-    def next_step(self, words: str) -> None:
+    def next_step(self, command: str) -> None:
         """Suggest the next command, if there is one."""
-        if words:
-            self.note(f"Next: {self.command_line(words)}")
+        if command:
+            self.note(f"Next: {self.command_line(command)}")
 
-    def command_line(self, words: str) -> str:
+    def command_line(self, command: str) -> str:
         """Return a full command line, with the shared options of this one as far as the command takes them."""
         program: Any = self.find_root().command
-        noun = program.get_command(self, words.partition(" ")[0])  # None if only the server's version has it
+        noun = program.get_command(self, command.partition(" ")[0])  # None if only the server's version has it
         taken = {option.name for option in getattr(noun, "params", ())}
         names = [name for name in (*LOCAL, "keys", *REMOTE) if name in taken and name in self.obj]
-        return " ".join(("workloadmanager", words, *(f"--{name} {repeated(self.obj[name])}" for name in names)))
+        return " ".join(("workloadmanager", command, *(f"--{name} {shell_argument(self.obj[name])}" for name in names)))
 
     def _write(self, text: str) -> None:
         """Print and flush, so that a closed pipe is noticed here."""
@@ -330,7 +354,7 @@ class Session(typer.Context):
 
 
 def _read_value(text: str) -> bool | float | str:
-    """Return the value of a setting: true or false, a number, or a text."""
+    """Return the value of a setting: true or false, a number, or a string."""
     if text.lower() in ("true", "false"):
         return text.lower() == "true"
     if re.fullmatch(r"[0-9]+(\.[0-9]+)?", text):

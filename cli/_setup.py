@@ -14,18 +14,18 @@ from ._key_files import ask_secret
 from ._lazy import address, rules
 from ._session import Session
 from ._setup_files import CONFIGURATION, MAIL_PASSWORD, SECRETS, Installation
-from ._text import Look
+from ._text import Style
 
 Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]
 Title = Annotated[str | None, Option(metavar="TEXT", help="The name of the grid; by default HOST.")]
 Operator = Annotated[str | None, Option(metavar="TEXT", help="Who runs the grid, for its front page.")]
 Contact = Annotated[str | None, Option(metavar="TEXT", help="How people reach you, for its front page.")]
-Mail = Annotated[str, Option(metavar="ADDRESS", help="The sender of mails to users; it gets a trial.")]
+Mail = Annotated[str, Option(metavar="ADDRESS", help="The sender of mails to users; it gets a test mail.")]
 Smtp = Annotated[str, Option(metavar="HOST[:PORT]", help="The server that sends them, by default at port 587.")]
 SmtpUser = Annotated[str, Option(metavar="NAME", help="The login there; by default the sender.")]
 CertificateFile = Annotated[str, Option(metavar="FILE", help="The certificate with its chain; by default certbot's.")]
 KeyFile = Annotated[str, Option(metavar="FILE", help="Its key; by default in the same file.")]
-Root = Annotated[str, Option(metavar="FOLDER", help="Take this folder for /, and start nothing.")]
+Root = Annotated[str, Option(metavar="FOLDER", help="Use this folder as /, and start nothing.")]
 
 _SMTP = re.compile(r"(?P<host>[^:/@\s]+)(:(?P<port>[0-9]{1,5}))?")
 _STARTTLS, _TLS = 587, 465  # ports
@@ -69,22 +69,24 @@ def setup(
     if service:
         question = f"The password of {printable(smtp_user or mail)} at {printable(smtp)}: "
         grid.use_mail(service, os.environ.get(MAIL_PASSWORD) or ask_secret(question, MAIL_PASSWORD))
-    grid.check(with_trial=bool(service))
+    grid.check(with_test_mail=bool(service))
     files = grid.write()
     grid.enable()
     problem = grid.start() if grid.is_here else ""
     document = {"url": grid.url, "files": list(map(str, files)), "started": grid.is_here, "problem": problem}
     outcome = f"The grid runs. Hand out its address: {grid.url}" if grid.is_here else f"Wrote the files to {grid.root}."
-    session.said(document, f"The server runs, but {grid.url} does not answer: {problem}." if problem else outcome)
+    session.say(document, f"The server runs, but {grid.url} does not answer: {problem}." if problem else outcome)
     if problem:
         session.note(
-            f"Check that {name} leads to this machine, and that the ports 443 and 8901 are open.", Look.WARNING
+            f"Check that {name} leads to this machine, and that the ports 443 and 8901 are open.", Style.WARNING
         )
-    session.note(f"Your secret for logging in is in {grid.place(SECRETS)}, all else in {grid.place(CONFIGURATION)}.")
+    session.note(
+        f"Your secret for logging in is in {grid.path_of(SECRETS)}, all else in {grid.path_of(CONFIGURATION)}."
+    )
     if service:
-        session.note(f"A trial mail went to {mail.strip()}.")
+        session.note(f"A test message went to {mail.strip()}.")
     elif not grid.notifies:
-        session.note("Nobody gets mail yet: run this again with --mail and --smtp.", Look.WARNING)
+        session.note("Nobody gets mail yet: run this again with --mail and --smtp.", Style.WARNING)
 
 
 def _host_name(typed: str) -> str:

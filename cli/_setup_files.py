@@ -80,14 +80,14 @@ class Installation:
         anywhere = ["0.0.0.0", *["[::]"] * _has_ipv6()]  # noqa: S104 - it serves the public
         listen, http = [f"tls://{at}:{DEFAULT_PORT}" for at in anywhere], [f"https://{at}:443" for at in anywhere]
         first = _FIRST.format(host=host, listen=tomlkit.item(listen).as_string(), http=tomlkit.item(http).as_string())
-        if self.place(CONFIGURATION).exists():
-            earlier, problems = server.read_configuration(self.place(CONFIGURATION))
+        if self.path_of(CONFIGURATION).exists():
+            earlier, problems = server.read_configuration(self.path_of(CONFIGURATION))
             InputError.raise_if_any(problems)
             if earlier.url.rstrip("/") != self.url:
                 advice = "move it away to begin anew; the store and the secrets stay"
-                raise Conflict(f"{self.place(CONFIGURATION)} is for another address than {self.url}: {advice}")
-        if self.place(SECRETS).exists():
-            server.read_secrets(self.place(SECRETS))
+                raise Conflict(f"{self.path_of(CONFIGURATION)} is for another address than {self.url}: {advice}")
+        if self.path_of(SECRETS).exists():
+            server.read_secrets(self.path_of(SECRETS))
         self._options, self._secrets = self._read(CONFIGURATION, first), self._read(SECRETS, "")
         if "operator" not in self._secrets:
             self._secrets["operator"] = server.new_secret()
@@ -97,12 +97,12 @@ class Installation:
         """Whether it has a service for notifications."""
         return bool(self._options.get("notify"))
 
-    def place(self, path: Path | str) -> Path:
-        """Return where a file of the machine is now."""
+    def path_of(self, path: Path | str) -> Path:
+        """Return the path of a file below the root. A relative one is in the folder of the configuration."""
         return self.root / CONFIGURATION.parent.joinpath(path).relative_to("/")
 
     def describe(self, **texts: str | None) -> None:
-        """Set the texts of the dashboard that are given."""
+        """Set the dashboard's title, operator and contact, as far as they are given."""
         self._options["web"].update({name: text.strip() for name, text in texts.items() if text is not None})
 
     def use_certificate(self, certificate: str, key: str) -> None:
@@ -112,7 +112,7 @@ class Installation:
             files = (Path(each).expanduser().absolute() for each in (certificate, key or certificate))
             serve["tls_certificate"], serve["tls_key"] = map(str, files)
         elif "tls_certificate" not in serve:
-            if not self.place(live).exists():
+            if not self.path_of(live).exists():
                 advice = f"sudo certbot certonly --standalone -d {self.host}"
                 raise NotFound(f"there is no certificate yet; name yours with --tls-certificate, or get one: {advice}")
             serve["tls_certificate"], serve["tls_key"] = str(live / "fullchain.pem"), str(live / "privkey.pem")
@@ -122,13 +122,13 @@ class Installation:
         self._options.setdefault("notify", {})["mail"] = url
         self._secrets.setdefault("notify", {})[MAIL_PASSWORD] = password
 
-    def check(self, *, with_trial: bool) -> None:
-        """Refuse what the server would refuse at its start, and try the mail."""
+    def check(self, *, with_test_mail: bool) -> None:
+        """Refuse what the server would refuse at its start, and send a test mail if asked to."""
         if self.is_here and _program().parts[1] in ("home", "root", "tmp"):
             raise Conflict(f"the service cannot reach {_program()}: install the package into /opt/workloadmanager")
         if self.is_here and not Path("/run/systemd/system").is_dir():
             raise Unavailable("this machine does not run systemd; --root FOLDER only writes the files")
-        certificate, key = map(self.place, self._certificate())
+        certificate, key = map(self.path_of, self._certificate())
         with TemporaryDirectory() as name:
             file, secrets = Path(name, CONFIGURATION.name), Path(name, SECRETS.name)
             replace_private_file(file, tomlkit.dumps(self._options).encode())
@@ -136,7 +136,7 @@ class Installation:
             given = {"store": ":memory:", "secrets": secrets, "tls_certificate": certificate, "tls_key": key}
             configuration = server.read_configuration(file)[0].with_options(given)
             checked = server.check(replace(configuration, places={}))
-        if with_trial:
+        if with_test_mail:
             server.send_trial(checked.http, "mail")
 
     def write(self) -> list[Path]:
@@ -153,12 +153,12 @@ class Installation:
         if Path(certificate).is_relative_to(_CERTBOT):
             files[_CERTBOT / "renewal-hooks/deploy/workloadmanager"] = (_HOOK.format(host=self.host), 0o755)
         for path, (text, mode) in files.items():
-            self.place(path).parent.mkdir(parents=True, exist_ok=True)
-            replace_private_file(self.place(path), text.encode())
-            self.place(path).chmod(mode)
-        folder = self.place(CONFIGURATION).parent
+            self.path_of(path).parent.mkdir(parents=True, exist_ok=True)
+            replace_private_file(self.path_of(path), text.encode())
+            self.path_of(path).chmod(mode)
+        folder = self.path_of(CONFIGURATION).parent
         folder.chmod(folder.stat().st_mode | 0o011)  # the user of the service has to reach the configuration
-        return list(map(self.place, files))
+        return list(map(self.path_of, files))
 
     def enable(self) -> None:
         """Let the server and its backups start with the machine."""
@@ -166,7 +166,7 @@ class Installation:
             _systemctl("enable", _SERVICE, _TIMER)  # which also lets systemd read the units again
             return
         for name, target in ((_SERVICE, "multi-user"), (_TIMER, "timers")):
-            link = self.place(_UNITS / f"{target}.target.wants" / name)
+            link = self.path_of(_UNITS / f"{target}.target.wants" / name)
             link.parent.mkdir(exist_ok=True)
             link.unlink(missing_ok=True)
             link.symlink_to(Path("..", name))
@@ -186,7 +186,7 @@ class Installation:
         return "" if status == 200 else f"its status is {status}"
 
     def _read(self, path: Path, otherwise: str) -> Any:  # noqa: ANN401 - tables of any depth
-        file = self.place(path)
+        file = self.path_of(path)
         return tomlkit.parse(text_of(file.read_bytes(), str(file)) if file.exists() else otherwise)
 
     def _certificate(self) -> tuple[Path, Path]:
@@ -215,8 +215,8 @@ def _has_ipv6() -> bool:
     return True
 
 
-def _systemctl(*words: str) -> None:
-    done = subprocess.run(["systemctl", *words], capture_output=True, text=True, check=False)  # noqa: S603, S607
+def _systemctl(*argv: str) -> None:
+    done = subprocess.run(["systemctl", *argv], capture_output=True, text=True, check=False)  # noqa: S603, S607
     if done.returncode:
         reason = printable(done.stderr.strip().partition("\n")[0].rstrip("."))
-        raise Unavailable(f"systemctl {words[0]} failed: {reason}; journalctl -u {words[1]} says why")
+        raise Unavailable(f"systemctl {argv[0]} failed: {reason}; journalctl -u {argv[1]} says why")

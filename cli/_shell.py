@@ -19,7 +19,7 @@ from ..models import FOLDER
 from ..schema import Property, Registry
 from ._command import REFUSED, Misuse
 from ._session import Session
-from ._text import Column, Look, describe, mistakes, model_of, on_screen, paint, plain, table
+from ._text import Column, Style, describe, error_lines, model_of, on_screen, paint, plain, table
 
 WELCOME = """workloadmanager {version}
 {begin}; fields(Reservation) explains a model; exit leaves and stops everything.
@@ -28,7 +28,7 @@ INSTALL = "pip install 'workloadmanager[shell]'"
 
 
 class Shown(str):
-    """A text that a prompt shows as it is, in colours."""
+    """A string that the prompt shows without quotes, and with its colours."""
 
     __slots__ = ()
 
@@ -55,7 +55,7 @@ def fields(model: object) -> Shown:
         Column("type", lambda field: _type_name(hints[field.name])),
         Column("what it is", _help_of),
     )
-    heading = f"{paint(Look.HEADING, schema.type.__name__)}  {paint(Look.DIM, schema.url)}"
+    heading = f"{paint(Style.HEADING, schema.type.__name__)}  {paint(Style.DIM, schema.url)}"
     return Shown("\n".join(part for part in (heading, schema.help, table(columns, schema.properties)) if part))
 
 
@@ -112,7 +112,7 @@ def _run(code: str, names: dict[str, Any], source: str, *, show_last: bool) -> i
         if value is not None:
             sys.stdout.write(f"{plain(describe(value) or repr(value))}\n")
     except WorkloadManagerError as error:
-        sys.stderr.writelines(f"{type(error).__name__}: {line}\n" for line in mistakes(error))
+        sys.stderr.writelines(f"{type(error).__name__}: {line}\n" for line in error_lines(error))
         return REFUSED
     except SystemExit as error:
         if error.code is None or isinstance(error.code, int):
@@ -122,10 +122,10 @@ def _run(code: str, names: dict[str, Any], source: str, *, show_last: bool) -> i
     except (BrokenPipeError, KeyboardInterrupt):
         raise
     except Exception as error:  # noqa: BLE001 - the user's code can raise anything
-        place = error.__traceback__
-        while place is not None and place.tb_frame.f_code.co_filename != source:
-            place = place.tb_next
-        traceback.print_exception(type(error), error, place)  # from the user's code on
+        frames = error.__traceback__
+        while frames is not None and frames.tb_frame.f_code.co_filename != source:
+            frames = frames.tb_next
+        traceback.print_exception(type(error), error, frames)  # from the user's code on
         return REFUSED
     return 0
 
@@ -160,8 +160,8 @@ def make_prompt(names: dict[str, Any], *, history: Path | None = None, **termina
             try:
                 value = asyncio.run(self.eval_async(line)) if awaits else super().eval(line)
             except WorkloadManagerError as error:
-                name = paint(Look.ERROR, type(error).__name__)
-                return Shown("\n".join(f"{name}: {mistake}" for mistake in mistakes(error)))
+                name = paint(Style.ERROR, type(error).__name__)
+                return Shown("\n".join(f"{name}: {each}" for each in error_lines(error)))
             text = describe(value)
             return value if text is None else Shown(text)
 

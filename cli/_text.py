@@ -12,6 +12,7 @@ import sys
 import unicodedata
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import zip_longest
+from operator import itemgetter
 from textwrap import wrap
 from typing import Any, NamedTuple, TextIO, TypeAlias
 
@@ -24,7 +25,7 @@ Record: TypeAlias = Any
 """An object of a type that is generated from the models."""
 
 GAP = "  "
-NARROWEST = 10
+MIN_COLUMN_WIDTH = 10
 NOT_SET = 2**31 - 1  # the value of an unset number in the models, as in `workloadmanager.schema`, which is slow to load
 STYLED = re.compile(r"\x1b\[[0-9;]*m")
 ASCII = str.maketrans("╭╮╰╯─│✓✗→", "++++-|+x>")
@@ -35,15 +36,15 @@ INDENT = "  "
 MAX_LABEL_LENGTH = 24  # longer names do not widen the column
 
 
-class Look:
-    """The styles of text on a terminal, by their codes."""
+class Style:
+    """The ANSI codes (SGR) of the text styles."""
 
     HEADING, NAME, DIM, FINE, SECRET, WARNING, ERROR = "1", "36", "2", "32", "33", "33", "31"
 
 
-def paint(look: str, text: str) -> str:
+def paint(style: str, text: str) -> str:
     """Return a text with a style."""
-    return f"\x1b[{look}m{text}\x1b[0m" if look and text else text
+    return f"\x1b[{style}m{text}\x1b[0m" if style and text else text
 
 
 def plain(text: str) -> str:
@@ -71,9 +72,9 @@ def is_unicode(stream: TextIO) -> bool:
 
 
 def json_text(document: object, stream: TextIO) -> str:
-    """Return plain data, with objects of a schema in it, as one line of JSON that a stream takes.
+    """Return plain data, with objects of a schema in it, as one line of JSON in an encoding that ``stream`` takes.
 
-    Characters that a terminal would obey or hide are escapes, which programs read as the same text.
+    Control characters and invisible ones are escaped, so they cannot act on a terminal.
     """
     text = json.dumps(document, ensure_ascii=not is_unicode(stream), default=lambda each: schema.to_dict(each))
     if text.isprintable():
@@ -85,12 +86,12 @@ def on_screen(text: str) -> str:
     """Return a text as stdout can show it: without styles or special characters if necessary."""
     if not is_unicode(sys.stdout):
         text = text.translate(ASCII)
-    has_looks = is_terminal() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
-    return text if has_looks else plain(text)
+    has_styles = is_terminal() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
+    return text if has_styles else plain(text)
 
 
-def mistakes(error: WorkloadManagerError) -> list[str]:
-    """Return the message of an error, one line for each mistake."""
+def error_lines(error: WorkloadManagerError) -> list[str]:
+    """Return the message of an error, one line for each validation error."""
     has_lines = len(error.errors) > 1 or any(problem.line for problem in error.errors)  # else the error says more
     return [printable(str(problem)) for problem in (error.errors if has_lines else (error,))]
 
@@ -110,29 +111,37 @@ def table(columns: Sequence[Column], rows: Sequence[object], *, width: int | Non
     cells = [[column.title for column in columns]]
     cells += ([printable(column.text(row)) for column in columns] for row in rows)
     widths = [max(map(_width, texts)) for texts in zip(*cells, strict=True)]
-    foldable = [place for place, column in enumerate(columns) if column.folds]
+    foldable = [index for index, column in enumerate(columns) if column.folds]
     if width is not None and foldable:
         too_wide = sum(widths) + len(GAP) * (len(widths) - 1) - width
-        widths[foldable[0]] = max(NARROWEST, widths[foldable[0]] - max(0, too_wide))
+        widths[foldable[0]] = max(MIN_COLUMN_WIDTH, widths[foldable[0]] - max(0, too_wide))
     lines = []
     for texts in cells:
-        folded = [wrap(text, room) if _width(text) > room else [text] for text, room in zip(texts, widths, strict=True)]
+        folded = [
+            wrap(text, limit) if _width(text) > limit else [text] for text, limit in zip(texts, widths, strict=True)
+        ]
         for parts in zip_longest(*folded, fillvalue=""):
             padded = (
-                " " * (room - _width(text)) + text if column.right else text + " " * (room - _width(text))
-                for column, room, text in zip(columns, widths, parts, strict=True)
+                " " * (limit - _width(text)) + text if column.right else text + " " * (limit - _width(text))
+                for column, limit, text in zip(columns, widths, parts, strict=True)
             )
             lines.append(GAP.join(padded).rstrip())
-    return "\n".join((paint(Look.HEADING, lines[0]), *lines[1:]))
+    return "\n".join((paint(Style.HEADING, lines[0]), *lines[1:]))
+
+
+def indented_rows(rows: Sequence[tuple[str, str, str]]) -> list[str]:
+    """Return the indented lines of a table with three columns and no heading."""
+    _, *lines = table([Column("", itemgetter(index)) for index in range(3)], rows).split("\n")
+    return [f"{INDENT}{line}" for line in lines]
 
 
 def csv_text(columns: Sequence[Column], rows: Sequence[object]) -> str:
-    """Return a table for spreadsheets. They run a text that begins with ``=``, so that gets an apostrophe."""
+    """Return a table as CSV. A cell that a spreadsheet would run as a formula gets a leading apostrophe."""
     cells = ([column.text(row) for column in columns] for row in rows)
     return csv_of([[column.title for column in columns], *cells], is_unicode=is_unicode(sys.stdout)).removesuffix("\n")
 
 
-def repeated(argument: str) -> str:
+def shell_argument(argument: str) -> str:
     """Return an argument as it is typed in a shell, or … for an address that may have a password in it."""
     return "…" if re.search(r"://.*@|password\s*=", argument) else shlex.quote(argument)
 
@@ -146,7 +155,7 @@ def _width(text: str) -> int:
 
 
 def time_text(seconds: int) -> str:
-    """Return seconds since 1970 as ``2026-11-24 10:00:00``, in UTC; empty if it is not set."""
+    """Return a Unix time as ``2026-11-24 10:00:00``, in UTC; empty if it is not set."""
     return moment(seconds).removesuffix(" UTC") if 0 < seconds < NOT_SET else ""
 
 
@@ -154,6 +163,11 @@ def is_in(state: object) -> str:
     """Return a verb with the state of a reservation, as ``is in pay`` or ``is deleted``."""
     ends = {"delete": "is being deleted", "deleted": "is deleted", "invalid": "is invalid"}
     return ends.get(str(state), f"is in {state}")
+
+
+def status_of(workload: Record) -> str:
+    """Return the status of a workload in one word, given its entry in the status of its reservation."""
+    return "reverted" if workload.reverted else "done" if workload.done else str(workload.status)
 
 
 def minute(seconds: int) -> str:
@@ -231,7 +245,7 @@ def describe(value: Record) -> str | None:
         held = [getattr(value, name) for name in model.type.__struct_fields__]
         rows = held[0] if len(held) == 1 else None
         if rows == []:
-            return paint(Look.DIM, "nothing there")
+            return paint(Style.DIM, "nothing there")
     if isinstance(rows, list) and len(models := {model_of(type(row)) for row in rows}) == 1 and None not in models:
         columns = COLUMNS.get(models.pop().url)
         return table(columns, rows) if columns else "\n".join(map(_one, rows))
@@ -254,7 +268,7 @@ def _one(value: Record) -> str:
     identity = document.pop("id", None)
     parts = [part for part in model_of(value).url.split(".") if not part.isdigit()]
     noun = " ".join(parts[-2:] if parts[-1] in {"data", "request", "signature"} else parts[-1:])
-    heading = paint(Look.HEADING, noun if identity is None else f"{noun} {identity}")
+    heading = paint(Style.HEADING, noun if identity is None else f"{noun} {identity}")
     return "\n".join((heading, *_mapping(document, INDENT)))
 
 
@@ -274,15 +288,15 @@ def _mapping(document: Mapping[str, Any], indent: str) -> Iterator[str]:
     """Yield a line for each field that is set: first the short ones, their values in one column, then the blocks."""
     given = {printable(name): value for name, value in document.items() if value not in UNSET}
     if not given:
-        yield indent + paint(Look.DIM, "nothing set")
+        yield indent + paint(Style.DIM, "nothing set")
     parts = {name: value if isinstance(value, list) else [value] for name, value in given.items()}
     blocks = [name for name, values in parts.items() if any(isinstance(value, Mapping) for value in values)]
     short = [name for name in given if name not in blocks]
     width = max((len(name) for name in short if len(name) <= MAX_LABEL_LENGTH), default=0)
     for name in short:
-        yield f"{indent}{paint(Look.NAME, f'{name:{width}}')}  {_short(name, given[name])}"
+        yield f"{indent}{paint(Style.NAME, f'{name:{width}}')}  {_short(name, given[name])}"
     for name in blocks:
-        yield indent + paint(Look.NAME, name)
+        yield indent + paint(Style.NAME, name)
         if isinstance(given[name], Mapping):
             yield from _mapping(
                 dict.fromkeys(given[name], schema.MASK) if schema.is_secret(name) else given[name], indent + INDENT
@@ -290,7 +304,7 @@ def _mapping(document: Mapping[str, Any], indent: str) -> Iterator[str]:
             continue
         for item in given[name]:
             first, *rest = _mapping(item, "") if isinstance(item, Mapping) else [_short(name, item)]
-            yield f"{indent}{INDENT}{paint(Look.DIM, '-')} {first}"
+            yield f"{indent}{INDENT}{paint(Style.DIM, '-')} {first}"
             yield from (f"{indent}{INDENT * 2}{line}" for line in rest)
 
 
@@ -299,14 +313,14 @@ def _short(name: str, value: object) -> str:
     if isinstance(value, list):
         return ", ".join(_short(name, item) for item in value)
     if value == schema.MASK or schema.is_secret(name):
-        return paint(Look.SECRET, schema.MASK)
+        return paint(Style.SECRET, schema.MASK)
     if isinstance(value, bool):
         return "yes" if value else "no"
     if name == "duration" and isinstance(value, int):
         return f"{duration(value)} ({value} s)"
     text = str(value)
     if name == "json":
-        return paint(Look.DIM, f"{len(text)} characters")
+        return paint(Style.DIM, f"{len(text)} characters")
     if name in SIGNATURES and len(text) > SIGNATURE_SHOWN:
-        return paint(Look.DIM, f"{printable(text[:SIGNATURE_SHOWN])}… ({len(text)} characters)")
+        return paint(Style.DIM, f"{printable(text[:SIGNATURE_SHOWN])}… ({len(text)} characters)")
     return printable(text)

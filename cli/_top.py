@@ -22,10 +22,10 @@ DOES = {
     "set_workload_result": "report on workloads",
     "workload_deleted": "delete workloads",
     "look": "look at a workload that failed",
-    "sign_extend": "agree to a later end",
-    "sign_extend_paid": "sign that a later end is paid",
+    "sign_extend": "agree to an extension",
+    "sign_extend_paid": "sign that an extension is paid",
     "sign_change": "agree to a change",
-    "sign_change_paid": "sign that more room is paid",
+    "sign_change_paid": "sign that more capacity is paid",
     "payment_returned": "say that a payment is back",
     "refund": "return a payment",
     "end": "extend what ends soon, or copy its data",
@@ -36,31 +36,31 @@ DOES = {
 DOES_FREE = {
     "sign_farmer": "accept what is free",
     "sign_extend_paid": "accept a free extension",
-    "sign_change_paid": "accept more room, which is free",
+    "sign_change_paid": "accept more capacity, which is free",
 }
-SHOWN = 5  # how many reservations are listed for each actor
+MAX_SHOWN = 5  # how many reservations are listed for each actor
 SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
 
 
 def _who(actor: Record) -> str:
-    silence = f" (silent for {duration(actor.silent)})" if actor.silent >= 60 else ""
-    return f"{actor.name} ({actor.who})" if actor.name else f"{actor.who}{silence}"
+    offline = f" (offline for {duration(actor.silent)})" if actor.silent >= 60 else ""
+    return f"{actor.name} ({actor.who})" if actor.name else f"{actor.who}{offline}"
 
 
 def _nodes(actor: Record) -> list[str]:
-    """Return the nodes that a farmer has to look after. Earlier servers name none."""
+    """Return the nodes that a farmer has to look after. Older servers name none."""
     return list(getattr(actor, "nodes", ()))
 
 
 def _first(things: Sequence[object], number: int) -> str:
-    return ", ".join(map(str, things[:SHOWN])) + (f" and {number - SHOWN} more" if number > SHOWN else "")
+    return ", ".join(map(str, things[:MAX_SHOWN])) + (f" and {number - MAX_SHOWN} more" if number > MAX_SHOWN else "")
 
 
 def _does(actor: Record) -> str:
-    words = (DOES | DOES_FREE if getattr(actor, "free", False) else DOES).get(actor.does, actor.does)
+    action = (DOES | DOES_FREE if getattr(actor, "free", False) else DOES).get(actor.does, actor.does)
     if nodes := _nodes(actor):
-        return f"{words}: {_first([node_id[:SHORT_ID] for node_id in nodes], actor.number)}"
-    return words
+        return f"{action}: {_first([node_id[:SHORT_ID] for node_id in nodes], actor.number)}"
+    return action
 
 
 def _reservations(actor: Record) -> str:
@@ -76,6 +76,8 @@ COLUMNS = (
 )
 Full = Annotated[bool, Option("--full", help="Check the whole store, even a large one.")]
 Code = Annotated[str, Option("-c", metavar="CODE", help="Run this code, print its value, and exit.")]
+CALL_TIMEOUT = "The timeout of each call."
+CallTimeout = Annotated[float, Option("--timeout", "--patience", metavar="SECONDS", min=1, help=CALL_TIMEOUT)]
 Shell = StrEnum("Shell", ["bash", "zsh", "fish"])
 ShellName = Annotated[Shell, Argument(metavar="SHELL", help="bash, zsh or fish.")]
 
@@ -105,9 +107,9 @@ def confirm(session: Session) -> None:
     reply = session.manager.clock_confirm()
     hours = f"{abs(reply.gap) // 3600:,} hours"
     if reply.gap > 0:
-        session.said(reply, f"Deadlines follow the clock again; they were {hours} behind it.")
+        session.say(reply, f"Deadlines follow the clock again; they were {hours} behind it.")
     else:
-        session.said(reply, f"The clock is right{f'; it was set back by {hours}' if reply.gap else ''}.")
+        session.say(reply, f"The clock is right{f'; it was set back by {hours}' if reply.gap else ''}.")
 
 
 @command("demo", "", "--simulate", "--web", shared=())
@@ -117,7 +119,7 @@ def demo(
     gedis: Annotated[bool, Option("--gedis", help="Use a server, which is killed and restarted.")] = False,
     web: Annotated[bool, Option("--web", help="Run a small grid instead, with the dashboard.")] = False,
     simulate: Annotated[bool, Option("--simulate", help="Simulate the nodes in any case.")] = False,
-    patience: Annotated[float | None, Option(metavar="SECONDS", min=1, help="How long to wait for an answer.")] = None,
+    timeout: CallTimeout = 30,
 ) -> None:
     """Show the whole life of one reservation, in a temporary store.
 
@@ -128,9 +130,9 @@ def demo(
 
         show()
         return
-    from ._demo import PATIENCE, run
+    from ._demo import run
 
-    raise typer.Exit(run(gedis=gedis, simulate=simulate, patience=patience or PATIENCE))
+    raise typer.Exit(run(gedis=gedis, simulate=simulate, timeout=timeout))
 
 
 @command(
@@ -146,9 +148,9 @@ def doctor(session: Session, *, full: Full = False) -> None:
 
     This changes nothing. The exit status is 1 if something is wrong, and 0 if there are only warnings.
     """
-    from ._doctor import look_at_manager, report  # not at the top, as the help of all commands does not need the store
+    from ._doctor import check_manager, report  # not at the top, as the help of all commands does not need the store
 
-    report(session, look_at_manager(session, full=full))
+    report(session, check_manager(session, full=full))
 
 
 @command(

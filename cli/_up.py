@@ -13,27 +13,27 @@ from typer import Option
 from ..amounts import duration_in
 from ..errors import Conflict, InputError, Unavailable, printable
 from ..words import date
-from ._access import Access, NoAccess, access_file_of, check_access_file, place_problem, write_access_file
+from ._access import Access, NoAccess, access_file_of, access_folder_problem, check_access_file, write_access_file
 from ._changing import DeleteData, DryRun, Run, Yes, confirm
 from ._command import Timeout, command, naming_option
 from ._customer import OwnKey, customer_of
 from ._ended_access import marked, remove_ended_access
-from ._entries import silences
+from ._entries import offline_warnings
 from ._lazy import drafts, rules
-from ._money import payments_in, say_costs, told
+from ._money import payments_in, say_costs, status_list
 from ._order import sources_for
 from ._preview import workload_lines
 from ._registries import RegistryLogins
-from ._reservation_running import QUICKLY, say_warnings
+from ._reservation_running import POLL_INTERVAL, say_warnings
 from ._session import Session
-from ._sites import Gateway, naming_places, say_sites
-from ._text import Look, Record, paint
+from ._sites import Gateway, naming_node_options, say_sites
+from ._text import Record, Style, paint
 from ._up_files import FileName, Name, by_name, check_file, note_text, open_file
 
-DELETION_TIMEOUT = 120  # seconds to wait for the room of a reservation that is being deleted
+DELETION_TIMEOUT = 120  # seconds to wait for the capacity of a reservation that is being deleted
 
 Several = list[str] | None
-PULL = "Look up the tags of all images again, and start their containers anew."
+PULL = "Pull all images again, and recreate their containers."
 PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
 UNPUBLISH = "Remove a name; can be repeated."
 
@@ -57,7 +57,7 @@ def up(
     name: Name = "",
     duration: Annotated[str, Option("--for", metavar="TIME", help="How long a new one runs; by default 30d.")] = "",
     farm: Annotated[str, Option(metavar="ID|NAME", help="The farm of a new reservation.")] = "",
-    node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with room.")] = "",
+    node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with capacity.")] = "",
     publish: Annotated[Several, Option(metavar="SERVICE[:PORT][=NAME]", help=PUBLISH)] = None,
     unpublish: Annotated[Several, Option(metavar="NAME", help=UNPUBLISH)] = None,
     gateway: Gateway = "",
@@ -72,9 +72,9 @@ def up(
     no_access: NoAccess = False,
     registry_login: RegistryLogins = None,
 ) -> None:
-    """It shows the plan and the price, asks, signs, and waits. What neither the file nor an option says stays.
+    """It shows the plan and the price, asks, signs, and waits. What the file and the options leave out stays.
 
-    The exit status is 0 if it runs, 1 if it is refused, fails or goes back, and 3 if others have to sign first.
+    The exit status is 0 if it runs, 1 if it is refused, fails or is reverted, and 3 if others have to sign first.
     """
     sizes = {"cpus": by_name("--cpu", cpu, "web=0.5"), "memory": by_name("--memory", memory, "web=512MiB")}
     sizes["volume_sizes"] = by_name("--volume-size", volume_size, "data=10GiB")
@@ -86,15 +86,15 @@ def up(
     check_access_file(access, no_access=no_access)
     project = opened.project(choices, may_keep=True)
     given = {"for": duration, "farm": farm, "node": node, "gateway": gateway}
-    wishes = {**(project.wishes if project else {}), **{option: text for option, text in given.items() if text}}
-    seconds, wish = _seconds(wishes.get("for", "")), _wish(session, wishes, no_access=no_access)
-    app = opened.app(session, project, sources_for(opened.folder, registry_login or (), wish), name)
+    options = {**(project.wishes if project else {}), **{option: text for option, text in given.items() if text}}
+    seconds, requirements = _seconds(options.get("for", "")), _requirements(session, options, no_access=no_access)
+    app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
     run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, timeout)
     found, connect = app.find(run.customer.tid), None if no_access else partial(_keep_access, run, access)
     run.remark(map(note_text, app.notes))
-    with naming_places(), naming_option("unpublish", "--unpublish"):
+    with naming_node_options(), naming_option("unpublish", "--unpublish"):
         if found is not None and found.next_action in rules.LIVE:
-            _check_wishes(run, found, wish, is_for=bool(duration))
+            _check_placement(run, found, requirements, is_for=bool(duration))
             revise = partial(app.revise, run.customer, found.id, delete_data=delete_data or ())
             _change(run, revise, connect, unpublish=unpublish or (), pull=pull)
         elif delete_data or unpublish:
@@ -111,13 +111,13 @@ def _seconds(text: str) -> int:
     return seconds or 0
 
 
-def _wish(session: Session, wishes: Mapping[str, str], *, no_access: bool) -> drafts.Requirements:
-    farm_id = drafts.farm_of(session.manager, wishes["farm"]) if "farm" in wishes else 0
-    nodes = [wishes["node"]] if "node" in wishes else []
+def _requirements(session: Session, options: Mapping[str, str], *, no_access: bool) -> drafts.Requirements:
+    farm_id = drafts.farm_of(session.manager, options["farm"]) if "farm" in options else 0
+    nodes = [options["node"]] if "node" in options else []
     if farm_id and nodes and _farm_of(session, drafts.node_of(session.manager, nodes[0])) != farm_id:
-        raise InputError(f"{printable(nodes[0])} is not in the farm {printable(wishes['farm'])}", path="--node")
+        raise InputError(f"{printable(nodes[0])} is not in the farm {printable(options['farm'])}", path="--node")
     return drafts.Requirements(
-        nodes=nodes, farm_id=farm_id, gateway=wishes.get("gateway", ""), with_access=not no_access
+        nodes=nodes, farm_id=farm_id, gateway=options.get("gateway", ""), with_access=not no_access
     )
 
 
@@ -132,11 +132,13 @@ def _hosts_in(data: Record) -> list[str]:
     return list(dict.fromkeys(each.node_id for each in own or placements))
 
 
-def _check_wishes(run: Run, reservation: Record, wish: drafts.Requirements, *, is_for: bool) -> None:
+def _check_placement(run: Run, reservation: Record, requirements: drafts.Requirements, *, is_for: bool) -> None:
     """Refuse another node or farm for a reservation that exists, and say that its end stays."""
     session, nodes = run.session, _hosts_in(reservation.data_reservation)
-    is_elsewhere = wish.nodes and drafts.node_of(session.manager, wish.nodes[0]) not in nodes
-    if is_elsewhere or (wish.farm_id and wish.farm_id not in {_farm_of(session, each) for each in nodes}):
+    is_elsewhere = requirements.nodes and drafts.node_of(session.manager, requirements.nodes[0]) not in nodes
+    if is_elsewhere or (
+        requirements.farm_id and requirements.farm_id not in {_farm_of(session, each) for each in nodes}
+    ):
         message = f"reservation {reservation.id} stays on its node; another node needs another reservation, with --name"
         raise InputError(message, path="--node" if is_elsewhere else "--farm")
     if is_for:
@@ -144,7 +146,7 @@ def _check_wishes(run: Run, reservation: Record, wish: drafts.Requirements, *, i
 
 
 def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.NewOrder:
-    """Make a new reservation. One of its name that is being deleted may hold the room or the ports that it needs."""
+    """Make a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
     try:
         return app.first(run.customer, seconds)
     except (InputError, Unavailable):
@@ -153,7 +155,7 @@ def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.Ne
     run.session.note(f"Waiting until reservation {ending.id}, which had this name, is deleted.")
     deadline, manager = monotonic() + (run.timeout or DELETION_TIMEOUT), run.session.manager
     while monotonic() < deadline and manager.reservation_get(reservation_id=ending.id).next_action in rules.OPEN:
-        sleep(QUICKLY)
+        sleep(POLL_INTERVAL)
     return app.first(run.customer, seconds)
 
 
@@ -163,12 +165,16 @@ def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Recor
     data, reply = reservation.data_reservation, order.foreseen if order.foreseen.status else None
     node_ids = list(dict.fromkeys(each.node_id for each in rules.placements_of(data)))
     nodes = ", ".join(session.manager.directory.names_of(node_ids).get(each, each) for each in _hosts_in(data))
-    run.document |= {"order": data, "prices": reply.status.prices if reply else [], "sites": told(reply, "sites")}
+    run.document |= {
+        "order": data,
+        "prices": reply.status.prices if reply else [],
+        "sites": status_list(reply, "sites"),
+    }
     if not session.as_json:
         heading = f"New reservation {name}, on node {nodes}, until {date(data.expiration_reservation)}:"
-        session.show(f"{paint(Look.HEADING, printable(heading))}\n{workload_lines(data, reservation.json)}")
+        session.show(f"{paint(Style.HEADING, printable(heading))}\n{workload_lines(data, reservation.json)}")
     say_sites(session, reply)
-    run.remark([*order.remarks, *silences(session.manager, node_ids)])
+    run.remark([*order.remarks, *offline_warnings(session.manager, node_ids)])
     say_warnings(session, reply)
     say_costs(session, payments_in(reply))
     run.say_who_signs(
@@ -213,7 +219,7 @@ def _change(
 
 
 def _keep_access(run: Run, file: str, reservation: Record) -> None:
-    """Write the file for wg-quick, unless this computer has it. Its key follows from the customer's."""
+    """Write the file for wg-quick, unless this computer has it. Its key is derived from the customer's."""
     session, data = run.session, reservation.data_reservation
     if file or not access_file_of(session, data):
         text = drafts.access_of(data, run.customer.seed, session.manager.directory.get_node)
@@ -221,7 +227,7 @@ def _keep_access(run: Run, file: str, reservation: Record) -> None:
             run.remark(["--access writes no file: up did not put your computer into this network."] * bool(file))
         elif file:
             run.remark([write_access_file(session, file, "", text)])
-        elif problem := place_problem(session):
+        elif problem := access_folder_problem(session):
             run.remark([f"The file that connects this computer cannot be kept: {problem}; name one with --access."])
         else:
             remove_ended_access(session)

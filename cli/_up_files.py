@@ -1,4 +1,4 @@
-"""The file of ``up`` and ``down``: finds it as Docker does, and reads a Compose file with what this computer has."""
+"""The file of ``up`` and ``down``: finds it as Docker does, and reads a Compose file with its local inputs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ._files import STANDARD, read_text
 from ._lazy import drafts
 from ._order import sources_for
 from ._session import Session
-from ._text import Column, Look, table
+from ._text import Column, Style, table
 
 FILE = "A Compose file or an order file; - is stdin. By default compose.yaml, here or in a folder above."
 FileName = Annotated[str, Argument(metavar="[FILE]", help=FILE)]
@@ -50,7 +50,7 @@ class File(NamedTuple):
         return self.path.parent if self.path else Path()
 
     def app(self, session: Session, project: drafts.Project | None, sources: drafts.Sources, name: str) -> drafts.App:
-        """Return what it wants to run. Without another name, a project has that of its folder, an order its own."""
+        """Return the app that the file describes. By default it is named after a Compose file's folder, or the file."""
         guess = self.folder.resolve().name if project else self.path.stem if self.path else ""
         return drafts.App(session.manager, project or self.text, self.source, int(time()), sources, name, guess)
 
@@ -87,7 +87,7 @@ def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[s
 
 
 def note_text(note: Problem) -> str:
-    """Return a note on a Compose file, with the command that gets round it."""
+    """Return a note on a Compose file, with the command of its workaround."""
     return f"{note}; if it is a website, use {note.next_step}" if note.next_step else str(note)
 
 
@@ -100,7 +100,7 @@ def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
         file.text, file.source, int(time()), sources_for(file.folder, (), drafts.Requirements())
     )
     numbers = {kind: len(data.get(kind, ())) for kind in ("containers", "volumes", "zdbs", "networks", "kubernetes")}
-    session.said(numbers, f"{file.source} has the form of an order; --dry-run also checks its names and limits.")
+    session.say(numbers, f"{file.source} is a well-formed order file; --dry-run also checks its names and limits.")
 
 
 def _say_project(session: Session, file: File, project: drafts.Project) -> None:
@@ -109,13 +109,13 @@ def _say_project(session: Session, file: File, project: drafts.Project) -> None:
         Column("image", lambda each: each.image.removeprefix("docker://")),
         Column("cores", lambda each: f"{each.millicores / 1000:g}", right=True),
         Column("memory", lambda each: f"{each.memory} MiB", right=True),
-        Column("volumes", lambda each: ", ".join(f"{name}:{place}" for place, name in each.volumes.items())),
+        Column("volumes", lambda each: ", ".join(f"{name}:{mountpoint}" for mountpoint, name in each.volumes.items())),
     )
     names = Column("publishes", lambda each: ", ".join(name.name or "its default name" for name in each.publish))
     services = list(project.services.values())
     session.result(project.as_dict(), table([*columns, *[names] * any(each.publish for each in services)], services))
     for note in project.notes:
-        session.note(note_text(note), Look.WARNING)
+        session.note(note_text(note), Style.WARNING)
     if project.shell_variables:
         session.note(f"It reads these variables of your shell: {', '.join(project.shell_variables)}.")
     parts = f"{count(len(project.services), 'service')} and {count(len(project.volumes), 'volume')}"

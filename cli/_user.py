@@ -43,8 +43,8 @@ def add_user(
     if session.role == "operator":
         session.next_step(f"farm add {quote(f'{name}-farm')} --farmer {quote(name)}")
     elif not public_key:
-        place = address.parse_address(str(session.server))  # without a secret
-        session.next_step(f"login {quote(str(place))} --user {quote(name)} --key {quote(key or name)}")
+        server = address.parse_address(str(session.server))  # without a secret
+        session.next_step(f"login {quote(str(server))} --user {quote(name)} --key {quote(key or name)}")
 
 
 def _add(session: Session, name: str, tid: int | None, key: str, public_key: str = "") -> Record:
@@ -148,14 +148,14 @@ def notify_user(
         raise InputError("give --service, or --stop alone")
     tid = drafts.user_of(session.manager, user)
     if service or stop:
-        wishes = {"service": service, "address": address, "about": about or []}
-        found = session.manager.users_set_notifications(tid=tid, **wishes)
+        preferences = {"service": service, "address": address, "about": about or []}
+        found = session.manager.users_set_notifications(tid=tid, **preferences)
     else:
         found = session.manager.users_get_notifications(tid=tid)
     where = f"{user} is told what {', '.join(found.about)}: by {found.service}, at {found.address}."
     others = f"{user} gets no messages. Services of this server: {', '.join(found.services) or 'none'}."
-    session.said(found, where if found.service in found.services else others)
-    if found.service in found.services and getattr(found, "unconfirmed", False):  # earlier servers ask no address
+    session.say(found, where if found.service in found.services else others)
+    if found.service in found.services and getattr(found, "unconfirmed", False):  # older servers confirm no address
         sent = f"was sent there on {date(found.asked)}" if found.asked else "is on its way"
         session.note(f"Messages begin once the address is confirmed. A link for that {sent}.")
 
@@ -168,7 +168,7 @@ def confirm_address(
 ) -> None:
     """Confirm that an address wants a user's messages, as the link in the first message does. It needs no login."""
     found = session.manager.users_confirm_notifications(tid=tid, token=token)
-    session.said(found, f"User {tid} now gets messages by {found.service}, at {found.address}.")
+    session.say(found, f"User {tid} now gets messages by {found.service}, at {found.address}.")
 
 
 @command("user remove", "bob")
@@ -176,7 +176,7 @@ def remove_user(session: Session, user: User, *, sign_with: SignWith = "") -> No
     """Remove a user who has no farm and no unfinished reservation."""
     tid = drafts.user_of(session.manager, user)
     removed = session.manager.users_remove(tid=tid, **_proof(session, tid, "", "remove", sign_with))
-    session.said(removed, f"User {removed.id} ({removed.name}) is removed; nobody else gets this id.")
+    session.say(removed, f"User {removed.id} ({removed.name}) is removed; nobody else gets this id.")
 
 
 def _proof(session: Session, tid: int, text: str, purpose: Literal["edit", "remove"], key: str) -> dict[str, Any]:

@@ -11,11 +11,11 @@ from typer import Option
 from ..errors import InputError, WorkloadManagerError
 from . import _workload_tools  # noqa: F401 - it declares commands
 from ._command import Cursor, Epoch, Limit, command
-from ._entries import when
+from ._entries import epoch_of
 from ._files import read_text
 from ._lazy import drafts, signing
 from ._session import Session
-from ._text import COLUMNS, Column, Record, is_in
+from ._text import COLUMNS, Column, Record, is_in, status_of
 from ._workload_target import Gwid, gwid_of
 
 REPORTS = "The node that reports, if neither its key nor the workload says which."
@@ -36,7 +36,7 @@ def list_workloads(
 ) -> None:
     """List the workloads that nodes have to run or delete."""
     node_id = drafts.node_of(session.manager, node) if node else ""
-    filters = {"node_id": node_id, "epoch": when(session.manager, epoch), "cursor": cursor, "limit": limit}
+    filters = {"node_id": node_id, "epoch": epoch_of(session.manager, epoch), "cursor": cursor, "limit": limit}
     reply = _with_real_durations(session, filters) if node_id and not session.as_json else None
     reply = reply or session.ask_as_person("workloads_list", **filters)  # on a store, this is no poll of the node
     columns = COLUMNS["tfgrid.workloads.reservation.workload.1"]
@@ -56,11 +56,11 @@ def get_workload(session: Session, gwid: Gwid) -> None:
             reply = session.manager.reservation_get(reservation_id=int(gwid.partition("-")[0]), status=True)
             for each in reply.status.workloads:
                 if each.workload_id == gwid:
-                    session.note(f"Status on {each.node_id}: {_in_words(each)}")
+                    session.note(f"Status on {each.node_id}: {_status_text(each)}")
 
 
 def _with_real_durations(session: Session, filters: dict[str, Any]) -> Record | None:
-    """Return the workloads of a node with the time that is paid; None from earlier servers, which always have it."""
+    """Return the workloads of a node with the time that is paid; None from older servers, where that is the default."""
     with suppress(InputError):
         reply = session.ask_as_person("workloads_list", **filters, ends=True)
         for workload, end in zip(reply.workloads, reply.ends, strict=True):
@@ -77,21 +77,20 @@ def _reports(session: Session, filters: dict[str, Any]) -> dict[str, str]:
         for status in session.manager.reservation_list(state=["deploy", "delete"], status=True, **filters).statuses:
             for each in status.workloads:
                 if each.status != "pending" and filters["node_id"] in ("", each.node_id):
-                    found[each.workload_id].append(_in_words(each))
-    return {gwid: "; ".join(dict.fromkeys(words)) for gwid, words in found.items()}
+                    found[each.workload_id].append(_status_text(each))
+    return {gwid: "; ".join(dict.fromkeys(statuses)) for gwid, statuses in found.items()}
 
 
-def _in_words(status: Record) -> str:
-    word = "reverted" if status.reverted else "done" if status.done else status.status
-    return ": ".join(filter(None, (word, status.message)))
+def _status_text(status: Record) -> str:
+    return ": ".join(filter(None, (status_of(status), status.message)))
 
 
 @command("workload retry", "7-2", "7-3 --delete-data")
 def retry(session: Session, gwid: Gwid, *, delete_data: DeleteData = False) -> None:
-    """Try a failed workload again: its node deletes what is left of it, then runs it anew."""
+    """Retry a failed workload: its node deletes what is left of it, then runs it anew."""
     gwid = gwid_of(session, gwid)
     reply = session.manager.workload_retry(gwid=gwid, delete_data=delete_data)
-    session.said(reply, f"The node of {gwid} tries it again.")
+    session.say(reply, f"The node of {gwid} retries it.")
     session.next_step(f"reservation watch {gwid.partition('-')[0]} --until running")
 
 
@@ -107,7 +106,7 @@ def result(
     state: Annotated[Outcome, Option(metavar="STATE", help="error, ok or deleted.")],
     key: Annotated[str, Option(metavar="KEY", help="The node's key, which signs the result.")] = "",
     message: Annotated[str, Option(metavar="TEXT", help="A message for people.")] = "",
-    data: Annotated[str, Option(metavar="JSON", help="Data from the node, as a JSON text.")] = "",
+    data: Annotated[str, Option(metavar="JSON", help="Data from the node, as JSON.")] = "",
     data_file: Annotated[str, Option(metavar="FILE", help="The same from a file; - is stdin.")] = "",
     node: Node = "",
 ) -> None:
@@ -125,7 +124,7 @@ def result(
     node_id = drafts.node_of(session.manager, node) if node else ""
     gwid = gwid_of(session, gwid)
     reply = session.manager.set_workload_result(global_workload_id=gwid, result=report, node_id=node_id)
-    session.said(reply, f"Stored the result of {gwid}; the reservation {is_in(reply.next_action)}.")
+    session.say(reply, f"Stored the result of {gwid}; the reservation {is_in(reply.next_action)}.")
 
 
 @command("workload deleted", "12-3")
@@ -135,4 +134,4 @@ def deleted(session: Session, gwid: Gwid, *, node: Node = "") -> None:
     reply = session.manager.workload_deleted(
         workload_id=gwid, node_id=drafts.node_of(session.manager, node) if node else ""
     )
-    session.said(reply, f"{gwid} is deleted; the reservation {is_in(reply.next_action)}.")
+    session.say(reply, f"{gwid} is deleted; the reservation {is_in(reply.next_action)}.")

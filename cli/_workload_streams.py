@@ -1,4 +1,4 @@
-"""The streams of the tools on this computer: the terminal, and archives that have to be complete."""
+"""The local streams of the container tools: the terminal, and archives that have to be complete."""
 
 import os
 import re
@@ -26,7 +26,7 @@ _PACKERS = {b"\x1f\x8b": "gunzip", b"\xfd7zXZ": "unxz", b"\x28\xb5\x2f\xfd": "un
 
 
 def writer_of(stream: TextIO) -> Write:
-    """Return what writes bytes to stdout or stderr at once, and as they are."""
+    """Return a function that writes raw bytes to stdout or stderr, and flushes."""
 
     def write(data: bytes) -> None:
         stream.buffer.write(data)
@@ -35,8 +35,8 @@ def writer_of(stream: TextIO) -> Write:
     return write
 
 
-def harmless_writer_of(stream: TextIO) -> Write:
-    """Return the same for text. A terminal, which would obey control characters, gets escapes for them."""
+def escaping_writer_of(stream: TextIO) -> Write:
+    """Return a function like that of `writer_of`, which escapes control characters if the stream is a terminal."""
     write, decode = writer_of(stream), getincrementaldecoder("utf-8")(errors="replace").decode
 
     def write_escaped(data: bytes) -> None:
@@ -78,9 +78,10 @@ def raw_terminal(resize: Callable[[int, int], None]) -> Iterator[None]:
 
 @contextmanager
 def new_archive(file: str) -> Iterator[Write]:
-    """Yield what writes an archive to a new file or to stdout. If the block fails, nothing looks like a whole one.
+    """Yield a function that writes an archive to a new file or stdout. A failed archive never looks complete.
 
-    A file gets its name at last. A pipe does not get the end of the archive, so `archive_in` refuses what it got.
+    A file is renamed only on success. A pipe gets the archive's end marker only on success, so `Archive` refuses it
+    otherwise.
     """
     refuse_existing(file)
     if file == STANDARD and sys.stdout.isatty():
@@ -104,7 +105,7 @@ def new_archive(file: str) -> Iterator[Write]:
 
 @contextmanager
 def _emptied_on_failure(stream: BinaryIO) -> Iterator[None]:
-    """Take back what a failed block has written to a regular file, as after ``> backup.tar``."""
+    """Truncate a regular file to its earlier size if the block fails, as after ``> backup.tar``."""
     before = os.fstat(stream.fileno())
     try:
         yield
@@ -118,7 +119,7 @@ def _emptied_on_failure(stream: BinaryIO) -> Iterator[None]:
 
 
 class Archive:
-    """An archive in a file or a pipe. What is no tar is refused at once, and so is a file that is cut off."""
+    """An archive in a file or a pipe. Another format than tar, or a truncated file, is refused at once."""
 
     def __init__(self, stream: BinaryIO, name: str) -> None:
         if stream.isatty():

@@ -1,4 +1,4 @@
-"""Finds the workload that somebody means, and the ways from this computer to its node."""
+"""Resolves the name of a workload, and finds the SSH routes from this computer to its node."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Argument
 
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, printable
-from ._access import is_connected, way_into
+from ._access import connect_hint, is_connected
 from ._customer import customer_of
-from ._entries import as_it_is
+from ._entries import with_current_revision
 from ._lazy import client, drafts, rules
 from ._session import Session
 from ._text import Record, is_in
 
 if TYPE_CHECKING:
-    Way = tuple[client.ssh_protocol.Hop, ...]
+    Route = tuple[client.ssh_protocol.Hop, ...]
 
 NAMED = "The workload, by its global id or by names: 12-3, 12/db, or choir/db for your reservation choir."
 Gwid = Annotated[str, Argument(metavar="GWID", help=NAMED)]
@@ -62,11 +62,11 @@ class Target:
         if str(state) not in ("deploy", "delete") or self.status.status == "deleted":
             what = "it is deleted" if str(state) == "deploy" else f"its reservation {is_in(state)}"
             raise Conflict(f"{self.gwid} is on no node: {what}", next_step=f"reservation get {self._reservation_id}")
-        ways = self._ways()
+        routes = self._routes()
         self._customer = self._customer or customer_of(self.session, self.key, self._reply.reservation.customer_tid)
-        advice = self._advice(ways)
+        advice = self._advice(routes)
         try:
-            return client.SshConnection(self._customer.key, ways)
+            return client.SshConnection(self._customer.key, routes)
         except PermissionDenied as error:
             error.add_note(
                 "Its node may not have it yet. If your key replaces a lost one, ask the farmer to run "
@@ -95,7 +95,9 @@ class Target:
     def networks(self) -> list[tuple[Record, Record]]:
         """The networks of its customer that its node is in, each after its reservation. Its own comes first."""
         own, node_id = self._reply.reservation, self.status.node_id
-        listed = as_it_is(self.session.manager.reservation_list, customer_tid=own.customer_tid, state="deploy")
+        listed = with_current_revision(
+            self.session.manager.reservation_list, customer_tid=own.customer_tid, state="deploy"
+        )
         reservations = [own, *(each for each in listed.reservations if each.id != own.id)]
         names = [each.network_id for each in self._container.network_connection] if self._container else []
         found = [(each, network) for each in reservations for network in each.data_reservation.networks]
@@ -111,7 +113,9 @@ class Target:
 
     @cached_property
     def _reply(self) -> Record:
-        return as_it_is(self.session.manager.reservation_get, reservation_id=self._reservation_id, status=True)
+        return with_current_revision(
+            self.session.manager.reservation_get, reservation_id=self._reservation_id, status=True
+        )
 
     @cached_property
     def _container(self) -> Record | None:
@@ -135,15 +139,15 @@ class Target:
             raise NotFound(message, next_step="reservation list")
         return ids[name.lower()]
 
-    def _ways(self) -> list[Way]:
-        """Return the ways to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""
+    def _routes(self) -> list[Route]:
+        """Return the routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""
         hop, node_id = client.ssh_protocol.Hop, self.status.node_id
         direct = self._public_hops(node_id, self.gwid)
         if direct is None:
             reason = "it is simulated or older, its farmer has turned SSH off, or the server is older"
             raise Unavailable(f"the node of {self.gwid} offers no tools: {reason}")
-        tunnels: list[Way] = []
-        hubs: list[Way] = []
+        tunnels: list[Route] = []
+        hubs: list[Route] = []
         for reservation, network in self.networks:
             own = _resource(network, node_id)
             inner = hop(rules.node_address(own.iprange), client.ssh_protocol.NETWORK_PORT, node_id, self.gwid)
@@ -154,7 +158,7 @@ class Target:
         return [*tunnels[:1], *public, *hubs[:MAX_HUBS], *local]
 
     def _hubs(self, user: str, network: Record, own: Record) -> Iterator[client.ssh_protocol.Hop]:
-        """Yield the nodes that a node calls in a network, and which can thus be reached from outside."""
+        """Yield the peers of a node that have a public endpoint, as SSH jump hosts."""
         endpoints = {peer.public_key: peer.endpoint.rpartition(":")[0].strip("[]") for peer in own.peers}
         hubs = [each for each in network.network_resources if endpoints.get(each.wireguard_public_key)]
         for each in hubs[:MAX_HUBS]:
@@ -176,11 +180,11 @@ class Target:
             return next((getattr(each, "ssh_port", 0) for each in nodes if each.node_id == node_id), 0)
         return 0
 
-    def _advice(self, ways: list[Way]) -> str:
-        """Return what to do if none of the ways leads to the node."""
+    def _advice(self, routes: list[Route]) -> str:
+        """Return what to do if none of the routes leads to the node."""
         data = [each.data_reservation for each, _ in self.networks[:1]]
-        tunnel = next((way_into(self.session, each) for each in data if not is_connected(each)), "")
-        if all(len(way) == 1 and _is_local(way[0].host) for way in ways) and not any(map(is_connected, data)):
+        tunnel = next((connect_hint(self.session, each) for each in data if not is_connected(each)), "")
+        if all(len(route) == 1 and _is_local(route[0].host) for route in routes) and not any(map(is_connected, data)):
             advice = "The node has a private address, and no hub in its network takes SSH; order with --gateway NODE."
         else:
             advice = "Ask its farmer whether the node runs, and whether a firewall closes the port."

@@ -13,16 +13,16 @@ from typer import Argument, Exit, Option
 
 from ..errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ..words import size
-from ._access import is_connected, way_into
+from ._access import connect_hint, is_connected
 from ._command import NO_JSON, PROGRAM, command
 from ._files import STANDARD, open_input
 from ._lazy import client, rules
 from ._session import Session
 from ._text import Column, table
-from ._workload_streams import Archive, Write, chunks_of, harmless_writer_of, new_archive, raw_terminal, writer_of
+from ._workload_streams import Archive, Write, chunks_of, escaping_writer_of, new_archive, raw_terminal, writer_of
 from ._workload_target import Gwid, Target
 
-KEY = "Your key; by default that of your login, or the one that the customer has."
+KEY = "Your key; by default that of your login, or the customer's key among yours."
 Key = Annotated[str, Option("--key", metavar="KEY", help=KEY)]
 Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
 Lines = Annotated[int, Option("--lines", "-n", metavar="N", min=0, max=999_999, help="Only the last lines; 0 for all.")]
@@ -47,7 +47,7 @@ def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines =
     It logs in at the node with your key. Without that, or at an older node, this computer has to be connected to the
     container's network.
     """
-    write, target = harmless_writer_of(sys.stdout), Target(session, gwid, key)
+    write, target = escaping_writer_of(sys.stdout), Target(session, gwid, key)
     with session.manager:  # closed before the logs, which can take days
         _ = target.status
         try:
@@ -61,11 +61,11 @@ def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines =
             write(piece)
         return
     with connection:
-        connection.run(client.ssh_protocol.Logs(lines, follow), write, harmless_writer_of(sys.stderr))
+        connection.run(client.ssh_protocol.Logs(lines, follow), write, escaping_writer_of(sys.stderr))
 
 
 def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
-    """Return the address of a workload's node in its network. If there is no way, also say why SSH was none."""
+    """Return the address of a workload's node in its network. An error also says why SSH failed."""
     gwid, node_id = target.gwid, target.status.node_id
     found = [(each.data_reservation, target.address) for each, _ in target.networks]
     beside = [(address, data) for data, own in found if (address := rules.node_address_beside(data, node_id, own))]
@@ -76,8 +76,8 @@ def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
         refusal = NotFound(f"the network of {gwid} is not there any more")
     elif is_connected(beside[0][1]):
         return beside[0][0]
-    elif way := way_into(target.session, beside[0][1]):
-        refusal = Unavailable(f"this computer is not connected to the network of {gwid}: {way}")
+    elif hint := connect_hint(target.session, beside[0][1]):
+        refusal = Unavailable(f"this computer is not connected to the network of {gwid}: {hint}")
     else:
         refusal = Unavailable(f"this computer is no peer in the network of {gwid}, so it cannot read the logs")
     for note in (f"Without the tunnel: {without}", *getattr(without, "__notes__", ())):
@@ -95,7 +95,7 @@ def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
 def execute(
     session: Session,
     gwid: Gwid,
-    words: Annotated[list[str] | None, Argument(metavar="-- COMMAND", help="The command; by default a shell.")] = None,
+    argv: Annotated[list[str] | None, Argument(metavar="-- COMMAND", help="The command; by default a shell.")] = None,
     *,
     user: Annotated[str, Option("--user", "-u", metavar="USER[:GROUP]", help="By default the container's.")] = "",
     no_tty: Annotated[bool, Option("--no-tty", "-T", help="Give it no terminal, also if this is one.")] = False,
@@ -107,7 +107,7 @@ def execute(
     """
     if user and not re.fullmatch(client.ssh_protocol.USER, user):
         raise InputError(f'"{printable(user)}" is not a user; examples: postgres, 1000:1000', path="--user")
-    request = client.ssh_protocol.Exec(tuple(map(os.fsencode, words or ())), user)
+    request = client.ssh_protocol.Exec(tuple(map(os.fsencode, argv or ())), user)
     streams = writer_of(sys.stdout), writer_of(sys.stderr)
     with _connected(session, gwid, key) as connection, ExitStack() as stack:
         how: dict[str, Any] = {"stdin": chunks_of(sys.stdin.buffer) if sys.stdin else ()}
@@ -123,7 +123,7 @@ def restart(session: Session, gwid: Gwid, *, key: Key = "") -> None:
     """Stop a container, start it again, and wait until it runs. Its files stay."""
     with _connected(session, gwid, key) as connection:
         _run(connection, client.ssh_protocol.Restart())
-    session.said({"workload_id": connection.gwid}, f"{connection.gwid} runs again.")
+    session.say({"workload_id": connection.gwid}, f"{connection.gwid} runs again.")
 
 
 @command(
@@ -149,7 +149,7 @@ def export(
     with new_archive(file) as write, _connected(session, gwid, key) as connection:
         _run(connection, request, write)
     if file != STANDARD:
-        session.said(None, f"Exported {folder} of {connection.gwid} to {file}.")
+        session.say(None, f"Exported {folder} of {connection.gwid} to {file}.")
 
 
 @command(
@@ -175,7 +175,7 @@ def import_archive(
         archive = Archive(stream, "the input" if file == STANDARD else file)
         with _connected(session, gwid, key) as connection:
             _run(connection, request, stdin=archive)
-    session.said(None, f"Imported it into {folder} of {connection.gwid}.")
+    session.say(None, f"Imported it into {folder} of {connection.gwid}.")
 
 
 def _path_of(folder: str) -> bytes:
@@ -186,7 +186,7 @@ def _path_of(folder: str) -> bytes:
 
 @command("workload usage", "7-2", "choir/db --json")
 def usage(session: Session, gwid: Gwid, *, key: Key = "") -> None:
-    """Show what a container uses of its cores, its memory and its disks."""
+    """Show what a container uses of its cores, its memory and its volumes."""
     import msgspec  # slow to load
 
     text = bytearray()
@@ -253,7 +253,7 @@ def _run(
     write: Write | None = None,
     stdin: Archive | tuple[()] = (),
 ) -> None:
-    """Run a tool that is no command of the customer. What its programs say goes to stderr."""
-    remarks = harmless_writer_of(sys.stderr)
+    """Run a built-in tool of the node. Its diagnostics go to stderr."""
+    remarks = escaping_writer_of(sys.stderr)
     if status := connection.run(request, write or remarks, remarks, stdin=stdin):
         raise Unavailable(f"the node of {connection.gwid} has answered with status {status}")

@@ -75,7 +75,7 @@ def test_a_simulated_node_takes_everything(cli):
     cli("node", "simulate", "--farm", "green", "--once")
     assert "takes" not in cli("node", "list").out
     (node,) = (each for each in cli("node", "list", "--json").document["nodes"] if each["total_resources"]["cru"])
-    assert re.search("approved +yes", cli("node", "show", node["node_id"]).out), "it gets orders"
+    assert re.search("approved +yes", cli("node", "show", node["node_id"]).out), "it gets reservations"
     assert any(each["public_ip6"] for each in cli("node", "find", "--json").document["nodes"])
 
 
@@ -211,7 +211,7 @@ def test_a_simulated_node_that_logs_in_says_what_it_waits_for(cli, served):
     login = ("--role", f"node:{node_id}", "--login", "machine", "--connect", served.addresses[0])
     printed = cli("node", "simulate", "--farm", "green", "--key", "machine", "--once", *login).out.splitlines()
     assert printed[1:] == [
-        "It gets no orders until its farmer or the operator approves it.",
+        "It gets no reservations until its farmer or the operator approves it.",
         f"Next: workloadmanager node approve {node_id}",
     ]
 
@@ -224,7 +224,7 @@ def test_a_farmer_simulates_a_node_in_their_own_farm(cli):
     stranger = cli(
         "node", "simulate", "--farm", "green", "--key", "alice", "--once", *("--role", "user:bob", "--login", "bob")
     )
-    assert "It gets no orders until its farmer or the operator approves it." in stranger.out
+    assert "It gets no reservations until its farmer or the operator approves it." in stranger.out
 
 
 @pytest.mark.usefixtures("grid", "served")
@@ -255,8 +255,8 @@ def test_a_node_that_adds_itself_is_approved_and_shows_what_it_offers(cli, serve
     cli("user", "add", "eve", "--key", "eve")
     to_others = cli("node", "show", key.node_id, "--role", "user:eve", "--login", "eve").out
     assert ("approves it" in to_others, "Next:" in to_others) == (True, False)
-    assert "gets orders from now on" in cli("node", "approve", key.node_id).out
+    assert "gets reservations from now on" in cli("node", "approve", key.node_id).out
     assert cli("node", "list").out.splitlines()[1].endswith("container (docker), volume")
     assert not cli("node", "show", key.node_id, "--json").document["waits"]
-    assert "gets no new orders" in cli("node", "approve", key.node_id, "--revoke").out
+    assert "gets no new reservations" in cli("node", "approve", key.node_id, "--revoke").out
     assert cli("node", "show", key.node_id, "--json").document["waits"]

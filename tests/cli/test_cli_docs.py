@@ -1,6 +1,7 @@
 """The manual and the help texts are held to the commands that there are."""
 
 import re
+import runpy
 from pathlib import Path
 
 import pytest
@@ -35,6 +36,11 @@ def test_the_help_of_a_command_has_an_example(path):
     assert lines
     assert all(f"{path} " in f"{line.strip()} " for line in lines)
     assert {flag for line in lines for flag in FLAG.findall(line.partition(path)[2].split("'")[0])} <= known
+
+
+def test_the_reference_of_the_commands_is_up_to_date(repository, monkeypatch):
+    monkeypatch.setattr("sys.argv", ["write_commands.py", "--check"])
+    assert runpy.run_path(repository / "scripts" / "write_commands.py")["main"]() == 0
 
 
 def test_every_command_and_option_explains_itself():

@@ -29,7 +29,7 @@ DAY = 24 * 3600
 NOBODY = 65534
 
 
-class WorkloadRef(NamedTuple):
+class Finding(NamedTuple):
     """What the doctor said about one thing."""
 
     severity: str
@@ -44,7 +44,7 @@ def examine(cli):
 
     def run(*arguments):
         finished = cli("doctor", "--json", *arguments)
-        found = [WorkloadRef(**each) for each in finished.document["findings"]]
+        found = [Finding(**each) for each in finished.document["findings"]]
         assert finished.document["healthy"] == (finished.status == 0)
         assert finished.document["healthy"] == all(each.severity != "wrong" for each in found)
         assert all(each.next for each in found if each.severity != "ok")
@@ -111,56 +111,54 @@ def wait_for_a_backup(store):
 TROUBLES = {
     "nothing there": (
         lambda store: store.rename(store.parent / "moved"),
-        WorkloadRef("wrong", "folder", "there is no folder ", "name the folder of the store with --store"),
+        Finding("wrong", "folder", "there is no folder ", "name the folder of the store with --store"),
     ),
     "rights of others": (
         lambda store: (store / "data.mdb").chmod(0o755),
-        WorkloadRef("wrong", "rights", "other users can access ", "chmod 600 "),
+        Finding("wrong", "rights", "other users can access ", "chmod 600 "),
     ),
     "damaged": (
         lambda store: os.truncate(store / "data.mdb", (store / "data.mdb").stat().st_size // 2),
-        WorkloadRef("wrong", "opening", "the store ", "load the last archive"),
+        Finding("wrong", "opening", "the store ", "load the last archive"),
     ),
     "another file": (
         lambda store: (store / "data.mdb").write_bytes(b"noise" * 10_000),
-        WorkloadRef("wrong", "opening", "the store ", "load the last archive"),
+        Finding("wrong", "opening", "the store ", "load the last archive"),
     ),
     "a newer layout": (
         lambda store: behind_its_back(store, b"meta", b"layout", str(LAYOUT + 1).encode()),
-        WorkloadRef(
+        Finding(
             "wrong", "layout", f"the store has layout {LAYOUT + 1}, and this version supports", "install the version"
         ),
     ),
     "a lost index": (
         lambda store: behind_its_back(store, b"index"),
-        WorkloadRef(
-            "wrong", "agreement", "reservation 1 is not in each of its indexes", "workloadmanager bcdb rebuild"
-        ),
+        Finding("wrong", "agreement", "reservation 1 is not in each of its indexes", "workloadmanager bcdb rebuild"),
     ),
     "a damaged document": (
         lambda store: behind_its_back(store, b"reservations", (1).to_bytes(8), b"noise"),
-        WorkloadRef("wrong", "agreement", "", "restore the last backup or archive into a new folder"),
+        Finding("wrong", "agreement", "", "restore the last backup or archive into a new folder"),
     ),
     "nearly full": (
         lambda store: fill(store, 0.85),
-        WorkloadRef("warning", "room", "", "restart it with a larger map_size"),
+        Finding("warning", "room", "", "restart it with a larger map_size"),
     ),
-    "full": (lambda store: fill(store, 0.97), WorkloadRef("wrong", "room", "", "restart it with a larger map_size")),
+    "full": (lambda store: fill(store, 0.97), Finding("wrong", "room", "", "restart it with a larger map_size")),
     "a clock that was set back": (
         lambda store: set_clock_back(store, 2 * DAY),
-        WorkloadRef("wrong", "clock", "the clock is ", "correct the clock"),
+        Finding("wrong", "clock", "the clock is ", "correct the clock"),
     ),
     "a clock that was set back by a minute": (
         lambda store: set_clock_back(store, 60),
-        WorkloadRef("wrong", "clock", "the clock is ", "correct the clock"),
+        Finding("wrong", "clock", "the clock is ", "correct the clock"),
     ),
     "no backup": (
         wait_for_a_backup,
-        WorkloadRef("warning", "backup", "no backup of this store was made", "make one: workloadmanager bcdb backup"),
+        Finding("warning", "backup", "no backup of this store was made", "make one: workloadmanager bcdb backup"),
     ),
     "work that waits": (
         let_work_wait,
-        WorkloadRef("warning", "nodes", "workload 2-1 has waited for node node-1 for 3 d", "check that the node runs"),
+        Finding("warning", "nodes", "workload 2-1 has waited for node node-1 for 3 d", "check that the node runs"),
     ),
 }
 

@@ -76,8 +76,8 @@ def test_what_does_not_agree_is_found(run_doctor, database):
 
 def test_of_a_large_store_a_part_is_looked_at(run_doctor, database, monkeypatch):
     """Which says how much that was, and finds what is wrong with it."""
-    monkeypatch.setattr(_examine, "_SMALL", 1)
-    monkeypatch.setattr(_examine, "_SAMPLE", 1)
+    monkeypatch.setattr(_examine, "_MAX_FULL_CHECK", 1)
+    monkeypatch.setattr(_examine, "_SAMPLE_SIZE", 1)
     ((severity, sentence, following),) = run_doctor()["agreement"]
     assert (severity, following) == ("ok", "--full checks all of them")
     assert sentence == "1 of 2 documents checked, without a problem"

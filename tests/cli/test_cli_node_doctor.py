@@ -112,7 +112,7 @@ def test_a_machine_that_has_not_joined_yet_needs_no_store(diagnose, folder, monk
         (("a" * 26, "https://grid.example"), "token: "),
         (("grid example", "a" * 26), "URL: "),
         (("https://grid.example", "a" * 26, "--name-price", "1"), "--name-price: "),
-        (("https://grid.example", "a" * 26, "--folder", "a\nExecStart=b"), "--folder: "),
+        (("https://grid.example", "a" * 26, "--data-dir", "a\nExecStart=b"), "--data-dir: "),
         (("https://grid.example", "a" * 26), "Next: sudo "),
     ],
 )

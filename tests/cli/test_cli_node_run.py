@@ -24,16 +24,16 @@ def test_a_farmer_who_logs_in_approves_the_node_that_starts(real_grid, person, w
     seed.write_text(who.key.seed_hex())
     login = ("--connect", world.manager.addresses[0], "--role", f"user:{who.tid}", "--login", seed)
     command = (sys.executable, "-m", "workloadmanager.cli", "node", "run", "--farm", "valley", "--once")
-    told = here.laptop.run(*command, "--folder", here.folder / "node", *login)
+    printed = here.laptop.run(*command, "--data-dir", here.folder / "node", *login)
     (node,) = world.call("nodes_find", farm_id=farm.id).nodes
     world.manager.stop()
-    assert (node.approved, "until its farmer or the operator approves it" in told) == (not waits, waits)
+    assert (node.approved, "until its farmer or the operator approves it" in printed) == (not waits, waits)
 
 
 def run_once(here, *options):
     """Run the node once on the laptop, and return all that it printed."""
     command = (sys.executable, "-m", "workloadmanager.cli", "node", "run", "--farm", "valley", "--once", *options)
-    return here.laptop.run("sh", "-c", '"$@" 2>&1', "-", *command, "--folder", here.folder / "node")
+    return here.laptop.run("sh", "-c", '"$@" 2>&1', "-", *command, "--data-dir", here.folder / "node")
 
 
 @pytest.mark.slow

@@ -36,14 +36,14 @@ def test_a_trial_shows_whether_a_service_works(cli, mail, hooks):
     def trial(name):
         return cli("serve", "--config", "serve.toml", "--check-config", "--notify", name)
 
-    assert trial("mail").out == "The configuration is valid, and a trial was sent.\n"
+    assert trial("mail").out == "The configuration is valid, and a test message was sent.\n"
     assert trial("mail:alice@example.org").status == 0
     assert [mail.next()[:2] for _ in range(2)] == [
-        (["grid@example.org"], "Trial of Polaris"),
-        (["alice@example.org"], "Trial of Polaris"),
+        (["grid@example.org"], "Test message from Polaris"),
+        (["alice@example.org"], "Test message from Polaris"),
     ]
     assert trial("hook:alice").status == 0
-    assert hooks.messages.get() == ("/to/alice", "Trial of Polaris")
+    assert hooks.messages.get() == ("/to/alice", "Test message from Polaris")
     assert "must be an address of this service, such as @alice" in trial("hook").err
     assert "did you mean 'mail'?" in trial("mial").err
     mail.is_away = True

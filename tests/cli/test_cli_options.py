@@ -100,7 +100,7 @@ def test_a_second_writer_of_a_volume_is_warned_before_anybody_signs(cli, shop):
 def test_every_command_takes_the_name_of_a_workload(cli):
     assert cli("workload", "get", "1/DB", "--json").document["workload_id"] == "1-1"
     report(cli, "db", "error")
-    assert "1-1 tries it again" in cli("workload", "retry", "1/db").out
+    assert "1-1 retries it" in cli("workload", "retry", "1/db").out
     assert "1-1 is deleted" in cli("workload", "deleted", "1/db").out
     assert "not connected to the network of 1-1" in cli("workload", "logs", "1/db", "-f", "-n", "100").err
     assert 'no workload "web"; it has db, data' in cli("workload", "get", "1/web").err

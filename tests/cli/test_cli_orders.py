@@ -250,7 +250,7 @@ def test_a_file_is_ordered_once(cli, grid):
     (grid / "disk.toml").write_text(TOML)
     assert [cli("reservation", "register", "disk.toml", "--json").document["id"] for _ in range(2)] == [3, 4]
     again = cli("reservation", "register", "disk.toml").out
-    assert "The same was ordered before, as reservation 3: --once avoids a second order" in again
+    assert "The same was ordered before, as reservation 3: --once avoids a second reservation" in again
 
 
 @pytest.mark.usefixtures("grid", "served")

@@ -134,7 +134,7 @@ def test_a_name_that_is_not_served_is_waited_for_and_then_reported_with_its_reco
     monkeypatch.setattr("workloadmanager.cli._reservation_running.NAME_TIMEOUT", 0.3)
     shop.gateway.lacking = {"www.choir.example"}
     finished = shop.run("up --yes --key alice --publish web=www.choir.example", 1)
-    assert "The gateway tries again: " in finished.out
+    assert "The gateway retries: " in finished.out
     for part in ("its record is missing", "CNAME  customer-1.gw.example", "reservation watch 1 --until running"):
         assert part in finished.err
     assert "CNAME" in shop.run("reservation get 1").out

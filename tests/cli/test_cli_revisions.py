@@ -77,7 +77,7 @@ def test_a_revision_that_replaced_another_is_only_signed_by_its_number(co_signed
 
 def test_a_farmer_confirms_the_amount_that_she_names(grown):
     assert "Nothing differs from revision 2" in grown.up(status=3).out
-    assert "The added room costs 3.00 EUR" in grown.run("reservation get 1").out
+    assert "The added capacity costs 3.00 EUR" in grown.run("reservation get 1").out
     assert grown.run("reservation sign change-paid 1 --key farmer --amount 2 --json", 1).error["path"] == "--amount"
     out = grown.run("reservation sign change-paid 1 --key farmer --amount 3").out
     assert ("payment of 3.00 EUR" in out, '"order 1 revision 2"' in out) == (True, True)

@@ -39,7 +39,7 @@ def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
 @pytest.mark.parametrize(
     ("line", "words"),
     [
-        ("--key bob", "nobody asked for a later end yet; give --for or --until to do so"),
+        ("--key bob", "nobody asked for an extension yet; give --for or --until to do so"),
         ("--key bob --for 30d", "only the customer, alice, can ask for another end"),
         ("--key alice --for soon", '"soon" is not clear; write it as 30d'),
         ("--key alice --for 1d --until 2035-01-01", "use --until or --for, but not both"),
@@ -84,7 +84,7 @@ def test_a_failed_workload_is_tried_again(cli):
     assert "Next: workloadmanager workload retry 1-1 --delete-data" in refused.err
     assert (
         cli("workload", "retry", "1-1", "--delete-data").out
-        == "The node of 1-1 tries it again.\nNext: workloadmanager reservation watch 1 --until running\n"
+        == "The node of 1-1 retries it.\nNext: workloadmanager reservation watch 1 --until running\n"
     )
 
 

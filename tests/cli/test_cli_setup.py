@@ -118,7 +118,7 @@ def test_a_second_run_adds_mail_and_keeps_the_secret_and_what_was_edited(setup, 
     secret, file = read(root, "secrets.toml")["operator"], root / "etc/workloadmanager/serve.toml"
     file.write_text(f"{file.read_text()}\n[settings]\nnewcomers = false  # friends only\n")
     assert setup(*mail.options).err == ""
-    assert (mail.next()[:2], mail.passwords) == ((["grid@example.org"], "Trial of grid.example"), [PASSWORD])
+    assert (mail.next()[:2], mail.passwords) == ((["grid@example.org"], "Test message from grid.example"), [PASSWORD])
     assert read(root, "secrets.toml") == {"operator": secret, "notify": {"MAIL_PASSWORD": PASSWORD}}
     assert ("# friends only" in file.read_text(), "p@ss" in file.read_text()) == (True, False)
     assert read(root, "serve.toml")["web"]["contact"] == "help@grid.example"

@@ -69,7 +69,8 @@ def test_a_failure_ends_the_wait_with_the_message_of_the_node(cli, order, meanwh
     assert "reservation 1 does not run: 1-1 failed: no room on the disk" in finished.err
 
 
-def test_who_waits_too_long_is_told_who_has_to_act(cli, order, meanwhile):
+def test_who_waits_too_long_is_told_who_has_to_act(cli, order, meanwhile, monkeypatch):
+    monkeypatch.setattr("workloadmanager.cli._reservation_running.POLL_INTERVAL", 200)
     meanwhile()
     finished = cli(*REGISTER, "--timeout", "600", stdin=order)
     assert finished.status == 1
@@ -78,7 +79,7 @@ def test_who_waits_too_long_is_told_who_has_to_act(cli, order, meanwhile):
 
 @pytest.mark.usefixtures("deployed", "served")
 def test_a_watch_that_looks_seldom_waits_until_its_timeout_and_looks_once_more(cli, meanwhile, on_another_terminal):
-    watch = ("reservation", "watch", "1", "--until", "running", "--timeout", "30", "--every", "60")
+    watch = ("reservation", "watch", "1", "--until", "running", "--timeout", "30", "--interval", "60")
     clock = meanwhile()
     assert (cli(*watch).status, clock) == (1, [30])
     meanwhile(lambda: on_another_terminal("workload", "result", "1-1", "--state", "ok", "--key", "node"))

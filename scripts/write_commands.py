@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""Write docs/commands.md, the reference of all commands with their arguments and options.
+
+Run it with the installed package: ``python scripts/write_commands.py``. With ``--check`` it writes nothing, and fails
+if the page is not up to date.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from workloadmanager.cli._app import application
+from workloadmanager.cli._command import ROLES, SHARED
+
+Command: TypeAlias = Any
+Parameter: TypeAlias = Any
+"""The types of typer, which have no public names."""
+
+PAGE = Path(__file__).parent.parent / "docs" / "commands.md"
+MIN_COMMON_OPTIONS = 10  # with as many options in common, a command refers to the one before it
+HEAD = """# Commands
+
+This is the reference of all commands of `workloadmanager`. `--help` after any command prints the same, with examples.
+[The command line](command-line.md) explains output, keys and logins. `scripts/write_commands.py` writes this page.
+
+`show` and `get` are the same verb, and so are `remove` and `delete`. Where an option has two long names, the second
+one is its old name, which still works.
+"""
+SHARED_HEAD = """
+## Shared options
+
+They can stand before the noun, before the verb or after it. A command takes all but `--csv`, unless its entry says
+otherwise.
+"""
+
+
+def prose(text: str) -> str:
+    """Return help as one line of Markdown, with its options as code."""
+    parts = " ".join(text.split()).split("`")
+    outside = (re.sub(r"[*|<\[]", r"\\\g<0>", part) for part in parts[::2])
+    parts[::2] = [re.sub(r"(?<![\w-])--[a-z][a-z0-9-]*|\w+://[^\s,]*\w", r"`\g<0>`", part) for part in outside]
+    return "`".join(parts)
+
+
+def is_argument(parameter: Parameter) -> bool:
+    """Tell whether a parameter is positional."""
+    return bool(parameter.param_type_name == "argument")
+
+
+def label_of(parameter: Parameter) -> str:
+    """Return a parameter as it is typed, as ``--lines N`` or ``[FILE]``."""
+    if is_argument(parameter):
+        return str(parameter.metavar) if parameter.required else f"[{parameter.metavar.strip('[]')}]"
+    return ", ".join((*parameter.opts, *parameter.secondary_opts)) + (
+        "" if parameter.is_flag else f" {parameter.metavar}"
+    )
+
+
+def row_of(parameter: Parameter) -> str:
+    """Return the table row of an argument or an option."""
+    remark = ""
+    if not is_argument(parameter) and (parameter.required or parameter.default):
+        remark = " Required." if parameter.required else f" Default: `{parameter.default}`."
+    label = label_of(parameter).replace("|", r"\|")
+    return f"| `{label}` | {prose(parameter.help)}{remark} |"
+
+
+def table(rows: Iterable[str]) -> list[str]:
+    """Return the lines of a table; nothing if it has no rows."""
+    rows = list(rows)
+    return ["", "| parameter | meaning |", "|---|---|", *rows] if rows else []
+
+
+def flags(parameters: Iterable[Parameter]) -> str:
+    """Return the names of options as a list in a sentence."""
+    return ", ".join(f"`{each.opts[0]}`" for each in parameters)
+
+
+def own_parameters(command: Command) -> list[Parameter]:
+    """Return the arguments and options of a command, without the shared ones."""
+    return [each for each in command.params if each not in SHARED.values()]
+
+
+def shared_of(command: Command) -> str:
+    """Return a sentence on the shared options of a command; empty if it takes the usual ones."""
+    taken = [each for each in SHARED.values() if each in command.params]
+    missing = [each for each in SHARED.values() if each not in command.params]
+    if missing == [SHARED["as_csv"]]:
+        return ""
+    if len(taken) <= len(missing):
+        return f"Shared options: {flags(taken) or 'none'}."
+    return f"Shared options: all{f' but {flags(missing)}' if missing else ''}."
+
+
+def entry(path: str, command: Command, previous: Command | None) -> Iterator[str]:
+    """Yield the lines for a command. ``previous`` is an earlier one whose options it may share."""
+    own = own_parameters(command)
+    usage = " ".join((path, *(label_of(each) for each in own if is_argument(each))))
+    yield from ("", f"### `{usage}`", "", f"{prose(command.help)} {shared_of(command)}".strip())
+    rows = [row_of(each) for each in own]
+    earlier = {row_of(each): each for each in own_parameters(previous)} if previous else {}
+    if len(earlier.keys() & rows) < MIN_COMMON_OPTIONS:
+        yield from table(rows)
+        return
+    yield from table(row for row in rows if row not in earlier)
+    others = flags(each for row, each in earlier.items() if row not in rows)
+    yield from (
+        "",
+        f"It also takes the options of `{path.split()[0]} {previous.name}`{others and f', but not {others}'}.",
+    )
+
+
+def lines() -> Iterator[str]:
+    """Yield the lines of the page."""
+    program = application()
+    yield from (HEAD, "| who | commands |", "|---|---|")
+    for role, names in ROLES.items():
+        yield f"| {role.removeprefix('For ')} | {', '.join(f'[{name}](#{name})' for name in names)} |"
+    yield SHARED_HEAD.rstrip()
+    yield from table(map(row_of, SHARED.values()))
+    for name in program.commands:
+        found = program.get_command(None, name)
+        yield from ("", f"## {name}")
+        verbs = {f"{name} {verb}": found.get_command(None, verb) for verb in getattr(found, "commands", ())}
+        longest = None
+        for path, command in (verbs or {name: found}).items():
+            yield from entry(path, command, longest)
+            longest = max(longest or command, command, key=lambda each: len(own_parameters(each)))
+
+
+def main() -> int:
+    """Write or check the page, and return the exit status."""
+    text = "\n".join(lines()) + "\n"
+    if "--check" not in sys.argv:
+        PAGE.write_text(text, encoding="utf-8")
+    elif PAGE.read_text(encoding="utf-8") != text:
+        sys.stderr.write("docs/commands.md is not up to date: run python scripts/write_commands.py\n")
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
