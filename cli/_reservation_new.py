@@ -244,7 +244,7 @@ def _container(
 def _cores(text: str) -> float:
     millicores = millicores_in(text, path="--cpu")
     if millicores < MIN_MILLICORES:
-        raise InputError(f"is less than {MIN_MILLICORES / 1000}, the least of a core", path="--cpu")
+        raise InputError(f"is less than the minimum, {MIN_MILLICORES / 1000} cores", path="--cpu")
     return rules.cores_of(millicores)
 
 

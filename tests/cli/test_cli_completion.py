@@ -87,6 +87,7 @@ def test_a_store_of_an_earlier_layout_is_left_alone(complete, folder, repository
     assert (folder / "store" / "data.mdb").read_bytes() == old
 
 
+@pytest.mark.slow
 def test_nodes_have_names_and_ids(complete, grid):
     with workloadmanager.start(path=grid / "store") as manager:
         manager.directory.add_node(node_id=NODE.node_id, farm_id=1, name="nordlys")

@@ -16,6 +16,7 @@ KEY = Key(b"\x09" * 32)
 KEY_OF_NODE = {"public_key_hex": KEY.public_key}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_people_farms_and_nodes_are_added(cli):
     assert "workloadmanager farm edit 1 --farmer TID" in cli("user", "remove", "farmer").err
@@ -57,6 +58,7 @@ def test_an_empty_list_says_how_to_begin(cli):
     assert "reservation new" not in cli("reservation", "list", "--state", "pay").out
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 @pytest.mark.parametrize(("fail", "status"), [([], "1 of 1 ok"), (["--fail", "volume"], "0 of 1 ok, 1 error")])
 def test_a_simulated_node_reports_what_it_pretends(cli, fail, status):
@@ -94,6 +96,7 @@ MISTAKES = {
 """What was done wrong, or changed since; the one command that puts it right; and what is there then."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
 @pytest.mark.usefixtures("grid", "served")
 def test_a_mistake_is_put_right_by_one_command(cli, mistake):
@@ -189,6 +192,7 @@ def nodes(cli, served):  # noqa: ARG001 - commands ask it
     return found
 
 
+@pytest.mark.slow
 def test_nodes_are_listed_with_what_is_free(cli, nodes):
     heading, *lines = cli("node", "list").out.splitlines()
     assert heading.split("  ")[0] == "node"
@@ -196,6 +200,7 @@ def test_nodes_are_listed_with_what_is_free(cli, nodes):
     assert any("512 of 512 GiB" in line and "8 of 8" in line and line.endswith(" ago") for line in lines)
 
 
+@pytest.mark.slow
 def test_a_node_is_found_by_the_sizes_that_people_type(cli, nodes):
     found = cli("node", "find", "--ssd", "1,5 TB", "--memory", "4g", "--json").document["nodes"]
     assert [(node["node_id"], node["free"]["ssd"]) for node in found] == [(nodes[0], 2048)]
@@ -238,6 +243,7 @@ def test_a_farmer_sets_the_public_address_of_a_node(cli):
     assert not cli(*edit, "--public-address", "none").document["public_config"]["master"]
 
 
+@pytest.mark.slow
 def test_a_node_that_adds_itself_is_approved_and_shows_what_it_offers(cli, served):
     """Whoever can approve it learns what to type."""
     cli("user", "add", "bob", "--public-key", KEY.public_key)

@@ -267,6 +267,7 @@ def test_a_low_limit_of_open_files_is_found():
     assert "warning a server that is started here can open 256 files, but needs " in finished.stdout
 
 
+@pytest.mark.slow
 def test_a_server_is_looked_at(examine, nobody):
     assert [(each.severity, each.about) for each in examine("--connect", f"tcp://{nobody}")] == [("wrong", "server")]
     for ahead, limit, trouble in ((0, 100, []), (60, 1, [("warning", "clock"), ("warning", "connections")])):
@@ -280,6 +281,7 @@ def test_a_server_is_looked_at(examine, nobody):
                 assert {each.about for each in examine("--connect", address)} == {"actors"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("told", "lacks", "release", "advice"),
     [
@@ -307,6 +309,7 @@ def test_releases_are_told_apart_even_if_they_give_one_version(examine, monkeypa
     assert found.next.startswith(advice)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_metrics_are_those_of_the_store_or_of_the_server(cli):
     def names(text):

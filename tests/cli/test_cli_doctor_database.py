@@ -74,6 +74,7 @@ def test_what_does_not_agree_is_found(run_doctor, database):
     assert any("reservation 2 cannot be read" in sentence and "PostgreSQL" in then for _, sentence, then in found)
 
 
+@pytest.mark.slow
 def test_of_a_large_store_a_part_is_looked_at(run_doctor, database, monkeypatch):
     """Which says how much that was, and finds what is wrong with it."""
     monkeypatch.setattr(_examine, "_MAX_FULL_CHECK", 1)

@@ -73,6 +73,7 @@ def test_a_user_who_is_logged_in_is_the_farmer_of_her_new_farm(cli):
     assert (refused.status, "--farmer" in refused.err) == (2, True)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_farmer_trusts_customers_and_takes_it_back(cli):
     assert "on credit alice, bob" in words(cli("farm", "edit", "green", "--accept", "Alice", "--accept", "2"))
@@ -84,6 +85,7 @@ def test_a_farmer_trusts_customers_and_takes_it_back(cli):
     assert (only_alice["customers"], only_alice["everybody"]) == ([1], False)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_everybody_is_accepted_within_limits_as_people_write_them(cli):
     assert "one customer can take the whole farm" in cli("farm", "edit", "green", "--accept", "everybody").out
@@ -206,6 +208,7 @@ def test_earnings_for_a_spreadsheet_have_no_sum_and_no_formula(cli):
     assert finished.err.startswith("Sum: 3.00 EUR")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("paid", "served")
 def test_a_period_is_a_year_a_month_or_a_day_and_includes_its_end(cli):
     periods = {

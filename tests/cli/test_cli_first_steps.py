@@ -40,6 +40,7 @@ def test_the_next_command_has_the_options_of_this_one(cli):
     assert added.out.splitlines()[-1] == "Next: workloadmanager node run --farm 'green valley' --store 'my grid'"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_simulated_node_goes_on_where_it_ended(cli):
     assert cli("node", "simulate", "--farm", "green", "--once").status == 0

@@ -42,6 +42,7 @@ def test_the_help_says_where_to_begin_and_then_lists_the_commands_by_role(cli):
         assert cli(*line.split(), "--help").status == 0
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_reservation_begins_with_how_it_is_doing(cli):
     def first_line():

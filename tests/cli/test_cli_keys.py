@@ -153,6 +153,7 @@ def test_a_file_is_signed_byte_for_byte(cli, alice):
     assert cli("key", "sign", "alice", "-", "--json", stdin="é\n").document == {"signature": signature}
 
 
+@pytest.mark.slow
 def test_nobody_signs_with_a_key_that_stays_locked(cli, alice, monkeypatch):
     monkeypatch.setenv("WORKLOADMANAGER_PASSPHRASE", "wrong horse")
     for file, said in ((str(alice), "wrong passphrase"), ("nothing", "there is no file")):
@@ -176,6 +177,7 @@ def test_a_passphrase_is_exchanged_by_who_knows_it(cli, alice, monkeypatch):
     assert cli("key", "passphrase", "alice", "--no-passphrase", "--json").document["encrypted"] is False
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("alice")
 def test_a_passphrase_is_in_a_file(cli, monkeypatch):
     monkeypatch.delenv("WORKLOADMANAGER_PASSPHRASE")

@@ -71,6 +71,7 @@ def way(resources, sender, address):
         here = there
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("nodes")
 def test_every_node_of_a_network_reaches_every_other(new):
     """Also two behind routers, which can only call, and one that IPv4 does not reach."""
@@ -191,6 +192,7 @@ def test_the_customers_own_computer_is_in_the_network(cli, nodes):
     assert set(known["allowed_iprange"]) < set(hub["allowed_iprange"])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_the_customers_computer_connects_to_each_node_that_it_can_reach(cli, folder, served):
     """In a local network, or on one machine, these are all nodes; where some are known everywhere, only those."""
@@ -295,6 +297,7 @@ def test_a_new_file_is_registered_as_it_is(cli, nodes, ending):
     assert data["expiration_reservation"] - registered.document["epoch"] in range(14 * 86400 - 60, 14 * 86400 + 1)
 
 
+@pytest.mark.slow
 def test_a_person_is_asked_for_what_is_missing(on_a_terminal, grid):
     answers = [
         ("Customer [alice]", ""),
@@ -317,6 +320,7 @@ def test_who_is_logged_in_at_a_server_orders(cli, serve):
     assert (asked["customer_tid"], asked["containers"][0]["node_id"]) == ("bob", "home")
 
 
+@pytest.mark.slow
 def test_who_breaks_off_leaves_no_file(on_a_terminal, nodes):
     status, _ = on_a_terminal("reservation", "new", "shop.yaml", answers=[("Customer", "\x03")])
     assert (status, list(nodes.glob("shop*"))) == (130, [])
@@ -342,6 +346,7 @@ IMAGES = {"kinds": ["container", "volume", "network"], "images": ["docker"]}
 """What a node offers that runs images."""
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_the_node_is_one_that_offers_what_is_wanted(new, served):
     """The suggested image is one that the best node takes, and others are written out."""
@@ -400,6 +405,7 @@ def test_what_fits_nowhere_is_said_with_the_numbers(cli, served):
     assert (finished.status, "9216 MiB" in finished.err, "8192 MiB" in finished.err) == (1, True, True)
 
 
+@pytest.mark.slow
 def test_a_node_that_is_silent_for_a_day_is_named_before_anybody_pays(cli, grid):
     """And only chosen if there is no other, however much room it has."""
     with workloadmanager.start(grid / "store", clock=lambda: time.time() - 40 * 86400) as manager:
@@ -416,14 +422,15 @@ def test_a_node_that_is_silent_for_a_day_is_named_before_anybody_pays(cli, grid)
     assert "last seen" not in cli("reservation", "register", "shop.yaml").out, "its last poll is stored"
 
 
+@pytest.mark.slow
 def test_a_paused_node_is_not_chosen(cli, grid, served):
     nodes = {node.node_id: node.name or node.node_id for node in served.nodes_find().nodes}
     for node_id, name in nodes.items():
         assert f"Next: workloadmanager node resume {name}" in cli("node", "pause", name).out
         assert f"Next: workloadmanager node resume {name}" in cli("node", "show", node_id).out
     options = ("reservation", "new", "shop.yaml", "--customer", "alice", "--yes", "--zdb", "1GiB")
-    assert "no node gets new orders: farmers paused them" in cli(*options).err
-    assert f"{name} gets no new orders, as its farmer paused it" in cli(*options, "--node", name).err
+    assert "no node takes new reservations: farmers paused them" in cli(*options).err
+    assert f"{name} takes no new reservations, as its farmer paused it" in cli(*options, "--node", name).err
     assert "nothing: paused" in cli("node", "list").out
     cli("node", "resume", name)
     assert cli(*options).status == 0

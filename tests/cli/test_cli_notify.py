@@ -30,6 +30,7 @@ def hooks(folder, mail):
         yield server
 
 
+@pytest.mark.slow
 def test_a_trial_shows_whether_a_service_works(cli, mail, hooks):
     """Mail goes to its sender, if no other address is given."""
 

@@ -296,6 +296,7 @@ def test_a_variable_of_json_that_is_null_is_refused(manager, tmp_path):
         order_in(manager, str(tmp_path / "order.json"), NOW).register(once=False, dry_run=True)
 
 
+@pytest.mark.slow
 @settings(max_examples=25, deadline=None)
 @given(
     variables=st.dictionaries(
@@ -314,6 +315,7 @@ def test_every_text_stays_what_it_is(read, variables):
 UNITS = [("d", 86400), (" days", 86400), ("h", 3600), (" weeks", 604800)]
 
 
+@pytest.mark.slow
 @settings(max_examples=25, deadline=None)
 @given(
     parts=st.lists(

@@ -209,7 +209,7 @@ def test_a_value_for_several_names_a_command_with_an_example(cli, register, writ
     [
         ("a: [", "this is not YAML"),
         ("a:\n\tb: 1", "the line begins with a tab; indent with spaces"),
-        ("a: b: c", "put a text with a colon into quotes"),
+        ("a: b: c", "put a string with a colon into quotes"),
         ("a: 1\na: 2", "a is given twice"),
         ("a: !secret b", "the tag !secret is not supported"),
         ("? [a]\n: b", "a name is expected here"),
@@ -235,6 +235,7 @@ def test_a_dry_run_says_what_would_happen(cli, grid):
     assert cli("reservation", "list", "--json").document == {"reservations": []}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_file_is_ordered_once(cli, grid):
     (grid / "order.yaml").write_text(YAML)
@@ -253,6 +254,7 @@ def test_a_file_is_ordered_once(cli, grid):
     assert "The same was ordered before, as reservation 3: --once avoids a second reservation" in again
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_deleted_order_is_ordered_anew(cli, grid):
     (grid / "order.toml").write_text(TOML)

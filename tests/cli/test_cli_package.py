@@ -9,6 +9,7 @@ import pytest
 import workloadmanager
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("typed", "package"),
     [

@@ -22,6 +22,7 @@ def test_the_words_of_the_options_are_those_of_the_rules():
     assert {str(purpose) for purpose in Purpose} == {str(purpose) for purpose in RulesPurpose}
 
 
+@pytest.mark.slow
 def test_a_reservation_is_registered(cli, grid, reservation):
     (grid / "r.json").write_text(json.dumps(reservation), encoding="utf-8-sig")
     assert (
@@ -89,6 +90,7 @@ def test_what_is_printed_can_be_registered_again(cli):
     assert (again["id"], again["next_action"]) == (2, int(NextAction.sign))
 
 
+@pytest.mark.slow
 def test_json_is_the_wire_form(cli, registered):
     """A program reads what a client would, with the status: numbers for enums, seconds for dates, nothing masked."""
     document = cli("reservation", "get", "1", "--json").document
@@ -135,6 +137,7 @@ def test_a_signature_tells_who_is_missing(cli):
     assert "share this key" in cli(*sign, "bob").err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("registered", "served")
 def test_reservations_are_listed_by_filter(cli, reservation):
     cli(*REGISTER, stdin=json.dumps(reservation))
@@ -205,6 +208,7 @@ def test_who_has_to_act_is_named(cli, reservation):
     assert found["counts"]["create"] == 1
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     data = reservation["data_reservation"]

@@ -13,6 +13,7 @@ def status(cli):
     return lambda: cli("reservation", "get", "1", "--json").document["status"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_running_order_ends_later_once_everybody_agreed(cli, status):
     """Asking for the same again by mistake adds nothing."""
@@ -27,6 +28,7 @@ def test_a_running_order_ends_later_once_everybody_agreed(cli, status):
     assert (status()["ends"] - first, status()["requests"]) == (10 * DAY, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
     cli("reservation", "extend", "1", "--until", "2035-01-01", "--key", "alice")
@@ -51,6 +53,7 @@ def test_an_end_that_cannot_be_is_refused_with_the_way_out(cli, line, words):
     assert words in cli("reservation", "extend", "1", *line.split()).err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("registered")
 def test_a_declined_order_says_why_and_who_has_to_return_money(cli):
     for name in ("bob", "carol"):
@@ -66,6 +69,7 @@ def test_a_declined_order_says_why_and_who_has_to_return_money(cli):
     assert "has no payment that threebot 2 has to return" in cli("reservation", "returned", "1", "--from", "bob").err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_the_customer_reads_why_a_later_end_was_declined_until_the_next_request(cli, status):
     cli("reservation", "extend", "1", "--for", "10 days", "--key", "alice")
@@ -88,6 +92,7 @@ def test_a_failed_workload_is_tried_again(cli):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_node_that_burned_down_is_given_up_and_its_payments_are_returned(cli, status):
     refused = cli("node", "remove", NODE.node_id)

@@ -204,6 +204,7 @@ def test_a_person_reads_what_to_type_next(on_a_terminal):
     assert (status, "stopping after SIGINT" in seen) == (0, True)
 
 
+@pytest.mark.slow
 def test_an_address_that_is_taken_is_one_line(cli):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         address = f"tcp://127.0.0.1:{taken.getsockname()[1]}"

@@ -65,6 +65,7 @@ def test_a_server_with_these_files_is_closed_speaks_tls_and_knows_its_operator(s
     assert read(root, "serve.toml")["web"]["operator"] == 'Grüne "Wolke"'
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd-analyze is not installed (systemd in Debian)")
 def test_systemd_finds_no_mistake_in_the_units_and_their_additions(setup, root):
     setup()

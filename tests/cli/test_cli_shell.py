@@ -111,6 +111,7 @@ def test_the_value_of_the_last_expression_is_shown(cli, monkeypatch, code, out):
     assert (finished.status, finished.out.lower(), finished.err) == (0, out.lower(), "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "status", "error"),
     [
@@ -136,6 +137,7 @@ def test_code_that_fails_says_where(cli, code, status, error):
     assert not any(record.status == "running" for record in package.list())
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_script_runs_from_stdin(cli):
     finished = cli("shell", stdin="print(wm.phonebook.find('bob').id)\n42\nraise SystemExit(4)\n")
@@ -191,6 +193,7 @@ def test_calls_arguments_and_fields_are_completed(prompt, names, asked):
     assert names["wm"].phonebook.list() == []
 
 
+@pytest.mark.slow
 def test_the_prompt_shows_values_and_refusals(prompt, names, keyboard, screen):
     """An error of ours is a line, and the prompt goes on; `_` keeps the object itself, and calls can be awaited."""
     lines = (

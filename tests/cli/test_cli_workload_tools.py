@@ -31,6 +31,7 @@ def archive():
     return content.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("shop")
 @pytest.mark.parametrize(
     ("name", "said"),

@@ -55,6 +55,7 @@ def test_a_workload_is_reported_deleted(cli):
     assert cli("workload", "list", "--json").document == {"workloads": []}
 
 
+@pytest.mark.slow
 def test_a_result_of_a_node_without_a_known_key_is_not_to_be_signed(cli):
     """As its signature could not be verified."""
     cli("node", "add", "old-node", "--farm", "green")
