@@ -1,4 +1,7 @@
-"""The command line: ``workloadmanager``."""
+"""The command line: ``workloadmanager``.
+
+This folder has the parsing, the session, the output and the key files. The commands are in ``commands/``.
+"""
 
 import atexit
 import gc

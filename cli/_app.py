@@ -64,7 +64,7 @@ def application() -> Group:
 @cache
 def _load(word: str) -> Any:  # noqa: ANN401 - typer's type has no public name
     """Return typer's command for the first word of a command line."""
-    import_module(f"._{MODULES.get(word, word)}", __package__)
+    import_module(f".commands._{MODULES.get(word, word)}", __package__)
     if word not in NOUNS:
         return VERBS[""][word]()
     commands: Any = VERBS[word]

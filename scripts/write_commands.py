@@ -125,7 +125,7 @@ def lines() -> Iterator[str]:
     for name in program.commands:
         found = program.get_command(None, name)
         yield from ("", f"## {name}")
-        verbs = {f"{name} {verb}": found.get_command(None, verb) for verb in getattr(found, "commands", ())}
+        verbs = {f"{name} {verb}": found.get_command(None, verb) for verb in sorted(getattr(found, "commands", ()))}
         longest = None
         for path, command in (verbs or {name: found}).items():
             yield from entry(path, command, longest)

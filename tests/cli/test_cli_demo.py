@@ -14,7 +14,7 @@ from support.images import busybox
 from support.node_grids import grid as real_grid
 from support.node_grids import podman
 
-from workloadmanager.cli._demo_web import DemoGrid
+from workloadmanager.cli.demo._grid import DemoGrid
 from workloadmanager.signing import Key, sign
 
 from .test_cli_without_extras import PROGRAM

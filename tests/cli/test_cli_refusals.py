@@ -204,7 +204,7 @@ def test_a_command_loads_no_other_command_and_nothing_to_check_texts(grid):
     code = "import atexit; atexit.register(lambda: sys.stderr.write(' '.join(sys.modules)))"
     finished = run_apart("--store", "store", "user", "list", "--json", code=code, cwd=grid)
     assert finished.returncode == 0
-    needless = {"pydantic", "rich", "zipfile", "workloadmanager.configuration", "workloadmanager.cli._login"}
+    needless = {"pydantic", "rich", "zipfile", "workloadmanager.configuration", "workloadmanager.cli.commands._login"}
     assert set(finished.stderr.split()) & needless == set()
 
 
@@ -289,7 +289,7 @@ REFUSED = {
     "workload deleted 1-1": "reservation get 1",
     "user add alice --key bob": "user show 1",
     "explain nonsense": "explain",
-    "user show emil": "user add emil",
+    "user show emil": "user list",
     "user show alicia": "user list",
     "serve --packages nowhere": "package new NAME",
     "reservation register $disk.yaml": "reservation new '$disk.yaml'",

@@ -1,0 +1,238 @@
+"""A small simulated grid for the dashboard: its users order and sign, and its nodes report."""
+
+import hashlib
+import json
+import random
+import sys
+import threading
+import time
+import tomllib
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import count, islice
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from ...drafts import Publication, complete, make_network
+from ...errors import Conflict
+from ...launcher import start
+from ...server import Http
+from ...signing import Key, sign, sign_result
+from .._entries import sign_reservation
+from .._simulation import offer_everything, simulated_report
+from .._text import Record
+
+_MINUTE, _HOUR = 60, 3600
+_EVENT_INTERVAL = 8.0  # seconds between two events
+_ALL = 99  # more steps or workloads than any reservation has
+_AFTER_ALL = 2**31 - 2  # a cursor with which a node gets only its queue
+_NGINX = {"ports": ["80/tcp"], "http_ports": [80]}  # what every container reports
+
+
+class Order(NamedTuple):
+    """A reservation of the demo."""
+
+    ago: float  # how many hours ago it was registered
+    title: str  # what it is for
+    customer: str  # who orders it
+    what: str  # its workloads, each a letter for the kind and the number of its node
+    steps: int = _ALL  # how many of its steps are done at the start
+    left: float = 20  # the hours until it becomes invalid, unless it is signed
+    signers: Sequence[str] = ()  # its co-signers
+    fails: str = ""  # the error of its first workload; empty if that works
+    gone: int = -1  # how many workloads are deleted; -1 if the customer has not signed the deletion
+    site: str = ""  # the label of the web address of its first container; empty for none
+
+
+class DemoGrid:
+    """The grid of ``demo.toml``, on a store in memory. At the start, its clock runs through the past month.
+
+    Arguments:
+        address: where the dashboard is served.
+
+    Attributes:
+        manager: the workload manager.
+    """
+
+    def __init__(self, address: str) -> None:
+        self._numbers = count(1)
+        self._data = tomllib.loads(Path(__file__).with_name("demo.toml").read_text("utf-8"))
+        self._orders = [Order(**each) for each in self._data["orders"]]
+        self._ago, self._chance = 30.0 * 24 * _HOUR, random.Random(3)  # noqa: S311 - for a demo
+        http = Http(listen=address, **self._data["web"])
+        self.manager = start(":memory:", clock=lambda: time.time() - self._ago, http=http)
+        names = [*self._data["customers"], *self._data["signers"], *(farm["farmer"] for farm in self._data["farms"])]
+        self._people = {name: self._person(name) for name in names}
+        self._gateways: dict[str, tuple[str, str]] = {}  # the id and the domain of a gateway, for each node
+        self._nodes = {key.node_id: (key, farmer) for key, farmer in self._build()}
+        for order in (*self._background(), *self._orders):
+            self._ago = order.ago * _HOUR
+            for _ in islice(self._life(order), order.steps + 1):
+                self._ago -= _MINUTE
+        self._ago = 0.0
+        self._nodes_report()
+
+    def live(self, stopped: threading.Event) -> None:
+        """Add an event every few seconds, until ``stopped`` is set. New reservations are deleted in the end."""
+        going: list[Iterator[None]] = []
+        while not stopped.wait(_EVENT_INTERVAL):
+            order = self._chance.choice(self._orders)._replace(left=self._chance.uniform(4, 30), fails="", gone=_ALL)
+            going.append(self._life(order._replace(site="")))  # the first one holds its name
+            for life in going[:]:
+                with suppress(Conflict):  # a visitor of the dashboard has signed or deleted it
+                    if next(life, _ALL):
+                        going.remove(life)
+            self.serve_visitors()
+            self._nodes_report()
+
+    def serve_visitors(self) -> None:
+        """Confirm the payments of those who have joined in the browser, and let the nodes do what they ordered."""
+        own = {tid for tid, _ in self._people.values()}
+        for user in (each for each in self.manager.users_list().users if each.id not in own):
+            for made in self.manager.reservation_list(customer_tid=user.id).reservations:
+                with suppress(Conflict):  # the visitor has changed or deleted it just now
+                    self._confirm(made)
+                    self._work(made)
+
+    def _confirm(self, made: Record) -> None:
+        """Let the farmers of the demo confirm all that a reservation waits for."""
+        keys = {str(tid): key for tid, key in self._people.values()}
+        for task in self.manager.reservation_get(reservation_id=made.id, status=True).status.tasks:
+            if task.who in keys and task.does == "sign_change_paid":
+                number = self.manager.reservation_revisions(reservation_id=made.id).next - 1
+                (waiting,) = self.manager.reservation_revisions(reservation_id=made.id, number=number).revisions
+                about = {"reservation_id": made.id, "tid": int(task.who), "number": number}
+                signature = sign(keys[task.who], "change-paid", json=waiting.json, **about)
+                self.manager.sign_change_paid(signature=signature, **about)
+            elif task.who in keys and task.does in ("sign_farmer", "sign_extend_paid"):
+                purpose = task.does.removeprefix("sign_").replace("_", "-")
+                sign_reservation(self.manager, made, purpose, int(task.who), keys[task.who])
+
+    def _work(self, made: Record, fails: str = "") -> None:
+        """Let the nodes of the demo do what a reservation waits for. With ``fails``, its first container fails."""
+        tasks = self.manager.reservation_get(reservation_id=made.id, status=True).status.tasks
+        for node_id in dict.fromkeys(task.who for task in tasks if task.who in self._nodes):
+            queued = self.manager.workloads_list(node_id=node_id, cursor=_AFTER_ALL).workloads
+            for each in (each for each in queued if each.content["reservation_id"] == made.id):
+                if each.to_delete:
+                    self.manager.workload_deleted(workload_id=each.workload_id, node_id=node_id)
+                    continue
+                is_container = str(each.type) == "container"
+                data = (simulated_report(each) or {}) | (_NGINX if is_container else {})
+                data |= {"since": each.content["revision"]["since"]} if "revision" in each.content else {}
+                said: dict[str, Any] = {"state": 1, "message": "", "data_json": json.dumps(data)}
+                if fails and is_container:
+                    said, fails = {"state": 0, "message": fails, "data_json": ""}, ""
+                result = {**said, "signature": sign_result(self._nodes[node_id][0], **said)}
+                self.manager.set_workload_result(global_workload_id=each.workload_id, result=result)
+
+    def _person(self, name: str) -> tuple[int, Key]:
+        key = _key(name)
+        return self.manager.phonebook.add(name=name, public_key=key.public_key).id, key
+
+    def _build(self) -> Iterator[tuple[Key, str]]:
+        """Add farms and nodes, and yield the key and the farmer of each node."""
+        gateway = ("", "")
+        for farm in self._data["farms"]:
+            entry = {"name": farm["name"], "threebot_id": self._people[farm["farmer"]][0], "location": farm["location"]}
+            entry |= {"resource_prices": [farm["prices"]], "wallet_addresses": [f"{farm['farmer']}*pay.example"]}
+            farm_id = self.manager.farms_register(farm=entry).farm_id
+            self.manager.farms_edit(farm_id=farm_id, contact=f"{farm['farmer']}@mail.example")
+            for index in range(farm["nodes"]):
+                key = _key(f"{farm['name']} {index}")
+                node = {"node_id": key.node_id, "farm_id": farm_id, "location": farm["location"]}
+                self.manager.nodes_add(node={**node, "total_resources": farm["each"]})
+                if "domain" in farm and not index:  # the farms that follow without a domain use it, too
+                    gateway, public = (key.node_id, farm["domain"]), {"master": "eth0", "ipv4": f"192.0.2.{farm_id}/24"}
+                    self.manager.nodes_set_public_iface(node_id=key.node_id, public=public)
+                    offer_everything(self.manager, *gateway, images=["docker"], name_price="0.50")
+                else:
+                    offer_everything(self.manager, key.node_id, images=["docker"])
+                self._gateways[key.node_id] = gateway
+                yield key, farm["farmer"]
+
+    def _nodes_report(self) -> None:
+        """Let all nodes but the last two poll, and report how much of the reserved capacity they use."""
+        reserved = {node.node_id: node.reserved for node in self.manager.nodes_find().nodes}
+        for node_id in list(self._nodes)[:-2]:
+            self.manager.workloads_list(node_id=node_id, cursor=_AFTER_ALL)
+            kept, share = reserved[node_id], self._chance.uniform(0.3, 0.9)
+            used = {"cru": kept.cpu, "mru": kept.memory // 1024, "hru": kept.hdd, "sru": kept.ssd}
+            resource = {name: int(amount * share) for name, amount in used.items()}
+            self.manager.nodes_update_used_capacity(node_id=node_id, resource=resource)
+
+    def _background(self) -> Iterator[Order]:
+        """Yield older reservations, most of which are deployed."""
+        for number in range(60):
+            node, customer = self._chance.randrange(len(self._nodes) - 2), self._chance.choice(self._data["customers"])
+            order = Order(
+                719 - 11.6 * number, f"Site {number + 1}", customer, f"c{node} v{node}", site=f"site-{number + 1}"
+            )
+            if number % 20:
+                yield order._replace(gone=_ALL if number % 6 == 1 else -1)
+            else:
+                yield order._replace(steps=1, left=20 - order.ago)
+
+    def _life(self, order: Order) -> Iterator[None]:
+        """Do one step of a reservation at a time: register it, let everybody sign, and let its nodes report."""
+        made = self.manager.reservation_register(reservation=self._reservation(order))
+        for part in (part for network in made.data_reservation.networks for part in network.network_resources):
+            ports = [*self.manager.directory.get_node(part.node_id).wg_ports, part.wireguard_listen_port]
+            self.manager.nodes_publish_wg_ports(node_id=part.node_id, ports=ports)
+        yield
+        workloads = self.manager.reservation_get(reservation_id=made.id, status=True).status.workloads
+        farmers = dict.fromkeys(self._nodes[workload.node_id][1] for workload in workloads)
+        signatures = [("customer", order.customer), *(("provision", name) for name in order.signers[:2])]
+        for purpose, name in (*signatures, *(("farmer", name) for name in farmers)):
+            sign_reservation(self.manager, made, purpose, *self._people[name])
+            yield
+        self._work(made, order.fails)
+        yield
+        if order.gone >= 0:
+            sign_reservation(self.manager, made, "delete", *self._people[order.customer])
+            yield
+            for workload in workloads[: order.gone]:
+                self.manager.workload_deleted(workload_id=workload.workload_id, node_id=workload.node_id)
+            yield
+
+    def _reservation(self, order: Order) -> dict[str, Any]:
+        """Return the reservation, with a network for its containers and machines."""
+        now, nodes = int(time.time()), list(self._nodes)
+        parts = [(token[0], nodes[int(token[1:])]) for token in order.what.split()]
+        data: dict[str, Any] = {
+            "description": order.title,
+            "expiration_provisioning": now + int(order.left * _HOUR),
+            "expiration_reservation": now + int(max(order.left, self._chance.uniform(1, 700)) * _HOUR),
+        }
+        if order.signers:
+            tids = [self._people[name][0] for name in order.signers]
+            data["signing_request_provision"] = {"signers": tids, "quorum_min": min(2, len(tids))}
+        for kind, node_id in parts:
+            ((field, content),) = self._data["workloads"][kind].items()
+            data.setdefault(field, []).append({**content, "node_id": node_id})
+        joined, hubs = [node_id for kind, node_id in parts if kind in "ck"], []
+        if order.site:
+            gateway, domain = self._gateways[data["containers"][0]["node_id"]]
+            data["containers"][0]["publish"], hubs = [Publication(f"{order.site}.{domain}", 80, gateway)], [gateway]
+        if joined:
+            name = f"net{next(self._numbers)}"  # a node has each name only once
+            entries = list(map(self.manager.directory.get_node, dict.fromkeys([*hubs, *joined])))
+            data["networks"] = [make_network(name, entries, gateways=hubs).fields]
+        reservation = {"customer_tid": self._people[order.customer][0], "data_reservation": data}
+        return complete(self.manager.registry, reservation, now)
+
+
+def show() -> None:
+    """Run the grid until Ctrl-C, and print its address."""
+    sys.stdout.write("Creating a small grid; this takes a few seconds.\n")
+    grid = DemoGrid("127.0.0.1:8900")
+    sys.stdout.write(f"Open {grid.manager.addresses[0]} in your browser, join, and order. Ctrl-C stops the grid.\n")
+    sys.stdout.write("Its farmers confirm your orders within seconds. Its machines and web addresses are simulated.\n")
+    with suppress(KeyboardInterrupt):
+        grid.live(threading.Event())
+    grid.manager.stop()
+
+
+def _key(name: str) -> Key:
+    """Return the key of a user or node in the demo. It is derived from the name, so it is not secret."""
+    return Key(hashlib.sha256(f"demo {name}".encode()).digest())

@@ -1,0 +1,139 @@
+"""WireGuard access for the customer's device: the ``wg-quick`` configuration and the workloads' addresses."""
+
+import base64
+import os
+import re
+import socket
+from collections.abc import Iterator
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
+from itertools import chain, count
+from pathlib import Path
+from shlex import quote
+from typing import Annotated
+
+from typer import Option
+
+from ...errors import InputError, WorkloadManagerError, printable
+from .._files import open_output, read_private, refuse_existing
+from .._lazy import rules
+from .._session import Session
+from .._text import Record
+from ._sites import say_urls
+
+SUFFIX = ".conf"
+MAX_INTERFACE_LENGTH = 15
+"""The maximum length of an interface name. wg-quick names the interface after the file."""
+NAME = re.compile(rf"[A-Za-z0-9_=+.-]{{1,{MAX_INTERFACE_LENGTH}}}")
+ACCESS = "Write the WireGuard configuration for your computer to this new file; by default beside your keys."
+Access = Annotated[str, Option(metavar="FILE", help=ACCESS)]
+NoAccess = Annotated[bool, Option("--no-access", help="Keep your own computer out of the network.")]
+
+
+def access_folder_problem(session: Session) -> str:
+    """Return why a wg-quick file cannot be written to the folder of the keys; empty if it can."""
+    keyring = session.keyring()
+    try:
+        folder = keyring.make_folder()
+    except OSError as error:
+        return f"{keyring.folder}: {error.strerror}"
+    except WorkloadManagerError as error:
+        return error.message
+    return "" if os.access(folder, os.W_OK) else f"{folder} cannot be written"
+
+
+def check_access_file(file: str, *, no_access: bool) -> None:
+    """Refuse the file of ``--access`` if it cannot be written, or wg-quick would not take it."""
+    if file and no_access:
+        raise InputError("contradicts --no-access; leave out one of them", path="--access")
+    if file and (Path(file).suffix != SUFFIX or not NAME.fullmatch(Path(file).stem)):
+        raise InputError("wg-quick needs a name of at most 15 letters before .conf, as in laptop.conf", path="--access")
+    refuse_existing(file)
+
+
+def access_file_of(session: Session, data: Record) -> Path | None:
+    """Return the wg-quick file for a reservation's network, if the folder of the keys has one."""
+    public_keys = {peer.public_key for peer in rules.client_peers(data)}
+    return next((path for path, _, public_key in access_files(session) if public_key in public_keys), None)
+
+
+def write_access_file(session: Session, file: str, network: str, configuration: str) -> str:
+    """Write the file for wg-quick, by default beside the keys, and return a sentence on how to use it."""
+    path = Path(file) if file else _new_access_file(session, network)
+    with open_output(str(path)) as stream:
+        stream.write(configuration.encode())
+    return f"Once it runs, connect your computer to its network: {connect_command(path)}"
+
+
+def _new_access_file(session: Session, network: str) -> Path:
+    """Return the path of a new file beside the keys, named after the network as far as wg-quick accepts it."""
+    name = re.sub("[^A-Za-z0-9_-]+", "-", network).strip("-") or "network"
+    interfaces = {interface for _, interface in socket.if_nameindex()}
+    names = chain(
+        [name[:MAX_INTERFACE_LENGTH]],
+        (f"{name[: MAX_INTERFACE_LENGTH - len(end)]}{end}" for end in (f"-{each}" for each in count(2))),
+    )
+    paths = (session.keyring().folder / f"{each}{SUFFIX}" for each in names if each not in interfaces)
+    return next(path for path in paths if not path.exists())
+
+
+def connect_command(path: Path) -> str:
+    """Return the command that connects this computer to the network."""
+    return f"sudo wg-quick up {quote(str(path.resolve()))}"
+
+
+def source_address(other: str) -> str:
+    """Return the source address of the route to a host; empty if there is no route. This sends no packet."""
+    family = socket.AF_INET6 if ":" in other else socket.AF_INET
+    with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
+        probe.connect((other, 9))
+        return str(probe.getsockname()[0])
+    return ""
+
+
+def is_connected(data: Record) -> bool:
+    """Tell whether this computer is in the network of a reservation, as one of its peers."""
+    ranges = [ip_network(text, strict=False) for peer in rules.client_peers(data) for text in peer.allowed_iprange]
+    nodes = (rules.node_address(part.iprange) for network in data.networks for part in network.network_resources)
+    own = [ip_address(address) for address in map(source_address, nodes) if address]
+    return any(address in each for address in own for each in ranges)
+
+
+def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
+    """Yield the path, the content and the public key of each wg-quick file in the folder of the keys."""
+    for path in sorted(session.keyring().folder.glob(f"*{SUFFIX}")):
+        from nacl.public import PrivateKey
+
+        try:
+            text = read_private(path).decode()
+            private_key = PrivateKey(base64.b64decode(re.findall(r"(?m)^PrivateKey *= *(\S+)", text)[0]))
+        except (WorkloadManagerError, ValueError, TypeError, IndexError):  # one bad file hides no other
+            continue
+        yield path, text, base64.b64encode(bytes(private_key.public_key)).decode()
+
+
+def connect_hint(session: Session, data: Record) -> str:
+    """Return the command that connects this computer to a reservation's network; empty if that has no client peer."""
+    if path := access_file_of(session, data):
+        return connect_command(path)
+    return "sudo wg-quick up FILE, with the file that you got when you ordered" if rules.client_peers(data) else ""
+
+
+def say_how_to_reach(session: Session, reply: Record) -> None:
+    """Print how to connect to the network, the addresses of the running workloads, and the published URLs."""
+    if session.as_json:
+        return
+    data, where = reply.reservation.data_reservation, "at"
+    inside, outside = rules.answers_at(data, reply.status.workloads)
+    named = [each for each in reply.status.workloads if each.name]
+    names = {address: each.name for each in named for address in chain(*rules.answers_at(data, [each]))}
+    inside, outside = ([f"{at} ({names[at]})" if at in names else at for at in part] for part in (inside, outside))
+    if outside:
+        session.show(printable(f"It answers everybody at {', '.join(outside)}"))
+    if inside and not is_connected(data):
+        where = "in its network, at"
+        if hint := connect_hint(session, data):
+            session.show(f"To reach it, connect this computer to its network: {hint}")
+    if inside:
+        session.show(printable(f"It answers {where} {', '.join(inside)}"))
+    say_urls(session, reply)

@@ -1,0 +1,158 @@
+"""What ``up``, ``down`` and ``reservation rollback`` share: the plan, the question, the signatures and the wait."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field
+from typing import Annotated, Any
+
+import typer
+from typer import Option
+
+from ...errors import Conflict, InputError
+from .._command import OTHERS_SIGN
+from .._entries import sign_reservation, with_current_revision
+from .._lazy import drafts
+from .._session import Session
+from .._text import NOT_SET, Record, Style
+from ._confirming import next_signature
+from ._money import cost_of, say_how_to_pay
+from ._revision_signing import answer_revision, say_plan
+from ._sites import say_records
+from ._waiting import await_running, say_that_it_runs, say_warnings
+
+Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
+DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
+DELETE_DATA = "Delete the data of a removed volume or container, by name or id, as db or 7-2; can be repeated."
+DeleteData = Annotated[list[str] | None, Option(metavar="NAME", help=DELETE_DATA)]
+OF_RESERVATION, OF_REVISION = ("sign_provision", "sign_farmer"), ("sign_change", "sign_change_paid")
+
+
+def confirm(session: Session, question: str, *, yes: bool) -> None:
+    """Go on only if the user agrees: by ``--yes``, or at a terminal."""
+    if yes:
+        return
+    if not session.can_ask:
+        raise InputError("is needed to sign, as nobody can be asked here; --dry-run only shows the plan", path="--yes")
+    if not typer.confirm(question, default=False, err=True):
+        raise Conflict("nothing is signed")
+
+
+@dataclass
+class Run:
+    """One run of ``up``, ``down`` or ``reservation rollback``, with the customer who signs.
+
+    Attributes:
+        document: what ``--json`` prints at the end, beside the status.
+    """
+
+    session: Session
+    customer: drafts.Customer
+    yes: bool
+    dry_run: bool
+    timeout: float
+    document: dict[str, Any] = field(default_factory=lambda: {"plan": [], "prices": [], "remarks": []})
+
+    def remark(self, remarks: Iterable[str]) -> None:
+        """Print warnings for the customer, and add them to the JSON output."""
+        for remark in remarks:
+            self.document["remarks"].append(remark)
+            self.session.note(remark, Style.WARNING)
+
+    def ends_here(self, reservation_id: int = 0) -> bool:
+        """Return True for a dry run, after printing its last line."""
+        if self.dry_run:
+            document = {"outcome": "dry run", "reservation_id": reservation_id, **self.document}
+            self.session.say(document, "Nothing is signed.")
+        return self.dry_run
+
+    def show(self, change: drafts.Change, what: str = "") -> None:
+        """Show the plan of a revision, what it costs, and who has to sign."""
+        session, present, foreseen = self.session, change.present, change.foreseen
+        name = f" ({present.counting.name})" if present.counting.name else ""
+        if change.text:
+            say_plan(session, f"Revision {present.next} of reservation {present.id}{name}{what}:", foreseen)
+            self.document["plan"] += foreseen.plan
+            self.document["prices"] += foreseen.prices
+        elif not change.postponed:
+            waiting = f"revision {present.waiting.number} of " if present.waiting else ""
+            session.note(f"Nothing differs from {waiting}reservation {present.id}{name}.", "")
+        self.document["sites"] = [
+            {name: getattr(each, name) for name in each.__struct_fields__} for each in change.sites
+        ]
+        say_records(session, [each for each in change.sites if each.status != "ok"])
+        self.remark(change.remarks)
+        later = "is deleted with its data, by a further revision, once nothing mounts it"
+        self.remark(f"Volume {each} {later}." for each in change.postponed)
+        if not change.text:
+            return
+        lost = (step for step in foreseen.plan if (step.action, step.kind) == ("remove", "volume"))
+        self.remark(f"The data of volume {step.name or step.workload_id} is deleted for good." for step in lost)
+        if present.waiting:
+            self.remark([f"This takes back revision {present.waiting.number}, which waits, with its signatures."])
+        if price := cost_of(foreseen.prices):
+            session.note(f"The added capacity costs {price}.", "")
+        elif not foreseen.farmers:
+            session.note("It costs nothing more.", "")
+        self.say_who_signs(foreseen.farmers, foreseen.signers)
+
+    def send(self, change: drafts.Change) -> Record:
+        """Sign a revision in all roles that the customer has, and return the reservation with its status."""
+        if change.text:
+            change.sign(self.session.manager, self.customer)
+        return self.sign_the_rest(change.present.id, change.awaited)
+
+    def own_tasks(self, reply: Record) -> list[str]:
+        """Return the calls with which the customer can sign now, as a co-signer or a farmer."""
+        own = (each.does for each in reply.status.tasks if each.who == str(self.customer.tid))
+        return [each for each in own if each in (*OF_RESERVATION, *OF_REVISION)]
+
+    def sign_the_rest(self, reservation_id: int, revision: tuple[int, str] = (0, "")) -> Record:
+        """Add the customer's signatures as a co-signer and a farmer, and return the reservation with its status.
+
+        ``revision`` is the number and the text of the only revision that may be signed.
+        """
+        session, manager = self.session, self.session.manager
+        while True:
+            reply = with_current_revision(manager.reservation_get, reservation_id=reservation_id, status=True)
+            call = next(iter(self.own_tasks(reply)), "")
+            purpose = call.removeprefix("sign_").replace("_", "-")
+            if call in OF_RESERVATION:
+                sign_reservation(manager, reply.reservation, purpose, *self.customer)
+            elif call and reply.status.waiting == revision[0]:
+                answer_revision(session, reservation_id, revision, purpose, self.customer)
+            else:
+                return reply
+
+    def say_who_signs(self, farmers: Collection[int], signers: Collection[int]) -> None:
+        """Print who else has to sign, and whether the customer also signs as a farmer."""
+        if self.customer.tid in farmers:
+            self.session.note("You are its farmer, and sign for that, too.")
+        if others := [tid for tid in dict.fromkeys((*signers, *farmers)) if tid != self.customer.tid]:
+            self.session.note(f"It needs further signatures: {', '.join(map(self.session.name_of, others))}.", "")
+
+    def wait(self, reply: Record) -> Record:
+        """Return a reservation once it runs. If others have to sign first, say who, and end with `OTHERS_SIGN`."""
+        session = self.session
+        if any(each.does in (*OF_RESERVATION, *OF_REVISION) for each in reply.status.tasks):
+            state = f"{':' * (0 < reply.status.waiting < NOT_SET)} {reply.status.summary}"
+            session.say(self._ending("waiting", reply), f"Reservation {reply.reservation.id}{state}.")
+            say_how_to_pay(session, reply)
+            session.next_step(next_signature(session, reply))
+            raise typer.Exit(OTHERS_SIGN)
+        if any(each.status == "pending" for each in reply.status.workloads):
+            say_warnings(session, reply)  # such as that its node is offline
+        return await_running(session, reply.reservation.id, self.timeout)
+
+    def finish(self, reply: Record) -> None:
+        """Say that a reservation runs, and how to reach it."""
+        if self.session.as_json:
+            self.session.result(self._ending("running", reply))
+        else:
+            say_how_to_pay(self.session, reply)
+            say_that_it_runs(self.session, reply)
+
+    def _ending(self, outcome: str, reply: Record) -> dict[str, Any]:
+        sites = {"sites": reply.status.sites} if outcome == "running" else {}
+        about = {"outcome": outcome, "reservation_id": reply.reservation.id}
+        return {**about, **self.document, **sites, "status": reply.status}

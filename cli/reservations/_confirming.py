@@ -1,0 +1,247 @@
+"""Makes sure that a signer signs the price and the end that she saw (``docs/money.md``, "Payments").
+
+A customer can replace her extension request after a signer has read it. So a request that replaced an unanswered one
+is only signed if the signer gives its end or its amount, or confirms it at a terminal.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from shlex import quote
+from time import time
+from typing import Annotated, NamedTuple
+
+import typer
+from typer import Option
+
+from ...amounts import moment_in, money_in
+from ...errors import Conflict, InputError, WorkloadManagerError, printable
+from ...words import DAY, as_sentence, date
+from .._lazy import rules
+from .._session import Session
+from .._text import Record, time_text
+from ._money import (
+    SIGNING,
+    as_payment,
+    cost_of,
+    is_free,
+    is_initial,
+    payments_in,
+    say_costs,
+    status_list,
+    sums_of,
+    total_of,
+)
+
+AMOUNT = "Sign only if this is the amount, as 12.50 or '12.50 EUR'."
+Amount = Annotated[str, Option("--amount", metavar="AMOUNT", help=AMOUNT)]
+EXTENSION = "The number in the reference of a payment, as 1 for 'order 7 extension 1'; by default the one that waits."
+Extension = Annotated[int, Option(metavar="N", min=0, help=EXTENSION)]
+
+
+class Expected(NamedTuple):
+    """The options ``--until``, ``--amount`` and ``--extension``, as typed; empty or 0 if not given."""
+
+    until: str = ""
+    amount: str = ""
+    extension: int = 0
+
+
+class Asked(NamedTuple):
+    """What is signed: the reservation itself, or an extension request."""
+
+    number: int  # of the request; 0 for the reservation itself
+    until: int
+    payments: Sequence[Record]  # for a farmer, her own
+
+    @property
+    def is_free(self) -> bool:
+        """Whether there is nothing to pay."""
+        return is_free(self.payments)
+
+    def __str__(self) -> str:
+        """Return ``0.50 EUR until 2027-03-01 10:00 UTC``."""
+        price = "free time" if self.is_free else total_of(self.payments) or "the agreed price"
+        return f"{price} until {date(self.until)}"
+
+
+def check_reservation(session: Session, reply: Record, signer: int, expected: Expected, *, as_farmer: bool) -> None:
+    """Show what a signature for a new reservation confirms. Raise `Conflict` if the signer expects something else."""
+    if expected.extension:
+        raise InputError("is for an extension: use reservation extend", path="--extension")
+    first = reply.reservation.data_reservation.expiration_reservation
+    payments = [
+        each for each in payments_in(reply) if is_initial(each) and (not as_farmer or each.farmer_tid == signer)
+    ]
+    if as_farmer and not payments:  # it is over, and the money comes too late
+        payments = [as_payment(each, 0, first, "") for each in reply.status.prices if each.farmer_tid == signer]
+    first = max((each.ends for each in payments), default=first)
+    waited = max((int(time()) - each.begins for each in reply.status.payments if each.amount), default=0)
+    moves = as_farmer and str(reply.reservation.next_action) in SIGNING and waited > rules.MAX_WAIT
+    asked = Asked(0, first + waited * moves, payments)
+    if not (_matches(asked, expected) or _matches(asked._replace(until=first), expected)):
+        raise _mismatch(f"reservation {reply.reservation.id} is for {asked}", expected)
+    if not as_farmer:
+        say_costs(session, payments)
+    elif payments or not reply.status.payments:  # otherwise she is no farmer of it
+        _say_confirmed(session, asked, ", as its end moves by the time that it waited" * moves)
+
+
+def checked_request(session: Session, reply: Record, signer: int, expected: Expected, *, as_farmer: bool) -> Asked:
+    """Show and return the extension request that a co-signer or a farmer wants to sign.
+
+    ``reply`` has the history and the status. By default, the request is the one that waits for this signer.
+    """
+    status, farmer = reply.status, signer if as_farmer else 0
+    if not status.requests:
+        raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
+    unpaid = (each for each in payments_in(reply) if each.farmer_tid == farmer and each.state in ("due", "credit"))
+    waiting = sorted({each.number for each in unpaid} - {0}) or [status.requests]
+    if expected.extension and not as_farmer and expected.extension != status.requests:
+        raise InputError(f"is not the latest request, which is number {status.requests}", path="--extension")
+    numbers = [expected.extension] if expected.extension else waiting
+    offered = [_request(session, reply, number, farmer) for number in numbers]
+    fitting = [each for each in offered if _matches(each, expected)]
+    if not fitting:
+        error = _mismatch(f"the customer asks for {' and for '.join(map(str, offered))}", expected)
+        raise _with_commands(session, error, reply, offered, farmer)
+    asked, is_named = fitting[0], bool(expected.until or expected.amount)
+    if len(fitting) > 1 and not is_named:
+        message = "several payments are not confirmed: name one by its amount, its end or its number"
+        raise _with_commands(session, InputError(message), reply, fitting, farmer)
+    is_late = asked.number < status.requests and asked.number not in waiting
+    is_doubtful = not (is_named or is_late) and _replaces_unanswered(reply, asked.number, signer, farmer)
+    change = f"the customer has replaced an earlier request, and now asks for {asked}"
+    if is_doubtful and not agrees(session, change):
+        error = Conflict(f"{change}; nothing is signed without its end or its amount")
+        raise _with_commands(session, error, reply, [asked], farmer)
+    if as_farmer:
+        _say_confirmed(session, asked)
+    else:
+        say_costs(session, asked.payments, "The added time")
+        session.note(f"This agrees to run it until {date(asked.until)}.")
+    return asked
+
+
+def next_signature(session: Session, reply: Record) -> str:
+    """Return the command for the next signature, if the user has the key for it; else an empty string."""
+    tasks = [each for each in status_list(reply, "tasks") if each.does.startswith("sign_")]
+    if session.as_json or not tasks:
+        return ""
+    own = ""
+    for tid in sorted(int(each.who) for each in tasks if each.does == tasks[0].does):
+        with suppress(WorkloadManagerError):
+            own = own or session.keyring().name_of(session.manager.phonebook.get(tid).pubkey)
+            own = own or ((session.option("login") or "KEY") if session.role == f"user:{tid}" else "")
+    if not own:
+        return ""
+    purpose, which = tasks[0].does.removeprefix("sign_").replace("_", "-"), ""  # so it signs what is shown now
+    if purpose.startswith(("extend", "change")):
+        which = (
+            f" {naming(reply.status.asked)}" if purpose.startswith("extend") else f" --revision {reply.status.waiting}"
+        )
+    return f"reservation sign {purpose} {reply.reservation.id} --key {quote(own)}{which}"
+
+
+def naming(until: int, payments: Sequence[Record] = ()) -> str:
+    """Return the option that names a request: by its amount if it has just one, or else by its end."""
+    amounts = list(sums_of(payments).values())
+    return f"--amount {amounts[0]:f}" if len(amounts) == 1 else f"--until {time_text(until).replace(' ', 'T')}"
+
+
+def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked:
+    """Return a request with its payments to a farmer, or to all for 0. A replaced one is priced at today's rates."""
+    status, reservation_id = reply.status, reply.reservation.id
+    if number > status.requests:
+        raise InputError(f"is {number}, but the latest request is number {status.requests}", path="--extension")
+    if number < status.requests and not status.asked_ends:
+        raise InputError("this server is an earlier version, which tells only the latest request", path="--extension")
+    until = status.asked_ends[number - 1] if status.asked_ends else status.asked
+    payments = [each for each in payments_in(reply) if each.number == number and farmer in (0, each.farmer_tid)]
+    if not payments:
+        prices = session.manager.reservation_get(reservation_id=reservation_id, status=True, until=until).status.added
+        payments = [as_payment(each, number, until, "") for each in prices if farmer in (0, each.farmer_tid)]
+        for each in payments:
+            each.reference = re.sub(r"(?<=extension )[0-9]+", str(number), each.reference)
+    return Asked(number, until, payments)
+
+
+def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -> bool:
+    """Tell whether a request replaced an open one that the signer had not answered."""
+    customer, latest, answered = str(reply.reservation.customer_tid), 0, {0}
+    closing = {"sign_decline"} if reply.status.payments else {"sign_decline", "sign_extend_paid"}
+    agreeing = None if farmer else ("sign_extend", str(signer))
+    for entry in reply.history:
+        if (entry.call, entry.who) == ("sign_extend", customer):
+            latest += 1
+        elif (entry.call, entry.who) == agreeing or (entry.call in closing and str(farmer) in ("0", entry.who)):
+            answered.add(latest)
+    answered |= {each.number for each in reply.status.payments if farmer in (0, each.farmer_tid)}
+    return str(signer) != customer and number - 1 not in answered
+
+
+def _matches(asked: Asked, expected: Expected) -> bool:
+    """Tell whether the end and the amount are as expected. The end is compared at the precision that was typed."""
+    if text := expected.until.strip():
+        end = int(text) if re.fullmatch("[0-9]{9,10}", text) else moment_in(text)
+        if end is None:
+            raise InputError(f'"{printable(text)}" is not clear; write it as 2027-03-01', path="--until")
+        unit = 1 if text.isdecimal() else (DAY, 60, 1)[min(text.count(":"), 2)]
+        if asked.until // unit != end // unit:
+            return False
+    return not expected.amount or is_amount(asked, expected.amount)
+
+
+def is_amount(asked: Asked, typed: str) -> bool:
+    """Tell whether the payments add up to the amount that a signer typed."""
+    sums = sums_of(asked.payments)
+    if not (sums or asked.is_free):
+        raise InputError("cannot be checked, as the farm has no prices; name the end with --until", path="--amount")
+    digits = max((len(each.amount.partition(".")[2]) for each in asked.payments), default=0)
+    amount, currency = money_in(typed, digits, path="--amount")
+    return any(amount == each and currency in ("", name) for name, each in sums.items()) if sums else not amount
+
+
+def _mismatch(asked: str, expected: Expected) -> Conflict:
+    typed = " ".join(filter(None, (expected.amount, expected.until and f"until {expected.until}")))
+    return Conflict(f"{asked}, not {typed}; nothing is signed", path="--amount" if expected.amount else "--until")
+
+
+def _with_commands(
+    session: Session, error: WorkloadManagerError, reply: Record, offered: Sequence[Asked], farmer: int
+) -> WorkloadManagerError:
+    """Add notes to an error: the command that signs each request, and those that confirm money for replaced ones."""
+    key, tid = (str(session.params.get(name) or "") for name in ("key", "tid"))
+    signer = f"--key {quote(key)}" + f" --tid {quote(tid)}" * bool(tid)
+    command = f"reservation sign {'extend-paid' if farmer else 'extend'} {reply.reservation.id} {signer}"
+    for each in offered:
+        line = session.command_line(f"{command} {naming(each.until, each.payments if len(offered) == 1 else ())}")
+        error.add_note(f"To {'confirm' if farmer else 'agree to'} {each}: {line}")
+    for each in _replaced(session, reply, farmer) if farmer else ():
+        line = session.command_line(f"{command} --extension {each.number}")
+        error.add_note(f"If money came for extension {each.number}, {each}, it is listed as a refund by: {line}")
+    return error
+
+
+def _replaced(session: Session, reply: Record, farmer: int) -> Iterator[Asked]:
+    """Yield the last few earlier requests that a farmer has not confirmed, unless they were free."""
+    own = [each for each in reply.status.payments if each.farmer_tid == farmer]
+    numbers = [each for each in range(1, len(reply.status.asked_ends)) if each not in {paid.number for paid in own}]
+    if not any(each.state == "free" for each in own):
+        yield from (_request(session, reply, number, farmer) for number in numbers[-3:])
+
+
+def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
+    """Tell a farmer what her signature confirms: the amount, the reference and the end."""
+    until = f"until {date(asked.until)}{reason}"
+    if asked.is_free:
+        session.note(f"This accepts {'the added time' if asked.number else 'the reservation'}, which is free, {until}.")
+        return
+    references = " and ".join(f'"{each}"' for each in dict.fromkeys(each.reference for each in asked.payments) if each)
+    session.note(f"This confirms the payment of {cost_of(asked.payments) or 'the agreed price'}.")
+    session.note(f"It is for {references}, {until}." if references else f"It is for the time {until}.")
+
+
+def agrees(session: Session, change: str) -> bool:
+    """Ask the signer, if she is at a terminal."""
+    return session.can_ask and typer.confirm(f"{as_sentence(change)} Sign it?", default=False, err=True)

@@ -1,0 +1,85 @@
+"""Shows the published names of a reservation (``docs/publish.md``)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Annotated
+
+from typer import Option
+
+from ...errors import printable
+from .._command import naming_option
+from .._lazy import drafts
+from .._session import Session
+from .._text import Column, Record, Style, indented_rows, table
+from ._money import status_list
+
+GATEWAY = "The gateway for names, and for a node behind NAT; none for no gateway. By default, one is chosen."
+Gateway = Annotated[str, Option(metavar="NODE", help=GATEWAY)]
+
+
+@contextmanager
+def naming_node_options() -> Iterator[None]:
+    """Within a ``with`` block, report errors about a draft's nodes under ``--node`` and ``--gateway``."""
+    with naming_option("nodes", "--node"), naming_option("gateway", "--gateway"):
+        yield
+
+
+def say_sites(session: Session, reply: Record, *, with_records: bool = True) -> None:
+    """Show a signer the names of a reservation, given the reply with its status, and the records that they need."""
+    for site in status_list(reply, "sites"):
+        target, gateway = f"port {site.port} of container {_container_of(reply, site)}", _gateway_of(session, site)
+        session.note(f"It publishes {site.url}: {target}, at the gateway {gateway}.", "")
+    if with_records:
+        say_records(session, status_list(reply, "sites"))
+
+
+def say_site_status(session: Session, reply: Record) -> None:
+    """Show how the names of a reservation are doing, and the records of those that are not served."""
+    columns = (
+        Column("published", lambda site: site.url),
+        Column("container", lambda site: _container_of(reply, site)),
+        Column("port", lambda site: str(site.port), right=True),
+        Column("gateway", lambda site: _gateway_of(session, site)),
+        Column("status", lambda site: site.status),
+    )
+    if sites := status_list(reply, "sites"):
+        session.show(table(columns, sites))
+        say_records(session, [each for each in sites if each.status in ("waiting", "pending", "error")])
+
+
+def say_records(session: Session, sites: Sequence[Record]) -> None:
+    """Show the DNS records that the customer's own domains among ``sites`` need."""
+    if not session.as_json and (lines := record_lines(session, sites)):
+        session.note(lines[0], Style.WARNING)
+        session.show("\n".join(lines[1:]))
+
+
+def record_lines(session: Session, sites: Sequence[Record]) -> list[str]:
+    """Return a sentence, and a line for each DNS record that some names need; nothing if they need none."""
+    rows = [
+        (each.name, each.type, f"{each.value or 'ADDRESS'}  ; that of {site.cname}" if each.type == "A" else each.value)
+        for site in sites
+        for each in drafts.dns_records(session.manager, site)
+    ]
+    if not rows:
+        return []
+    return ["Your own domain needs this in its DNS:", *indented_rows(rows)]
+
+
+def say_urls(session: Session, reply: Record) -> None:
+    """Say at which names a reservation is served."""
+    if urls := ", ".join(dict.fromkeys(each.url for each in status_list(reply, "sites") if each.status == "ok")):
+        name = reply.status.name
+        session.show(printable(f"{name} runs at {urls}" if name else f"It answers everybody at {urls}"))
+
+
+def _gateway_of(session: Session, site: Record) -> str:
+    return str(session.manager.directory.names_of([site.node_id]).get(site.node_id, site.node_id))
+
+
+def _container_of(reply: Record, site: Record) -> str:
+    number = site.workload_id.rpartition("-")[2]
+    names = (each.name for each in reply.status.workloads if each.workload_id.rpartition("-")[2] == number)
+    return str(next(names, "") or site.workload_id)
