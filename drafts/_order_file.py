@@ -205,7 +205,9 @@ class OrderFile:
                 fields[name] = read
             except (InputError, NotFound) as error:
                 found = error.errors or [Problem(error.message, field_path, next_step=error.next_step)]
-                self.problems += found if name in known else [_unknown_field(each, path, options) for each in found]
+                if name not in known:
+                    found = [_unknown_field(each, path, options, schema.guess_field(name)) for each in found]
+                self.problems += found
         return fields
 
     def _options_at(self, field_path: str) -> dict[str, Any]:
@@ -230,7 +232,7 @@ class OrderFile:
         if unit == "MiB" and not self._text.is_json and re.fullmatch("[1-9][0-9]?", str(value)):
             return size_in(str(value), unit)  # refuses it, because 4 probably means 4 GiB
         if field.name in _SEALED:
-            _refuse_open_secret(field.name, value, takes_filler=self._text.is_json)  # people write no fillers
+            _refuse_open_secret(field.name, value, takes_filler=self._text.is_json)  # only programs write placeholders
         if value is None or not field.kind.name.startswith("L"):
             return self._one(schema, field, value, field_path)
         items = value if isinstance(value, list) else [value]
@@ -354,11 +356,11 @@ def _mount(text: str) -> dict[str, str]:
     return {"volume_id": volume, "mountpoint": mountpoint}
 
 
-def _unknown_field(problem: Problem, path: str, options: Iterable[str]) -> Problem:
-    """Reword the model's refusal of a field in the object at a path, with the nearest option or the model's guess."""
-    typed, guess = folded(problem.path.removeprefix(f"{path}.")), problem.message.partition("; ")[2]
+def _unknown_field(problem: Problem, path: str, options: Iterable[str], guess: str) -> Problem:
+    """Reword the error for an unknown field of the object at ``path``. A similar option wins over ``guess``."""
+    typed = folded(problem.path.removeprefix(f"{path}."))
     option = "command" if typed in ("cmd", "args") and "command" in options else closest(typed, options, cutoff=0.8)
-    advice = f"did you mean '{option}'?" if option else guess or f"see {_explanation(path)}"
+    advice = f"did you mean '{option or guess}'?" if option or guess else f"see {_explanation(path)}"
     advice = "it belongs to a container" if typed == "publish" else advice
     return replace(problem, message=f"is not a field here; {advice}")
 
