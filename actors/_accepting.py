@@ -1,4 +1,4 @@
-"""Starts orders and extensions that a farmer's rule accepts (``docs/money.md``, "Orders that start by rule")."""
+"""Applies farmers' accept rules to waiting reservations, extensions and revisions (``docs/money.md``)."""
 
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
@@ -8,7 +8,7 @@ from .. import rules
 from ..bcdb import Filter, Reader, Transaction
 from ..errors import Conflict, InputError
 from ..rules import Case, KnownEntries, NextAction
-from ._capacity import free_rooms
+from ._capacity import free_capacity
 from ._changes import Cause, change_one, current_case, in_parts, record_of
 from ._context import Context
 from ._reading import reading
@@ -18,12 +18,12 @@ _NOTHING_KNOWN = KnownEntries()
 
 
 def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
-    """Return what `accept_by_rule` has to know about nodes. That is little if their farms have no rules."""
+    """Return what `accept_by_rule` needs to know about nodes; nothing if their farms have no rules."""
     return context.parties((), node_ids) if context.accept_rules_of(node_ids) else _NOTHING_KNOWN
 
 
 def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
-    """Let the rules of the farmers for whom a stored reservation waits accept it. Return it as it is afterwards."""
+    """Apply the rules of the farmers that a stored reservation waits for, and return the updated reservation."""
     for farmer, _ in rules.awaited_farmers(case) if known.accept_rules else ():
         acceptance = _acceptance(context, transaction, case, known, farmer, cause.deadline_time)
         if acceptance is not None:
@@ -35,14 +35,14 @@ def accept_by_rule(context: Context, transaction: Transaction, case: Case, known
 
 
 def with_accepted(context: Context, case: Case) -> Case:
-    """Return a reservation with what the rules of its farmers would accept, once its signers have signed.
+    """Preview what the farmers' rules would accept of a reservation, once its signers have signed.
 
     The reservation need not be stored. Nothing is stored, and its state stays.
     """
     farmers, known = rules.unpaid(case)[0], rules_for(context, {each.node_id for each in case.placements})
     if case.state > NextAction.deploy or not (farmers and known.accept_rules):
         return case
-    with reading(context, rooms=True) as reader:
+    with reading(context, sums=True) as reader:
         for farmer in farmers:
             if acceptance := _acceptance(context, reader, case, known, farmer, context.deadline_time()):
                 case = rules.with_acceptance(case, acceptance)
@@ -76,27 +76,27 @@ def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
 def _acceptance(
     context: Context, reader: Reader, case: Case, known: KnownEntries, farmer: int, now: int
 ) -> rules.Acceptance | None:
-    """Return how the rules of a farmer accept what a reservation asks her for; None if they do not."""
+    """Return a farmer's acceptance of what a reservation asks her for; None if her rules do not accept it."""
     own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer}
     others, fits = partial(_others, context, reader, case), partial(_fits, context, reader, case, known)
     return rules.acceptance_of(case, farmer, now, rules=own, others=others, fits=fits)
 
 
 def _others(context: Context, reader: Reader, case: Case) -> Iterator[Case]:
-    """Yield the other reservations of the same customer that a rule can have accepted, and that are not ending."""
+    """Yield the customer's other reservations in ``pay`` or ``deploy``, which a rule may have accepted."""
     for record in reader.find(Filter(states=_STATES, customer_tid=case.reservation.customer_tid)):
         if record.id != case.reservation.id and (other := context.documents.readable(record)):
             yield other
 
 
 def _fits(
-    context: Context, reader: Reader, case: Case, known: KnownEntries, rooms: Mapping[str, rules.Resources]
+    context: Context, reader: Reader, case: Case, known: KnownEntries, added: Mapping[str, rules.Resources]
 ) -> bool:
-    """Return whether the room that a reservation newly takes overbooks none of its nodes."""
-    free = free_rooms(context, reader, known) if rooms else {}
+    """Return whether the capacity that a reservation adds overbooks none of its nodes."""
+    free = free_capacity(context, reader, known) if added else {}
     is_counted = case.state < NextAction.deploy and case.holds and case.reservation.id
-    for node_id in rooms.keys() & free.keys():
-        left = free[node_id] if is_counted else free[node_id].minus(rooms[node_id])
-        if any(own and amount < 0 for own, amount in zip(rooms[node_id], left, strict=True)):
+    for node_id in added.keys() & free.keys():
+        left = free[node_id] if is_counted else free[node_id].minus(added[node_id])
+        if any(own and amount < 0 for own, amount in zip(added[node_id], left, strict=True)):
             return False
     return True

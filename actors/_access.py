@@ -149,7 +149,7 @@ class Request(msgspec.Struct, frozen=True):
     takes_stored: bool = False  # has no effect; replies are always objects
     page_bytes: int = 0  # a list ends with the entry that reaches this number of stored bytes; 0 for no limit
     number: int = msgspec.field(default_factory=next_origin)  # unique in this process
-    since: float = msgspec.field(default_factory=perf_counter)  # when it was made
+    since: float = msgspec.field(default_factory=perf_counter)  # when it was created, by `perf_counter`
     named: dict[str, Any] = msgspec.field(default_factory=dict)  # arguments that can be names; ids replace them
     is_assumed: bool = False  # the server reports for a node that never does
     earlier: list[int] = msgspec.field(default_factory=list)  # receives the id if a registration is a repeated one

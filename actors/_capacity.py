@@ -1,4 +1,4 @@
-"""The room that reservations keep on each node.
+"""The reserved capacity of each node.
 
 Each node has a document with the sum. New reservations are added to the sums when these are next needed. Later changes
 of a reservation update the sums in the same transaction.
@@ -28,15 +28,15 @@ from ..rules import (
 from ._context import Context
 from ._network_claims import HELD
 
-ROOMS = "node_reserved"
+RESERVED = "node_reserved"
 """The collection with the sums, by node id."""
-_EARLIER_ROOMS = "reserved_room"  # the sums of earlier versions, which make them again if they are missing
+_EARLIER_RESERVED = "reserved_room"  # the sums of earlier versions, which rebuild them if they are missing
 
 _ADDED: Key = 0
 """The key of the document that says which reservations are in the sums."""
 
-_RULES = 3
-"""The version of `reserved_by`. Raise it with each change there: sums of other versions are made again."""
+_SUMS_VERSION = 3
+"""The version of `reserved_by`. Raise it with each change there: sums of other versions are rebuilt."""
 
 BATCH = 250
 """How many new reservations are added to the sums in one transaction."""
@@ -48,7 +48,7 @@ _UNLIMITED = 2**60
 
 
 class Reserved(NamedTuple):
-    """What reservations keep on a node. Roots are counted apart, as the node can change their size."""
+    """What is reserved on a node. Containers are counted, as the node can change the size of their roots."""
 
     room: Resources = NOTHING
     containers: int = 0
@@ -58,7 +58,7 @@ class Reserved(NamedTuple):
         return Reserved(self.room.plus(other.room, times), self.containers + other.containers * times)
 
     def with_roots(self, root: Resources) -> Resources:
-        """Return the room with a root for each container."""
+        """Return the resources, with a root for each container."""
         return self.room.plus(root, self.containers)
 
 
@@ -67,23 +67,23 @@ _decode = msgspec.msgpack.Decoder(Reserved).decode
 
 
 def _count(sums: defaultdict[str, Reserved], case: Case, times: int = 1) -> None:
-    """Add what a reservation keeps to some sums, or subtract it."""
+    """Add ``times`` times what a reservation reserves to the sums."""
     for found in reserving(case):
-        for node_id, room in node_resources([found]):
-            sums[node_id] = sums[node_id].plus(Reserved(room, int(found.kind is WorkloadKind.container)), times)
-    for node_id, room in spare_resources(case).items():
-        sums[node_id] = sums[node_id].plus(Reserved(room), times)
+        for node_id, resources in node_resources([found]):
+            sums[node_id] = sums[node_id].plus(Reserved(resources, int(found.kind is WorkloadKind.container)), times)
+    for node_id, resources in spare_resources(case).items():
+        sums[node_id] = sums[node_id].plus(Reserved(resources), times)
 
 
-def own_rooms(case: Case, roots: Mapping[str, Resources]) -> dict[str, Resources]:
-    """Return what a reservation keeps on its nodes, with the roots of its containers."""
+def _own_resources(case: Case, roots: Mapping[str, Resources]) -> dict[str, Resources]:
+    """Return what a reservation reserves on its nodes, with the roots of its containers."""
     sums = defaultdict[str, Reserved](Reserved)
     _count(sums, case)
     return {node_id: each.with_roots(roots.get(node_id, NOTHING)) for node_id, each in sums.items()}
 
 
-def update_reserved_room(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
-    """Update the sums after a change of a reservation. Most changes neither reserve nor free room."""
+def update_reserved(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
+    """Update the sums after a change of a reservation. Most changes neither reserve nor release capacity."""
     if before is None:
         number = after.reservation.id
         if number % BATCH == 0 and number - _last_added(transaction) > _MAX_NEW:
@@ -99,15 +99,15 @@ def update_reserved_room(context: Context, transaction: Transaction, before: Cas
         _add(transaction, more)
 
 
-def rooms_in(reader: Reader) -> Mapping[str, Reserved]:
+def reserved_in(reader: Reader) -> Mapping[str, Reserved]:
     """Return the sums by node id."""
-    return {str(key): _decode(stored) for key, stored in reader.documents(ROOMS) if key != _ADDED}
+    return {str(key): _decode(stored) for key, stored in reader.documents(RESERVED) if key != _ADDED}
 
 
 def forget_reserved_resources(
-    transaction: Transaction, collections: Iterable[str] = (ROOMS, _EARLIER_ROOMS, HELD)
+    transaction: Transaction, collections: Iterable[str] = (RESERVED, _EARLIER_RESERVED, HELD)
 ) -> None:
-    """Delete what nodes are known to hold: the sums of room, names and ports. The next use finds it out again."""
+    """Delete the derived documents: reserved capacity, network names and ports. The next use rebuilds them."""
     for collection in collections:
         for key, _ in transaction.documents(collection):
             transaction.delete_document(collection, key)
@@ -121,21 +121,21 @@ def add_new(context: Context, leave: int = 0) -> None:
         is_behind = context.store.write(lambda transaction: _add_some(context, transaction))
 
 
-def counts_free_room(context: Context, known: KnownEntries) -> bool:
+def needs_sums(context: Context, known: KnownEntries) -> bool:
     """Return whether `check_free` needs the sums for a new reservation."""
     return bool(known.hardware and (context.settings.overbooking == "refuse" or known.roots()))
 
 
 def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: Case | None = None) -> list[Problem]:
-    """Find the workloads of a new reservation that do not fit into the free room; or those of a revision of one.
+    """Find the workloads that do not fit into the free capacity. For a revision, ``replaced`` is its reservation.
 
     Where overbooking is allowed, only the disks of nodes with a ``root_size`` are checked: they allocate them at once.
     """
-    if not counts_free_room(context, known):
+    if not needs_sums(context, known):
         return []
     roots, free = known.roots(), {}
-    own = own_rooms(replaced, roots) if replaced else {}
-    for node_id, left in free_rooms(context, reader, known).items():
+    own = _own_resources(replaced, roots) if replaced else {}
+    for node_id, left in free_capacity(context, reader, known).items():
         if node_id in own:  # what it has stays its own, also on a node that is overbooked
             left = left.above(NOTHING).plus(own[node_id])
         if context.settings.overbooking == "refuse":
@@ -145,10 +145,10 @@ def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: 
     return list(check_capacity(known.needs.workloads, free, _find_another, roots))
 
 
-def free_rooms(context: Context, reader: Reader, known: KnownEntries) -> dict[str, Resources]:
-    """Return the room that is not reserved on the nodes that reported their capacity. It can be negative."""
+def free_capacity(context: Context, reader: Reader, known: KnownEntries) -> dict[str, Resources]:
+    """Return the unreserved capacity of the nodes that reported theirs. It can be negative."""
     add_all(context, reader)
-    stored, roots, free = reader.get_documents(ROOMS, known.hardware), known.roots(), {}
+    stored, roots, free = reader.get_documents(RESERVED, known.hardware), known.roots(), {}
     for node_id, hardware in known.hardware.items():
         reserved = _decode(stored[node_id]) if node_id in stored else Reserved()
         free[node_id] = total_of(hardware).minus(reserved.with_roots(roots.get(node_id, NOTHING)))
@@ -157,10 +157,10 @@ def free_rooms(context: Context, reader: Reader, known: KnownEntries) -> dict[st
 
 def add_registered(transaction: Transaction, case: Case) -> None:
     """Add a new reservation to the sums, which `check_free` has brought up to date. That saves reading it again."""
-    rooms = defaultdict[str, Reserved](Reserved)
-    _count(rooms, case)
-    _add(transaction, rooms)
-    transaction.put_document(ROOMS, _ADDED, _encode((case.reservation.id, _RULES)))
+    sums = defaultdict[str, Reserved](Reserved)
+    _count(sums, case)
+    _add(transaction, sums)
+    transaction.put_document(RESERVED, _ADDED, _encode((case.reservation.id, _SUMS_VERSION)))
 
 
 def add_all(context: Context, reader: Reader) -> None:
@@ -181,27 +181,27 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
     if added == newest:
         return False
     if not added:
-        forget_reserved_resources(transaction, [ROOMS, _EARLIER_ROOMS])  # those of an earlier version
+        forget_reserved_resources(transaction, [RESERVED, _EARLIER_RESERVED])  # those of an earlier version
     last = min(added + BATCH, newest)
-    rooms = defaultdict[str, Reserved](Reserved)
+    sums = defaultdict[str, Reserved](Reserved)
     for record in transaction.find(Filter(states=OPEN, from_id=added + 1, to_id=last)):
         if case := context.documents.readable(record):
-            _count(rooms, case)
-    _add(transaction, rooms)
-    transaction.put_document(ROOMS, _ADDED, _encode((last, _RULES)))
+            _count(sums, case)
+    _add(transaction, sums)
+    transaction.put_document(RESERVED, _ADDED, _encode((last, _SUMS_VERSION)))
     return last < newest
 
 
-def _add(transaction: Transaction, rooms: Mapping[str, Reserved]) -> None:
-    """Add room to the sums of some nodes."""
-    stored = transaction.get_documents(ROOMS, rooms)
-    for node_id, room in rooms.items():
+def _add(transaction: Transaction, sums: Mapping[str, Reserved]) -> None:
+    """Add to the stored sums of some nodes."""
+    stored = transaction.get_documents(RESERVED, sums)
+    for node_id, resources in sums.items():
         known = _decode(stored[node_id]) if node_id in stored else Reserved()
-        transaction.put_document(ROOMS, node_id, _encode(known.plus(room)))
+        transaction.put_document(RESERVED, node_id, _encode(known.plus(resources)))
 
 
 def _last_added(reader: Reader) -> int:
     """Return the highest id in the sums; 0 if there are none, or another version of the rules made them."""
-    stored = reader.document(ROOMS, _ADDED)
+    stored = reader.document(RESERVED, _ADDED)
     last, rules = (0, 0) if stored is None else msgspec.msgpack.decode(stored, type=tuple[int, int])
-    return last if rules == _RULES else 0
+    return last if rules == _SUMS_VERSION else 0

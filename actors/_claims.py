@@ -1,4 +1,4 @@
-"""Checks that what a signature lets a reservation take is still free: room, names, ports and addresses."""
+"""Checks at a signature that a reservation's capacity, names, ports and addresses are still free."""
 
 import msgspec
 
@@ -10,15 +10,15 @@ from ._capacity import check_free
 from ._context import Context
 from ._name_claims import check_names
 from ._network_claims import check_held, find_holders, take_held
-from ._others import check_used, check_users
+from ._other_reservations import check_used, check_users
 
 _ADVANCING = (rules.CustomerSigned, rules.ProvisionSigned, rules.FarmerSigned, rules.Accepted)
 
 
 def claim(context: Context, transaction: Transaction, event: Event, before: Case, after: Case, now: int) -> None:
-    """Let a reservation take its names and ports if its customer signs it, or if its hold was released.
+    """Claim a reservation's names and ports when its customer signs, or at any signature after its hold was released.
 
-    A revision holds nothing while it waits, so it is checked again when it begins to count.
+    A revision holds nothing while it waits, so it is checked again when it takes effect.
 
     Raises:
         Conflict: others have taken something that it needs.

@@ -48,7 +48,7 @@ class History:
         return self._schema.decode(stored)
 
     def since(self, entries: Iterable[bytes]) -> int:
-        """Return when a reservation with this history entered its state, in seconds since 1970; 0 if it is empty."""
+        """Return when a reservation with this history entered its state, in Unix time; 0 if it is empty."""
         moves = [each.epoch for each in map(self.decode, entries) if each.from_state != each.to_state]
         return int(moves[-1]) if moves else 0
 
@@ -159,9 +159,9 @@ class Documents:
         return Case(reservation, *parts, proposal)
 
     def for_reply(self, case: Case, *, current: bool = False) -> Case:
-        """Return a case with the data that a reply has: that of the first text, which its signatures cover.
+        """Return a case for a reply, with the data of the first text, which its signatures cover.
 
-        With ``current``, it has that of the revision that counts instead. Do not apply rules to it.
+        With ``current``, it has the data of the current revision instead. Do not apply rules to the result.
         """
         if case.revision == 1 or current:
             return without_workloads(case, case.removed) if case.removed else case
@@ -177,7 +177,7 @@ class Documents:
             raise _unreadable(record.id) from error
 
     def all_run(self, record: Record) -> bool:
-        """Return whether a reservation is in deploy, each workload runs, and nothing else is to be done about it.
+        """Return whether a reservation is in deploy with all workloads ok and nothing pending. It decodes only a part.
 
         It is False if the record is damaged.
         """

@@ -1,4 +1,4 @@
-"""The limits on what one customer has ordered and not paid (``docs/money.md``, "Unpaid orders")."""
+"""The limits on one customer's unpaid reservations (``docs/money.md``)."""
 
 from typing import NamedTuple
 
@@ -19,26 +19,26 @@ class _Unpaid(NamedTuple):
 class UnpaidLimits:
     """Refuses a registration above the limits of its customer.
 
-    Only registrations add to what is unpaid. So it counts in the store once, adds each registration, and counts again
-    only when that sum reaches a limit. Several servers of one database can each let a customer come up to the limit.
+    It counts in the store once, and then adds each registration. Payments are not subtracted, so the sum is an upper
+    bound: when that reaches a limit, it counts again. Servers that share a database count separately.
     """
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._at_most: dict[int, _Unpaid] = {}  # by customer
+        self._upper_bounds: dict[int, _Unpaid] = {}  # by customer
 
     def add(self, reservation: Reservation) -> None:
         """Count a reservation that is about to be stored; raise `Conflict` if it is one too many."""
         tid, ports = reservation.customer_tid, _ports_of(reservation)
-        before = self._at_most.get(tid)
+        before = self._upper_bounds.get(tid)
         if before is None or self._refusal(before, ports):
             before = self._count(tid)
         if reason := self._refusal(before, ports):
             message = f"{reason}; pay or delete some, or ask the operator for a higher limit"
             raise Conflict(message, path="customer_tid", next_step=f"reservation list --customer {tid}")
-        if len(self._at_most) >= _MAX_CUSTOMERS:
-            self._at_most.clear()
-        self._at_most[tid] = _Unpaid(before.reservations + 1, before.ports + ports)
+        if len(self._upper_bounds) >= _MAX_CUSTOMERS:
+            self._upper_bounds.clear()
+        self._upper_bounds[tid] = _Unpaid(before.reservations + 1, before.ports + ports)
 
     def _refusal(self, unpaid: _Unpaid, ports: int) -> str:
         """Return why one more reservation with some ports is refused; empty if it is not."""
@@ -53,7 +53,7 @@ class UnpaidLimits:
     def _count(self, tid: int) -> _Unpaid:
         """Count what a customer has not paid, after the registrations that still wait to be stored."""
         context = self._context
-        if tid in self._at_most:
+        if tid in self._upper_bounds:
             context.store.write(lambda _: None)
         now = context.deadline_time()
         with context.store.read() as reader:

@@ -1,4 +1,4 @@
-"""Nodes that are offline, given up, or back (``docs/running-reservations.md``, "Nodes that are gone")."""
+"""Nodes that are offline, marked as lost, or back (``docs/running-reservations.md``)."""
 
 from collections.abc import Collection
 from contextlib import suppress
@@ -12,44 +12,44 @@ from ._context import Context
 
 OFFLINE_AFTER = 3 * 3600
 """The seconds without a poll after which a node counts as offline. Polls are stored only once an hour."""
-_LOST = "node_lost"  # the collection with an empty document for each node that was given up, and is not back
+LOST = "node_lost"  # the collection with an empty document for each node that is marked as lost
 
 
 def offline_nodes(context: Context, node_ids: Collection[str]) -> dict[str, int]:
-    """Return those of some nodes that have stopped polling, each with when it was last heard of."""
+    """Return the nodes that are offline, each with the Unix time of its last poll."""
     before = context.clock() - OFFLINE_AFTER
     return {node_id: seen for node_id, seen in context.last_polls(node_ids).items() if seen < before}
 
 
 def give_up_node(context: Context, node_id: str, who: str) -> None:
-    """Wait no longer for a node, in all its reservations, until it is back."""
+    """Mark a node as lost in all its reservations."""
 
     def mark(transaction: Transaction) -> None:
-        transaction.put_document(_LOST, node_id, b"")
+        transaction.put_document(LOST, node_id, b"")
 
     context.store.write(mark)
-    _tell_reservations(context, NodeLost(node_id), "nodes_remove", who)
+    _apply_to_reservations(context, NodeLost(node_id), "nodes_remove", who)
     context.store.write(mark)  # again, as it may have polled meanwhile
 
 
 def hear_of_node(context: Context, node_id: str, call: str, *, is_proved: bool) -> None:
-    """Store that a node is there: at its first poll, then once an hour, and when a lost one reports.
+    """Store a node's sign of life: at its first poll, then once an hour, and when a lost one reports.
 
-    Only its own word brings a lost node back: ``is_proved`` says that it logged in, or signed.
+    Only the node itself can clear the mark as lost: ``is_proved`` says that it logged in, or signed.
     """
     with suppress(Overloaded, Unavailable):  # polls are answered while the disk is full
-        if node_id in context.store.get_documents({_LOST: (node_id,)})[_LOST]:
+        if node_id in context.store.get_documents({LOST: (node_id,)})[LOST]:
             if not is_proved:
                 context.meters.polls.forget(node_id)  # so that its own poll is a first one
                 return
-            _tell_reservations(context, NodeFound(node_id), call, node_id)
-            context.store.write(lambda transaction: transaction.delete_document(_LOST, node_id))
+            _apply_to_reservations(context, NodeFound(node_id), call, node_id)
+            context.store.write(lambda transaction: transaction.delete_document(LOST, node_id))
         if note_poll := getattr(context.directory, "note_poll", None):
             note_poll(node_id)
 
 
-def _tell_reservations(context: Context, event: NodeLost | NodeFound, call: str, who: str) -> None:
-    """Apply an event to the reservations on its node that are not over, in parts of limited size."""
+def _apply_to_reservations(context: Context, event: NodeLost | NodeFound, call: str, who: str) -> None:
+    """Apply an event to the reservations on its node that are not over, in batches."""
     cause = Cause(call, who, context.clock(), context.deadline_time())
     with context.store.read() as reader:
         found = list(reader.find_ids(Filter(node_id=event.node_id, states=OPEN)))

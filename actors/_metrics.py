@@ -10,17 +10,17 @@ from typing import NamedTuple
 from ..bcdb import Histogram, Store
 from ..words import DAY, HOUR
 
-LONG = 1.0
+SLOW_CALL = 1.0
 """The log has a warning for each call that takes more seconds than this."""
 
-_BOUNDS = (
+_BUCKETS = (
     *(0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01),
     *(0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0),
 )
 _KINDS = ("input", "not_found", "permission", "conflict", "overloaded", "unavailable", "internal")
 _OTHER = "other"
 _MAX_NAME_LENGTH = 128
-POLL_SILENCE = 600  # seconds without a poll after which a node is silent
+POLL_SILENCE = 600  # seconds without a poll after which pages and events flag a node
 
 
 class Meter:
@@ -33,8 +33,8 @@ class Meter:
     """
 
     def __init__(self) -> None:
-        self.handled = Histogram(_BOUNDS)
-        self.stored = Histogram(_BOUNDS)
+        self.handled = Histogram(_BUCKETS)
+        self.stored = Histogram(_BUCKETS)
         self.refused = dict.fromkeys((*_KINDS, _OTHER), 0)
 
     def refuse(self, kind: str) -> None:
@@ -49,10 +49,10 @@ class Polls:
     wait for work now.
     """
 
-    def __init__(self, most: int = 100_000, clock: Callable[[], float] = monotonic) -> None:
+    def __init__(self, limit: int = 100_000, clock: Callable[[], float] = monotonic) -> None:
         self.seen: dict[str, float] = {}
         self.left_out = self.waiting = 0
-        self._most = most
+        self._limit = limit
         self._clock = clock
         self._store_at: dict[str, tuple[float, int]] = {}  # when to store the next poll; the Unix time of the last
 
@@ -66,7 +66,7 @@ class Polls:
         if steady < due and abs(now - stored) <= HOUR:
             self.seen[node_id] = steady
             return False
-        if node_id not in self.seen and (len(self.seen) >= self._most or len(node_id) > _MAX_NAME_LENGTH):
+        if node_id not in self.seen and (len(self.seen) >= self._limit or len(node_id) > _MAX_NAME_LENGTH):
             self.left_out += 1
             return False
         self.seen[node_id], self._store_at[node_id] = steady, (steady + HOUR, now)
@@ -78,7 +78,7 @@ class Polls:
         self._store_at.pop(node_id, None)
 
     def silences(self) -> list[tuple[float, str]]:
-        """Return the seconds since the last poll of each node, with its id, unsorted. It forgets nodes after a day."""
+        """Return the seconds since each node's last poll, with its id, unsorted. Nodes are forgotten after a day."""
         now, seen = self._clock(), self.seen.copy()
         for node_id, when in seen.items():
             if now - when >= DAY:
@@ -106,7 +106,7 @@ class RateLimit:
     """Lets one log message through in ``pause`` seconds, and counts the others."""
 
     def __init__(self, pause: float, clock: Callable[[], float] = monotonic) -> None:
-        self._pause = pause
+        self._interval = pause
         self._clock = clock
         self._not_before = float("-inf")
         self._left_out = 0
@@ -117,7 +117,7 @@ class RateLimit:
         if now < self._not_before:
             self._left_out += 1
             return None
-        self._not_before = now + self._pause
+        self._not_before = now + self._interval
         left_out, self._left_out = self._left_out, 0
         return left_out
 
@@ -129,28 +129,28 @@ ELSEWHERE = 0
 class Happened(NamedTuple):
     """An event that a reservation accepted."""
 
-    number: int  # its place in the feed
+    number: int  # its position in the feed
     reservation_id: int  # the reservation, or `ELSEWHERE`
     entry: bytes  # the history entry, for `Documents.history.decode`; empty for `ELSEWHERE`
 
 
 class Feed:
-    """The latest events of all reservations, by any process and in order, since it began to `follow` a store.
+    """The latest events of all reservations, in order, from all processes, since `follow` was called.
 
-    It reads them from the store when it is asked.
+    It reads them from the store on demand.
 
     Attributes:
         number: the number of the latest event that it has read.
     """
 
-    def __init__(self, most: int = 10_000) -> None:
+    def __init__(self, limit: int = 10_000) -> None:
         self.number = 0
-        self._most = most
-        self._latest: deque[Happened] = deque(maxlen=most)
-        self._one_adds, self._one_reads = Lock(), Lock()
+        self._limit = limit
+        self._latest: deque[Happened] = deque(maxlen=limit)
+        self._append_lock, self._read_lock = Lock(), Lock()
         self._store: Store | None = None
         self._commit = self._elsewhere = 0
-        self._wakes: list[Callable[[], object]] = []
+        self._listeners: list[Callable[[], object]] = []
 
     def follow(self, store: Store) -> None:
         """Follow the commits of a store from now on."""
@@ -160,23 +160,23 @@ class Feed:
         store.listen(lambda _: self._wake_all())
 
     def wake(self, listener: Callable[[], object]) -> None:
-        """Call a function after each commit of this process with events.
+        """Register a listener, which is called after each commit of this process that has events.
 
         It runs in the store's thread, so it must return at once.
         """
-        self._wakes.append(listener)
+        self._listeners.append(listener)
 
     def forget(self, listener: Callable[[], object]) -> None:
-        """Call a function that was given to `wake` no more."""
-        self._wakes.remove(listener)
+        """Remove a listener that was given to `wake`."""
+        self._listeners.remove(listener)
 
     def catch_up(self) -> int:
         """Read the new events, and return the number of the latest."""
         if self._store is not None:
-            with self._one_reads:
+            with self._read_lock:
                 elsewhere = self._store.changes_elsewhere()
                 with self._store.read() as reader:
-                    self._commit, entries = reader.appended_since(self._commit, self._most)
+                    self._commit, entries = reader.appended_since(self._commit, self._limit)
                 is_unknown = entries is None or (not entries and elsewhere != self._elsewhere)
                 self._elsewhere = elsewhere
                 self._append(entries or [(ELSEWHERE, b"")] * is_unknown)
@@ -187,7 +187,7 @@ class Feed:
         if self._store is None:
             return None
         self.catch_up()
-        with self._one_adds:
+        with self._append_lock:
             new = self.number - number
             if not 0 <= new <= len(self._latest):
                 return None
@@ -199,11 +199,11 @@ class Feed:
         self._wake_all()
 
     def _append(self, entries: Sequence[tuple[int, bytes]]) -> None:
-        with self._one_adds:
+        with self._append_lock:
             for reservation_id, entry in entries:
                 self.number += 1
                 self._latest.append(Happened(self.number, reservation_id, entry))
 
     def _wake_all(self) -> None:
-        for wake in tuple(self._wakes):
+        for wake in tuple(self._listeners):
             wake()

@@ -1,6 +1,6 @@
 """Who holds the names below the domains of gateways (``docs/publish.md``, "Rules").
 
-Each name at a gateway has a document with the reservations that publish it, and with those that did lately.
+Each name at a gateway has a document with the reservations that publish it, and with those that did recently.
 """
 
 from collections.abc import Mapping
@@ -31,7 +31,7 @@ _encode, _decode = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(lis
 def check_names(
     reader: Reader, customer_tid: int, sites: Sites, nodes: Mapping[str, Availability], now: int
 ) -> list[Problem]:
-    """Find the names that another customer holds. For own domains, DNS decides. ``now`` is the time of deadlines."""
+    """Find the names that another customer holds. For custom domains, DNS decides. ``now`` is the time of deadlines."""
     stored = reader.get_documents(NAMES, list(map(_key, sites))) if sites else {}
     return [
         Problem(f"{site.name} belongs to another customer; choose another name", f"{SITES_PATH}[{position}].name")
@@ -42,7 +42,7 @@ def check_names(
 
 
 def update_names(transaction: Transaction, before: Case | None, after: Case, now: int) -> None:
-    """Let a reservation take the names that it holds now, and give up those that it held before."""
+    """Claim the names that a reservation holds now, and release those that it no longer holds."""
     old, new = _held_by(before), _held_by(after)
     own = _Holder(after.reservation.customer_tid, after.reservation.id)
     for key in old ^ new:

@@ -61,7 +61,7 @@ def find_holders(context: Context, reader: Reader, reservation: Reservation, now
 def check_held(reservation: Reservation, holders: Holders, used: Mapping[str, Collection[int]]) -> list[Problem]:
     """Find the names and ports of a reservation that are taken.
 
-    An order can have a network again, as to add nodes: see `continued_networks`.
+    A reservation can repeat a network to add nodes: see `continued_networks`.
     ``used`` has the ports that nodes report as taken.
     """
     problems = dict[str, Problem]()
@@ -100,11 +100,11 @@ def _holds_of(reservation: Reservation) -> list[Hold]:
     for position, network in enumerate(reservation.data_reservation.networks):
         path, number, name = f"data_reservation.networks[{position}]", network.workload_id, network.name
         own = _digest(reservation.customer_tid, name)
-        for place, resource in enumerate(network.network_resources):
+        for index, resource in enumerate(network.network_resources):
             node_id, port = resource.node_id, resource.wireguard_listen_port
             node = _digest(node_id)  # last, so that the documents of a network are on few pages of the store
             holds.append(Hold(own + node, node_id, number, name, f"{path}.name"))
-            port_path = f"{path}.network_resources[{place}].wireguard_listen_port"
+            port_path = f"{path}.network_resources[{index}].wireguard_listen_port"
             holds.append(Hold(f"{port}-{node}", node_id, number, name, port_path, port))
     return holds
 
@@ -122,15 +122,15 @@ def _holder(context: Context, reader: Reader, reservation_id: int, hold: Hold, n
 
 
 def _continues(new: Reservation, other: Reservation, name: str, node_id: str) -> bool:
-    """Return whether a new order has a network from another one of the same customer."""
+    """Return whether a new reservation repeats a network of another one of the same customer."""
     is_own = new.customer_tid == other.customer_tid
     return is_own and name in continued_networks(new.data_reservation, other.data_reservation, node_id)
 
 
 def _first_documents(context: Context, reader: Reader, node_id: str) -> dict[Key, bytes]:
-    """Return the documents of a node that has none yet, and store them in a transaction.
+    """Build the documents of a node that has none yet. If ``reader`` is a transaction, store them.
 
-    One of them has the node's own key, so that this is done once.
+    An empty document under the node's own key marks that this was done.
     """
     holders = defaultdict[Key, list[int]](list, {_digest(node_id): []})
     for record in reader.find(Filter(node_id=node_id, states=_HOLDING)):

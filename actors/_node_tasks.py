@@ -10,11 +10,11 @@ import msgspec
 from ..bcdb import Filter, Key, Reader
 from ..rules import Availability, NextAction
 from ._context import Context
-from ._lost_nodes import OFFLINE_AFTER, offline_nodes
+from ._lost_nodes import LOST, OFFLINE_AFTER, offline_nodes
 
 APPROVE, OFFLINE = "nodes_approve", "node_offline"
 """The tasks of farmers about their nodes."""
-_AVAILABILITY, _LOST = "node_availability", "node_lost"  # collections
+_AVAILABILITY = "node_availability"  # a collection of the directory
 _NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
 _MAX_RESERVATIONS = 100
 
@@ -31,7 +31,7 @@ class NodeTask(NamedTuple):
 
 
 class NodeTasks:
-    """Finds the nodes that wait for approval, and those with running reservations that stopped polling.
+    """Finds the nodes that wait for approval, and those with running reservations that are offline.
 
     To find them, it reads all nodes. A large grid does that only every few seconds, so that a page stays cheap.
     """
@@ -39,20 +39,20 @@ class NodeTasks:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._found: Mapping[int, list[NodeTask]] = {}
-        self._good = range(0)  # the times at which this is reused
+        self._valid_during = range(0)  # the times at which this is reused
 
     def by_farmer(self) -> Mapping[int, list[NodeTask]]:
         """Return the tasks of all farmers, by threebot id."""
         now = self._context.clock()
-        if now not in self._good:
+        if now not in self._valid_during:
             with self._context.store.read() as reader:
                 stored = list(reader.documents(_AVAILABILITY))
                 tasks = self._tasks_among(reader, stored)
-            self._found, self._good = self._group(tasks), range(now, now + len(stored) // _NODES_PER_SECOND)
+            self._found, self._valid_during = self._group(tasks), range(now, now + len(stored) // _NODES_PER_SECOND)
         return self._found
 
     def of(self, farmer_tid: int) -> list[NodeTask]:
-        """Return the tasks of one farmer. What she has just done is never among them."""
+        """Return the tasks of one farmer. They are checked again, so that finished ones are gone at once."""
         node_ids = {task.node_id for task in self.by_farmer().get(farmer_tid, ())}
         if not node_ids:
             return []
@@ -64,11 +64,11 @@ class NodeTasks:
         nodes, before = {str(key): _decode(body) for key, body in stored}, self._context.clock() - OFFLINE_AFTER
         tasks = [NodeTask(node_id, APPROVE) for node_id, node in nodes.items() if node.waits]
         suspects = [node_id for node_id, node in nodes.items() if 0 < node.seen < before]
-        silent = offline_nodes(self._context, suspects) if suspects else {}
-        for node_id in sorted(silent.keys() - reader.get_documents(_LOST, silent).keys()):
+        offline = offline_nodes(self._context, suspects) if suspects else {}
+        for node_id in sorted(offline.keys() - reader.get_documents(LOST, offline).keys()):
             running = reader.find_ids(Filter(node_id=node_id, states=(NextAction.deploy,)))
             if reservations := tuple(islice(running, _MAX_RESERVATIONS)):
-                tasks.append(NodeTask(node_id, OFFLINE, silent[node_id], reservations))
+                tasks.append(NodeTask(node_id, OFFLINE, offline[node_id], reservations))
         return tasks
 
     def _group(self, tasks: Collection[NodeTask]) -> Mapping[int, list[NodeTask]]:

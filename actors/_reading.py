@@ -1,4 +1,4 @@
-"""Reads what is true now, in pages: deadlines that have passed count, even if the store refuses changes."""
+"""Reads the store with all due deadlines applied, even if it refuses writes. Also limits the size of pages."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -7,7 +7,7 @@ from typing import TypeVar
 from ..bcdb import Reader
 from ..errors import InputError, Overloaded, Problem, Unavailable
 from ..rules import Resources
-from ._capacity import BATCH, Reserved, add_all, add_new, rooms_in
+from ._capacity import BATCH, Reserved, add_all, add_new, reserved_in
 from ._changes import expire, expire_due
 from ._context import Context
 from ._tasks import Tasks
@@ -46,7 +46,7 @@ class Page:
         self._taken += size
 
     def filled_from(self, entries: Iterator[T]) -> Iterator[T]:
-        """Yield entries while there is room. The caller must call `take` for each entry that it uses."""
+        """Yield entries until the page is full. The caller must call `take` for each entry that it uses."""
         if self.has_room():
             for entry in entries:
                 yield entry
@@ -55,15 +55,15 @@ class Page:
 
 
 @contextmanager
-def reading(context: Context, *, rooms: bool = False) -> Iterator[Reader]:
-    """Open a reader, after all due deadlines are applied. With ``rooms``, the sums of reserved room are up to date."""
+def reading(context: Context, *, sums: bool = False) -> Iterator[Reader]:
+    """Open a reader, after all due deadlines are applied. With ``sums``, the reserved capacity is up to date."""
     with context.store.read() as reader:
-        if not rooms and not 0 < reader.next_deadline() <= context.deadline_time():
+        if not sums and not 0 < reader.next_deadline() <= context.deadline_time():
             yield reader
             return
     try:
         expire_due(context)
-        if rooms:
+        if sums:
             add_new(context)
     except (Overloaded, Unavailable):
         if not context.store.drafts:
@@ -87,7 +87,7 @@ def current_tasks(context: Context) -> Iterator[Tasks]:
 
 
 def catch_up(context: Context) -> None:
-    """Update the table of tasks and the sums of reserved room, so that the next page does not have to."""
+    """Update the table of tasks and the reserved capacity, so that the next page does not have to."""
     with current_tasks(context):
         pass
     with suppress(Overloaded, Unavailable):
@@ -95,12 +95,12 @@ def catch_up(context: Context) -> None:
 
 
 def reserved_by_node(context: Context) -> Mapping[str, Resources]:
-    """Return the reserved room of each node, without the roots of containers. Nodes without any can be absent."""
+    """Return the reserved capacity of each node, without the roots of containers. Empty nodes can be absent."""
     return {node_id: each.room for node_id, each in reserved_on_nodes(context).items()}
 
 
 def reserved_on_nodes(context: Context) -> Mapping[str, Reserved]:
-    """Return the reserved room of each node, and the number of its containers. Nodes without any can be absent."""
-    with reading(context, rooms=True) as reader:
+    """Return the reserved capacity of each node, and the number of its containers. Empty nodes can be absent."""
+    with reading(context, sums=True) as reader:
         add_all(context, reader)
-        return rooms_in(reader)
+        return reserved_in(reader)

@@ -1,4 +1,4 @@
-"""The texts of revisions, and what became of each. They are stored apart, as each report rewrites a reservation."""
+"""The texts and outcomes of revisions. They are stored separately, as each result rewrites its reservation."""
 
 from collections.abc import Iterator, Mapping
 
@@ -11,7 +11,7 @@ from ..rules import Case, Difference, ResultState
 REVISIONS = "reservation_revision"
 """The collection, by reservation id and number."""
 KEPT = 100
-"""How many of the last revisions of a reservation are kept, beside the first and the one that counts."""
+"""How many of the last revisions of a reservation are kept, beside the first and the current one."""
 
 
 class Revision(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -22,8 +22,8 @@ class Revision(msgspec.Struct, frozen=True, omit_defaults=True):
     json: str = ""  # empty for the first, which the reservation has
     signature: str = ""  # of its customer
     plan: tuple[Difference, ...] = ()
-    since: int = 0  # when it began to count; 0 for the first, and if it never did
-    outcome: str = ""  # empty while it waits or counts
+    since: int = 0  # when it took effect; 0 for the first, and if it never did
+    outcome: str = ""  # empty while it waits or is the current one
     reason: str = ""  # why a farmer declined it
     digests: Mapping[int, str] = {}  # of the images that ran, by workload id
 
@@ -39,7 +39,7 @@ def store_revision(transaction: Transaction, case: Case, revision: Revision) -> 
 
 
 def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
-    """Write down what became of the revisions that no longer wait, or no longer count."""
+    """Store the outcome of each revision that stopped waiting, or stopped being the current one."""
     changes, waiting = rules.changes_of(after), before.proposal
     if after.revision != before.revision:
         outcome = rules.outcome_of(before).replace("starting", "unfinished")
@@ -51,16 +51,12 @@ def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
         if changes.declined:
             _note(transaction, after, waiting.number, outcome="declined", reason=changes.declined.reason)
         else:
-            _note(
-                transaction,
-                after,
-                waiting.number,
-                outcome="replaced" if changes.latest > waiting.number else "withdrawn",
-            )
+            outcome = "replaced" if changes.latest > waiting.number else "withdrawn"
+            _note(transaction, after, waiting.number, outcome=outcome)
 
 
 def revisions_of(reader: Reader, case: Case, numbers: list[int]) -> Iterator[Revision]:
-    """Yield those of some revisions that are kept, with the outcome that they have now."""
+    """Yield the revisions with some numbers, if they are still stored, each with its current outcome."""
     stored = reader.get_documents(REVISIONS, [_key(case, number) for number in numbers])
     for number in numbers:
         if (body := stored.get(_key(case, number))) or number == 1:
@@ -82,7 +78,7 @@ def as_of(case: Case, revision: Revision) -> Revision:
 
 
 def _digests(case: Case) -> dict[int, str]:
-    """Return the images of the containers that run as the revision that counts says."""
+    """Return the image digests of the containers that run the current revision."""
     ok = [
         (each, rules.report_of(result)) for each, result in case.reports() if result and result.state == ResultState.ok
     ]
@@ -93,11 +89,8 @@ def _digests(case: Case) -> dict[int, str]:
 def _note(transaction: Transaction, case: Case, number: int, **fields: object) -> None:
     body = transaction.document(REVISIONS, _key(case, number))
     if body or number == 1:
-        _put(
-            transaction,
-            case,
-            rules.with_fields(_decode(body) if body else Revision(1, case.reservation.epoch), **fields),
-        )
+        revision = _decode(body) if body else Revision(1, case.reservation.epoch)
+        _put(transaction, case, rules.with_fields(revision, **fields))
 
 
 def _put(transaction: Transaction, case: Case, revision: Revision) -> None:

@@ -42,26 +42,26 @@ def _running_nodes(case: rules.Case) -> set[str]:
 
 
 class _Accounts:
-    """Finds the present accounts of farms. Each is looked up once."""
+    """Finds the current accounts of farms. Each is looked up once."""
 
     def __init__(self, context: Context) -> None:
         self._account_of, self._farm_of = cache(context.account_of), cache(context.farm_of)
 
     def added_to(self, case: rules.Case, priced: Priced) -> Priced:
-        """Return a price or a payment with the present account. A farm that is gone or sold keeps the earlier one."""
+        """Return a price or a payment with the current account. A farm that is gone or sold keeps the earlier one."""
         farm_id = priced.farm_id or self._farm_of(min(case.nodes_of(priced.farmer_tid), default=""))
         account = self._account_of(farm_id, priced.farmer_tid) if farm_id else None
         return priced if account is None else rules.with_fields(priced, account=account)
 
 
 def payments_for(context: Context, case: rules.Case) -> list[rules.Payment]:
-    """Return the payments of a reservation, each with the present account of its farm."""
+    """Return the payments of a reservation, each with the current account of its farm."""
     accounts = _Accounts(context)
     return [accounts.added_to(case, each) for each in rules.payments_of(case, context.deadline_time())]
 
 
 def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
-    """Return the customer's other reservations that may share a disk or a network with one."""
+    """Return the customer's other reservations that may share a volume or a network with one."""
     reservation = case.reservation
     data, lenders = reservation.data_reservation, rules.needs(reservation).reservation_ids
     names = [each.name for each in data.networks] + [each.network_id for each in data.kubernetes]
@@ -129,7 +129,7 @@ class Statuses:
     def prices(
         self, case: rules.Case, prices: Iterable[rules.Price], number: int = 0, revision: int = 0
     ) -> list[object]:
-        """Return the prices of the order, of a request or of a revision, as replies have them."""
+        """Return the prices of a reservation, an extension or of a revision, as replies have them."""
         present = [self._accounts.added_to(case, each) for each in prices]
         return [
             self._new_price(**msgspec.structs.asdict(each), reference=rules.reference_of(case, each, number, revision))

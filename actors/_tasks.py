@@ -15,11 +15,11 @@ from ..rules import OPEN, NextAction, Task, ends_soon, tasks_of
 from ._documents import Documents
 
 REFUNDS = "reservation_refund"
-"""The collection with an empty document for each reservation that is over, and has payments to return."""
+"""The collection with an empty document for each reservation that is over, and has refunds due."""
 PAY = "pay"
 """The task of customers to pay what farmers have to confirm."""
 _CONFIRM = ("sign_farmer", "sign_extend_paid", "sign_change_paid")
-_EVER = 2**63  # a time at which all tasks have begun
+_FOREVER = 2**63  # a time at which all tasks have begun
 _JITTER = 5  # seconds; if the clock steps back further, the table is rebuilt
 
 
@@ -118,7 +118,7 @@ class Tasks:
         if documents.all_run(record):
             tasks = [ends_soon(record.customer_tid, record.epoch, record.deadline)]
         elif case := documents.readable(record):
-            tasks = tasks_of(case, since, now=_EVER)
+            tasks = tasks_of(case, since, now=_FOREVER)
         first = min((time for task in tasks for time in (task.begins, task.urgent_from) if time > self.now), default=0)
         if first and first != self._changes_at.get(record.id):
             self._changes_at[record.id] = first
@@ -136,8 +136,8 @@ class Tasks:
         for waiting, some in zip(self.by_urgency, ([each for each in begun if each.is_of_person], begun), strict=True):
             if some:
                 order = min(urgency(task, self.now) for task in some)
-                facts = NextAction(record.state).name, since(), tasks[0].until, record.customer_tid
-                yield waiting, Waiting(order, record.id, *facts)
+                details = NextAction(record.state).name, since(), tasks[0].until, record.customer_tid
+                yield waiting, Waiting(order, record.id, *details)
 
 
 def paying_tasks(tasks: Iterable[Task], customer_tid: int) -> list[Task]:

@@ -1,4 +1,4 @@
-"""Adds to the reservations of versions before 0.4.0 what these did not store. It runs once, at the first start."""
+"""Migrates reservations of versions before 0.4.0 by adding the terms that they lack. Runs at the first start."""
 
 import logging
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Polls that wait for work (``docs/lists.md``, "Waiting for work"). One thread answers all of them."""
+"""Long polls (``docs/lists.md``, "Waiting for work"). One thread answers all of them."""
 
 import heapq
 import logging
@@ -26,7 +26,7 @@ _INTERVAL = 0.1  # seconds between two checks for changes by other processes, an
 
 
 class WaitingRequest(Request, frozen=True):
-    """A poll that can wait. Its server completes ``ended`` to get the answer at once, as when the client has gone."""
+    """A long poll. The server completes ``ended`` to get the answer at once, for example if the client has gone."""
 
     ended: Future[None] = msgspec.field(default_factory=Future)
 
@@ -49,7 +49,7 @@ def seconds_to_wait(call: str, message: object) -> float:
 
 
 def _end_of(seconds: float) -> float:
-    """Return when a wait is over. Long ones end on a full second: to answer many polls at once costs half as much."""
+    """Return when a wait is over. Long ones end on a full second, as answering many at once halves the cost."""
     end = monotonic() + seconds
     return math.ceil(end) if _LONG_WAIT <= seconds < MAX_WAIT - 1 else end
 
@@ -121,15 +121,15 @@ class WaitingPolls:
             self._woken.wait(_INTERVAL if self._polls else None)
             self._woken.clear()
             try:
-                for node_id in self._nodes_with_news() if self._polls else ():
-                    self._look(node_id)
+                for node_id in self._nodes_to_check() if self._polls else ():
+                    self._retry(node_id)
             except Exception as error:
                 if self._warnings.take() is not None:
-                    is_fault = not isinstance(error, WorkloadManagerError)
-                    logger.warning("waiting polls do not hear of changes: %s", error, exc_info=is_fault)
+                    is_bug = not isinstance(error, WorkloadManagerError)
+                    logger.warning("waiting polls do not hear of changes: %s", error, exc_info=is_bug)
             self._end_due()
 
-    def _nodes_with_news(self) -> Collection[str]:
+    def _nodes_to_check(self) -> Collection[str]:
         """Return the nodes that wait, and have a reservation that changed since the last call."""
         before, changed = self._commit, self._changed_nodes()
         with self._lock:
@@ -149,7 +149,7 @@ class WaitingPolls:
         self._commit = commit
         return nodes
 
-    def _look(self, node_id: str) -> None:
+    def _retry(self, node_id: str) -> None:
         """Answer the polls of a node that find work now."""
         with self._lock:
             polls = [(number, self._polls[number]) for number in self._by_node.get(node_id, ())]

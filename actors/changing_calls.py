@@ -1,7 +1,6 @@
 """The calls that change a running reservation (``docs/changing.md``)."""
 
 from concurrent.futures import Future
-from functools import partial
 
 import msgspec
 
@@ -12,31 +11,31 @@ from ..rules import Case, KnownEntries, Purpose
 from ._accepting import accept_by_rule, with_accepted
 from ._access import Access, Role, sees_secrets
 from ._call import CallActor
-from ._capacity import counts_free_room
+from ._capacity import needs_sums
 from ._changes import Cause, ChangingCall, change_one, current_case, record_of
 from ._claims import revision_problems
 from ._context import Context
 from ._reading import reading
 from ._revisions import KEPT, Revision, as_of, revisions_of, store_revision
-from ._signed_text import Ordered, Problems, read_order
 from ._status import Statuses
+from ._submission import Problems, Submission, read_submission
 from .reservation_register import look_up
-from .signing_calls import SigningCall
+from .signing_calls import SigningCall, verify_revision
 
 
 class ReservationChange(ChangingCall):
     """Add a revision to a running reservation, as its customer.
 
-    ``json`` is a whole order, as in `reservation_register`. It also has ``revision``, the next number, and ``base``,
-    the SHA-256 of the text that counts. ``delete_data`` lists the ids of the volumes that it deletes. The customer
-    signs it for ``change``, with its number. It replaces a revision that waits. Sending it again changes nothing.
+    ``json`` is the whole reservation, as in `reservation_register`. It also has ``revision``, the next number, and
+    ``base``, the SHA-256 of the current text. ``delete_data`` lists the ids of the volumes that it deletes. The
+    customer signs it for ``change``, with its number. It replaces a waiting revision. Sending it again changes nothing.
 
-    It counts when both quorums have signed, and each farmer at whose nodes it adds room. Only the workloads that it
-    touches are changed. A dry run needs no signature, but only the parties of the reservation can make it.
+    It takes effect when both quorums have signed, and each farmer on whose nodes it adds capacity. Only the workloads
+    that differ are changed. A dry run needs no signature, but only the parties of the reservation can make it.
 
-    Errors: ``input`` with every mistake and its path, also for what cannot change, and for nodes that cannot change
-    anything; ``not_found`` if there is no such reservation; ``permission`` if the signature does not verify;
-    ``conflict`` if the reservation does not run, was changed meanwhile, would grow while a later end waits for
+    Errors: ``input`` with every validation error and its path, also for fields that cannot change, and for nodes that
+    do not support changes; ``not_found`` if there is no such reservation; ``permission`` if the signature does not
+    verify; ``conflict`` if the reservation does not run, was changed meanwhile, would grow while an extension waits for
     payment, or a touched workload is lost or being deleted.
 
     ```in
@@ -64,28 +63,23 @@ class ReservationChange(ChangingCall):
             raise PermissionDenied(message, path="signature")
         if not json:
             raise InputError("is empty; it is the whole text of the revision", path="json")
-        ordered, cause = read_order(context, None, json), self._by(case.reservation.customer_tid)
-        heading = rules.heading_of(ordered.signed or {})
-        if signature:
-            _verify(context, case, heading.revision, json, signature)
+        submission, cause = read_submission(context, None, json), self._by(case.reservation.customer_tid)
+        heading = rules.heading_of(submission.signed or {})
+        revision, tid = Revision(heading.revision, cause.now, json, signature), case.reservation.customer_tid
+        if signature and not (
+            found := verify_revision(context, reservation_id, revision, Purpose.change, tid, signature)
+        ):
+            raise PermissionDenied(f"the signature of the customer is refused: {found.reason}", path="signature")
         about = heading.revision, rules.digest_of(json), cause.now
-        proposal = rules.Proposal(*about, ordered.data, ordered.options, heading.delete_data, sites=ordered.sites)
-        known = look_up(context, rules.with_fields(case.reservation, data_reservation=ordered.data), ordered)
-        event = rules.Proposed(proposal, heading.base, known.tariffs, known.free_nodes)
-        change = _Change(
-            context, reservation_id, ordered, event, known, cause, Revision(proposal.number, cause.now, json, signature)
+        proposal = rules.Proposal(
+            *about, submission.data, submission.extras.options, heading.delete_data, sites=submission.extras.sites
         )
+        known = look_up(context, rules.with_fields(case.reservation, data_reservation=submission.data), submission)
+        event = rules.Proposed(proposal, heading.base, known.tariffs, known.free_nodes)
+        change = _Change(context, reservation_id, submission, event, known, cause, revision)
         if dry_run:
             return change.dry_run(case)
         return self._submit(change.store, change.answer, cause, reservation_id)
-
-
-def _verify(context: Context, case: Case, number: int, text: str, signature: str) -> None:
-    """Refuse a signature of a revision that is not its customer's."""
-    reservation_id, tid = case.reservation.id, case.reservation.customer_tid
-    verify = partial(rules.verify, context.key_of(tid), signature, json=text, purpose=Purpose.change, tid=tid)
-    if not (found := verify(reservation_id=reservation_id, forms=("bound",), number=number)):
-        raise PermissionDenied(f"the signature of the customer is refused: {found.reason}", path="signature")
 
 
 class _Change(msgspec.Struct):
@@ -93,7 +87,7 @@ class _Change(msgspec.Struct):
 
     context: Context
     reservation_id: int
-    ordered: Ordered
+    submission: Submission
     event: rules.Proposed
     known: KnownEntries
     cause: Cause
@@ -101,7 +95,7 @@ class _Change(msgspec.Struct):
 
     def dry_run(self, case: Case) -> object:
         """Return the reply, as if the revision were stored and the rules of farmers had accepted what they would."""
-        with reading(self.context, rooms=counts_free_room(self.context, self.known)) as reader:
+        with reading(self.context, sums=needs_sums(self.context, self.known)) as reader:
             after = self._checked(reader, case)
         return _reply(
             self.context, with_accepted(self.context, after), rules.with_fields(self.revision, outcome="dry run")
@@ -123,20 +117,20 @@ class _Change(msgspec.Struct):
         return _reply(self.context, case, as_of(case, self.revision))
 
     def _checked(self, reader: Reader, case: Case) -> Case:
-        """Return the reservation with the revision, and note its plan; or refuse it with all mistakes."""
+        """Return the reservation with the revision, and note its plan; or refuse it with all validation errors."""
         context, proposal, now = self.context, self.event.proposal, self.cause.deadline_time
-        problems = Problems(self.ordered.problems)
+        problems = Problems(self.submission.problems)
         after = case
-        with problems:  # a conflict comes first, as the mistakes may be those of another base
+        with problems:  # a conflict comes first, as the errors may come from an outdated base
             after = rules.apply(case, self.event, now, context.settings).case
         if after is case and not problems:
             return case
         problems += rules.check_revision(case, proposal, self.revision.json, self.known, context.settings)
-        if self.ordered.name != case.terms.name and self.ordered.name:
+        if self.submission.extras.name != case.terms.name and self.submission.extras.name:
             problems.append(Problem("cannot change; keep it as it is", "json.name"))
         InputError.raise_if_any(problems)
         prices = after.growth.prices if after.growth else ()
-        problems += rules.check_prices((self.ordered.signed or {}).get("prices"), prices)
+        problems += rules.check_prices(self.submission.extras.prices, prices)
         InputError.raise_if_any([*problems, *revision_problems(context, reader, case, proposal, now)])
         self.revision = rules.with_fields(self.revision, plan=rules.plan_of(case, proposal))
         return after
@@ -145,7 +139,7 @@ class _Change(msgspec.Struct):
 def _reply(context: Context, case: Case, revision: Revision, *, with_text: bool = False) -> object:
     """Return a revision as replies have it."""
     new, new_step = (context.registry.get(f"tfgrid.workloads.{name}.1").type for name in ("revision", "revision.step"))
-    growths = [each for each in rules.changes_of(case).growths if each.revision == revision.number]
+    growths = [each for each in case.growths if each.revision == revision.number]
     is_waiting = case.proposal is not None and case.proposal.number == revision.number
     steps = [
         new_step(
@@ -185,9 +179,9 @@ signature = (S)        # of its text and its number, made with the signer's priv
 
 
 class SignChange(_RevisionCall):
-    """Agree to the revision that waits, as a signer of ``signing_request_provision`` or ``signing_request_delete``.
+    """Approve the waiting revision, as a signer of ``signing_request_provision`` or ``signing_request_delete``.
 
-    Both quorums are needed, as a new command can erase a disk. Signing again changes nothing.
+    Both quorums are needed, as a new command can erase a volume. Signing again changes nothing.
 
     Errors: ``not_found`` if there is no such reservation, revision or signer; ``permission`` if the signature does not
     verify, or the signer is not listed; ``conflict`` if this revision does not wait, or is not possible any more.
@@ -198,13 +192,13 @@ class SignChange(_RevisionCall):
 
 
 class SignChangePaid(_RevisionCall):
-    """Add the signature of a farmer, who gives the room that a revision adds, and confirms that it is paid.
+    """Confirm, as a farmer, that the capacity which a revision adds is paid.
 
-    Money for a revision that was replaced or declined can be confirmed too: it becomes a refund.
+    A payment for a revision that was replaced or declined can be confirmed too: it becomes a refund.
 
     Errors: ``not_found`` if there is no such reservation, revision or signer; ``permission`` if the signature does not
-    verify, or the signer is not one of the farmers; ``conflict`` if the revision adds no room at this farmer's nodes,
-    co-signers have to agree first, or it is not possible any more.
+    verify, or the signer is not one of the farmers; ``conflict`` if the revision adds no capacity on this farmer's
+    nodes, co-signers have to approve first, or it is not possible any more.
     """
 
     def sign_change_paid(self, *, reservation_id: int, number: int, tid: int, signature: str) -> Future[object]:
@@ -212,10 +206,10 @@ class SignChangePaid(_RevisionCall):
 
 
 class ReservationRevisions(CallActor):
-    """Return the revisions of a reservation, oldest first. The order itself is revision 1.
+    """Return the revisions of a reservation, oldest first. The original is revision 1.
 
-    The server keeps the first, the one that counts, and the last hundred. With ``number``, the reply has only that one,
-    with its text and its customer's signature. A node of the reservation can read the one that counts, to verify it.
+    The server keeps the first, the current one, and the last hundred. With ``number``, the reply has only that one,
+    with its text and its customer's signature. A node of the reservation can read the current one, to verify it.
 
     Errors: ``not_found`` if there is no such reservation or revision; ``permission`` for users who are not a party of
     the reservation, and for other nodes.
@@ -223,13 +217,13 @@ class ReservationRevisions(CallActor):
     ```in
     reservation_id = (I)   # the reservation
     number = (I)           # only this revision, with its text
-    current = (B)          # true: only the one that counts, with its text
+    current = (B)          # true: only the current one, with its text
     ```
 
     ```out
     revisions = (LO) !tfgrid.workloads.revision.1
     customer_tid = (I)   # the threebot id of the customer
-    current = (I)        # the number of the revision that counts
+    current = (I)        # the number of the current revision
     next = (I)           # the number that the next one has to have
     base = (S)           # the base that it has to have
     last_id = (I)        # the highest id that a workload has had; new ones are above it

@@ -29,7 +29,7 @@ class ClockConfirm(CallActor):
 
 
 def clock_warning(context: Context) -> str:
-    """Return a sentence with both times and the number of reservations after a jump of the clock, or ""."""
+    """Return a warning if the clock jumped, with both times and the number of affected reservations; else empty."""
     now, gap = context.timekeeper.look() if context.timekeeper else (0, 0)
     if not gap:
         return ""

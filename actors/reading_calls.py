@@ -29,9 +29,9 @@ class ReservationGet(CallActor):
 
     With ``history`` or ``status``, the reply is an object with the reservation in ``reservation`` and more fields:
 
-    - ``history`` adds ``history``, a list of changes, oldest first; ``waits_for``, the missing signatures in words; and
+    - ``history`` adds ``history``, a list of changes, oldest first; ``waits_for``, a message on missing signatures; and
       ``metadata``, the customer's notes. A change has ``epoch``, the ``call`` (or ``deadline``), ``who`` made it (a
-      threebot id or a node id as text), ``from_state`` and ``to_state``.
+      threebot id or a node id, as a string), ``from_state`` and ``to_state``.
     - ``status`` adds ``status``, with the state of each workload on its nodes and a summary.
 
     For logged-in nodes, and users who are not a party of the reservation, private fields are empty: ``json``,
@@ -43,9 +43,9 @@ class ReservationGet(CallActor):
     reservation_id = (I)   # the id that reservation_register returned
     history = (B)          # true: include its history
     status = (B)           # true: include the status of its workloads
-    until = (T)            # a later end; the status says what it would cost
-    deleted_by = (S)       # signers or operator: the status has the money as their deletion would leave it
-    current = (B)          # true: data_reservation is that of the revision that counts, not that of json
+    until = (T)            # an end to extend it to; the status says what that would cost
+    deleted_by = (S)       # signers or operator: the status shows the payments as if they had deleted it
+    current = (B)          # true: data_reservation is that of the current revision, not that of json
     ```
 
     ```out
@@ -88,8 +88,8 @@ class ReservationGet(CallActor):
         return schema.type(reservation=visible.reservation, **more)
 
 
-_BY_WORD = {word: int(state) for state in NextAction for word in (state.name, str(int(state)))}
-_LONGEST = 100  # characters of a word in a list
+_STATE_NUMBERS = {word: int(state) for state in NextAction for word in (state.name, str(int(state)))}
+_MAX_STATE_LENGTH = 100  # characters
 
 
 class ReservationList(CallActor):
@@ -107,14 +107,14 @@ class ReservationList(CallActor):
     node_id = (S)        # only with a workload on this node
     farm_id = (I)        # only with a workload on a node of this farm, also a lost or removed one
     state = (S)          # only in this state, or in one of several: a name or a number, a list, or "sign,pay"
-    epoch = (I)          # only registered after this second
+    epoch = (I)          # only registered after this Unix time
     cursor = (I)         # only with this id or a higher one; with newest first, or a lower one
     limit = (I)          # the maximum number; 0 for all
     customer_tid = (I)   # only of this customer
     order = (S)          # oldest (first, the default) or newest
     status = (B)         # true: include statuses, with the state of the workloads of each reservation
     name = (S)           # only with this name
-    current = (B)        # true: data_reservation is that of the revision that counts, not that of json
+    current = (B)        # true: data_reservation is that of the current revision, not that of json
     ```
 
     ```out
@@ -191,25 +191,25 @@ class ReservationList(CallActor):
         """Accept a state as a number, and several as a list."""
         state = message.get("state")
         states = list(state) if isinstance(state, list | tuple) else [state]
-        if isinstance(state, str) or not all(map(_is_word, states)):
+        if isinstance(state, str) or not all(map(_is_state_like, states)):
             return message  # nothing to convert, or the schema refuses it
         return {**message, "state": ",".join(str(one) for one in states)}
 
 
-def _is_word(value: object) -> bool:
-    """Return whether a value can name a state: a text or number that is not too large."""
+def _is_state_like(value: object) -> bool:
+    """Return whether a value can name a state: a string or number that is not too large."""
     if isinstance(value, str):
-        return len(value) < _LONGEST
+        return len(value) < _MAX_STATE_LENGTH
     return isinstance(value, int) and not isinstance(value, bool) and abs(value) < NOT_SET
 
 
 def _read_states(text: str) -> tuple[int, ...]:
-    """Return the numbers of the states that a text names, separated by commas."""
+    """Return the numbers of the states that a string names, separated by commas."""
     words = [word.strip() for word in text.lower().split(",") if word.strip()]
     for word in words:
-        if word not in _BY_WORD:
+        if word not in _STATE_NUMBERS:
             close = closest(word, (state.name for state in NextAction))
             guess = f"; did you mean {close}?" if close else ""
             names = ", ".join(f"{state.name} ({int(state)})" for state in NextAction)
             raise InputError(f"{brief(word, 40)!r} is not a state; the states are {names}{guess}", path="state")
-    return tuple(dict.fromkeys(_BY_WORD[word] for word in words))
+    return tuple(dict.fromkeys(_STATE_NUMBERS[word] for word in words))

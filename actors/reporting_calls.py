@@ -17,7 +17,7 @@ from ._lost_nodes import hear_of_node
 ASSUMED = "deletion_assumed"
 """The call in the history if the server reports for an old node, which does not report deletions."""
 
-_LONGEST = 200  # the maximum length of a message or a reason; longer ones are cut
+_MAX_LINE_LENGTH = 200  # the maximum length of a message or a reason; longer ones are cut
 
 
 class StateCall(ChangingCall):
@@ -64,7 +64,7 @@ class SetWorkloadResult(_ReportingCall):
     finds the node by its key. For nodes without a known key, the operator can allow unsigned results; users and
     strangers cannot send these. A logged-in node reports only for itself.
 
-    ``data_json`` is a JSON text, or the value itself. ``signature`` is 128 hex digits, base64 text, or bytes. The
+    ``data_json`` is a JSON string, or the value itself. ``signature`` is 128 hex digits, base64, or bytes. The
     category in the result is ignored.
 
     Errors: ``input`` if the id does not look like ``12-3``, the result or all results of the reservation together
@@ -153,7 +153,7 @@ class WorkloadDeleted(_ReportingCall):
 
 
 class WorkloadProgress(_ReportingCall):
-    """Report what a node does for a pending workload, such as ``loading the image nginx:1.27``.
+    """Report what a node does for a pending workload, such as ``pulling the image nginx:1.27``.
 
     The message is in the status of the workload until the node sends a result. It is stored as one line of at most 200
     characters. It does not change the reservation, and is not in its history.
@@ -185,8 +185,8 @@ class WorkloadProgress(_ReportingCall):
             transaction.replace(context.documents.record(after))
             return after
 
-        def tell(stored: Future[object]) -> None:
-            """Let open pages load the message. It is no entry of the stored history."""
+        def notify(stored: Future[object]) -> None:
+            """Add an event to the feed, so that open pages reload. It is not stored in the history."""
             if not stored.cancelled() and stored.exception() is None:
                 state = case.state.name
                 entry = context.documents.history.encode(
@@ -195,14 +195,14 @@ class WorkloadProgress(_ReportingCall):
                 context.feed.add([(parsed.reservation_id, entry)])
 
         stored = self._submit(change, self._state, cause, parsed.reservation_id)
-        stored.add_done_callback(tell)
+        stored.add_done_callback(notify)
         return stored
 
 
 def stored_line(message: str) -> str:
     """Return a message as one printable line of limited length."""
     line = printable(" ".join(message.split()))
-    return line if len(line) <= _LONGEST else f"{line[: _LONGEST - 1]}…"
+    return line if len(line) <= _MAX_LINE_LENGTH else f"{line[: _MAX_LINE_LENGTH - 1]}…"
 
 
 def _read_gwid(workload_id: str, reservation_id: int | None) -> rules.Gwid:

@@ -10,10 +10,10 @@ from ._reading import reading
 class ReservationKeys(CallActor):
     """Return the public keys that the customer of a reservation has had, and the signed changes between them.
 
-    A node verifies with them what it runs (``docs/trust.md``). It follows a new key only if the old one has signed it.
+    A node uses them to verify what it runs (``docs/trust.md``). It accepts a new key only if the old one has signed it.
 
-    Errors: ``not_found`` if there is no such reservation, or its customer was removed; ``permission`` for users but
-    its customer, and for nodes that it does not use.
+    Errors: ``not_found`` if there is no such reservation, or its customer was removed; ``permission`` for users other
+    than its customer, and for nodes that it does not use.
 
     ```in
     reservation_id = (I)   # the reservation
@@ -22,7 +22,7 @@ class ReservationKeys(CallActor):
 
     ```out
     name = (S)          # of the customer
-    keys = (LS)         # as hex text, oldest first; the last one is in the phonebook now
+    keys = (LS)         # in hex, oldest first; the last one is in the phonebook now
     changes = (LS)      # for each key but the first, the text that was signed to change to it; empty if nobody signed
     signatures = (LS)   # of these texts, each by the key before
     json = (S)          # the first text of the reservation, if it was asked for

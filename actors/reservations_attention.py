@@ -18,7 +18,7 @@ from ._reading import check_numbers, current_tasks
 from ._tasks import PAY, TaskRow, Waiting, urgency
 from .clock_confirm import clock_warning
 
-_MOST = 100
+_MAX_LISTED = 100
 """How many people and nodes are listed by default, and how many reservations of each."""
 _MAX_WAITING = 1000
 """How many waiting reservations are listed."""
@@ -28,8 +28,8 @@ _TID = re.compile(r"[0-9]{1,18}")
 class ReservationsAttention(CallActor):
     """Return the people and nodes that reservations wait for, the most urgent first.
 
-    Beside the calls that are waited for, customers ``look`` at workloads that failed, and decide before the ``end`` of
-    a reservation; farmers ``refund`` money for time that did not run. A reservation is urgent if it becomes invalid or
+    A task is a missing call, or one of three others: customers ``look`` at workloads that failed, and decide before the
+    ``end`` of a reservation; farmers ``refund`` time that did not run. A reservation is urgent if it becomes invalid or
     ends within three hours, one of its workloads failed, or a node takes longer than ten minutes to report. Only the
     operator and guests see nodes.
 
@@ -66,11 +66,11 @@ class ReservationsAttention(CallActor):
         self._node_tasks = NodeTasks(context)
 
     def reservations_attention(self, *, limit: int = 0, who: str = "") -> object:
-        """Return the beginning of the table of tasks."""
+        """Return the most urgent rows of the table of tasks."""
         check_numbers(limit=limit)
         context, sees_nodes = self._context, sees_queues(self._caller)
         silences = {node_id: int(silence) for silence, node_id in context.meters.polls.silences()}
-        offline, unapproved = self._farmers(who, limit or _MOST)
+        offline, unapproved = self._farmers(who, limit or _MAX_LISTED)
         with current_tasks(context) as tasks:
             found = [
                 rows
@@ -79,11 +79,11 @@ class ReservationsAttention(CallActor):
             ]
             found.sort(key=lambda rows: urgency(rows[0].task, tasks.now))
             waiting = tasks.by_urgency[sees_nodes]
-            actors = [self._actor(rows, tasks.now, silences) for rows in found[: limit or _MOST]]
-            urgent = sum(rows[0].task.urgent_from <= tasks.now for rows in found[: limit or _MOST])
+            actors = [self._actor(rows, tasks.now, silences) for rows in found[: limit or _MAX_LISTED]]
+            urgent = sum(rows[0].task.urgent_from <= tasks.now for rows in found[: limit or _MAX_LISTED])
             return self._output.type(
                 counts=self._new_counts(**{state.name: tasks.totals.get(int(state), 0) for state in NextAction}),
-                actors=[*actors[:urgent], *offline, *actors[urgent:], *unapproved][: limit or _MOST],
+                actors=[*actors[:urgent], *offline, *actors[urgent:], *unapproved][: limit or _MAX_LISTED],
                 waiting=[self._one(row) for row in waiting[:_MAX_WAITING]],
                 urgent=bisect_left(waiting, 1, key=lambda row: int(row.order[0])),
                 silence_since=self._since,
@@ -107,7 +107,7 @@ class ReservationsAttention(CallActor):
             who=task.who,
             name=self._name(int(task.who)) if task.is_of_person else "",
             does=task.does,
-            reservations=[row.reservation_id for row in rows[:_MOST]],
+            reservations=[row.reservation_id for row in rows[:_MAX_LISTED]],
             number=len(rows),
             until=task.until,
             urgent=task.urgent_from <= now,
@@ -130,12 +130,12 @@ class ReservationsAttention(CallActor):
 
     def _farmer(self, tid: int, tasks: Sequence[NodeTask]) -> object:
         """Return the entry of a farmer for tasks of one kind."""
-        does, named = tasks[0].does, tasks[:_MOST]
+        does, named = tasks[0].does, tasks[:_MAX_LISTED]
         return self._new_actor(
             who=str(tid),
             name=self._name(tid),
             does=does,
-            reservations=sorted({number for task in named for number in task.reservations})[:_MOST],
+            reservations=sorted({number for task in named for number in task.reservations})[:_MAX_LISTED],
             number=len(tasks),
             until=0,
             urgent=does == OFFLINE,

@@ -1,4 +1,4 @@
-"""The calls that add a signature to a reservation, and those of its customer (``docs/running-reservations.md``)."""
+"""The calls that sign a reservation or an extension, and the customer's calls for retries and refunds."""
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
@@ -11,7 +11,8 @@ from ..errors import Conflict, NotFound, PermissionDenied
 from ._accepting import accept_by_rule, rules_for
 from ._access import Access, Role
 from ._changes import Cause, ChangingCall, SingleUse, case_of, change_one
-from ._revisions import revisions_of
+from ._context import Context
+from ._revisions import Revision, revisions_of
 from .reporting_calls import StateCall, stored_line
 
 _BEFORE_FARMERS = (rules.Purpose.customer, rules.Purpose.provision, rules.Purpose.extend, rules.Purpose.change)
@@ -79,8 +80,7 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
         if revision is None:
             message = f"reservation {record.id} has no revision {number}"
             raise NotFound(message, path="number", next_step=f"reservation history {record.id}")
-        verify = partial(rules.verify, context.key_of(tid), signature, json=revision.json, purpose=purpose, tid=tid)
-        if not (found := verify(reservation_id=record.id, forms=("bound",), number=number)):
+        if not (found := verify_revision(context, record.id, revision, purpose, tid, signature)):
             raise PermissionDenied(f"the signature is refused: {found.reason}", path="signature")
         cause = self._by(tid)
         event = rules.RevisionAnswered(purpose, rules.Answer(tid, number, signature, cause.now, reason))
@@ -97,6 +97,14 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
             return new(next_action=states(case.state), signed=[*counted.signed], needed=counted.needed, missing=missing)
 
         return answer
+
+
+def verify_revision(
+    context: Context, reservation_id: int, revision: Revision, purpose: rules.Purpose, tid: int, signature: str
+) -> rules.Verification:
+    """Verify a user's signature over the text and the number of a revision. Only the bound form counts."""
+    verify = partial(rules.verify, context.key_of(tid), signature, json=revision.json, purpose=purpose, tid=tid)
+    return verify(reservation_id=reservation_id, forms=("bound",), number=revision.number)
 
 
 class SignCustomer(SigningCall):
@@ -146,7 +154,7 @@ class SignFarmer(SigningCall):
 
     Errors: ``not_found`` if there is no such reservation or signer; ``permission`` if the signature does not
     verify or the signer is not one of the farmers; ``conflict`` if the reservation does not wait for this, the
-    signature was used for something else, or it was unpaid for so long that others have taken its room or a port.
+    signature was used for something else, or it was unpaid for so long that others have taken its capacity or ports.
     """
 
     def sign_farmer(self, *, reservation_id: int, tid: int, signature: str) -> Future[object]:
@@ -191,13 +199,13 @@ class SignDelete(SigningCall):
 
 
 class _AnsweringCall(SigningCall):
-    """The base of the calls whose signatures name a request for a later end."""
+    """The base of the calls whose signatures name an extension."""
 
     _blocks = {  # noqa: RUF012 - as the base has it
         **SigningCall._blocks,  # noqa: SLF001 - of its base
         "in": """\
 reservation_id = (I)   # the reservation
-until = (T)            # the later end that the customer asks for, in seconds since 1970
+until = (T)            # the new end that the customer requests, in Unix time
 tid = (I)              # the threebot id of the signer
 signature = (S)        # made with the signer's private key, 128 hex digits""",
     }
@@ -240,11 +248,11 @@ def _requests(case: rules.Case, purpose: rules.Purpose, tid: int, until: int) ->
 
 
 class SignExtend(_AnsweringCall):
-    """Ask for a later end of a running reservation, or agree to it as a co-signer.
+    """Request an extension of a running reservation, or approve it as a co-signer.
 
     The customer signs first, with a new number: one more than ``status.requests`` of `reservation_get`. The co-signers
-    of the reservation agree with the same number and end; then each farmer confirms the payment by `sign_extend_paid`.
-    A new request replaces the one before, and the present end withdraws it. Signing again changes nothing.
+    then sign the same number and end, and each farmer confirms the payment with `sign_extend_paid`. A new request
+    replaces the previous one; requesting the current end withdraws it. Signing again changes nothing.
 
     Errors: ``input`` if the end is too far away; ``not_found`` if there is no such reservation or signer;
     ``permission`` if the signature does not verify, or the signer is not listed; ``conflict`` if the reservation does
@@ -256,10 +264,10 @@ class SignExtend(_AnsweringCall):
 
 
 class SignExtendPaid(_AnsweringCall):
-    """Add the signature of a farmer, who confirms that the added time is paid.
+    """Confirm, as a farmer, that an extension is paid.
 
-    The later end counts at once for everything at this farmer's nodes. Money that arrived too late can be confirmed
-    too: the reservation names it until the customer has it back.
+    The new end applies at once to everything on this farmer's nodes. A payment that arrived too late can be confirmed
+    too: it becomes a refund.
 
     Errors: ``not_found`` if there is no such reservation or signer; ``permission`` if the signature does not verify or
     the signer is not one of the farmers; ``conflict`` if the customer has not asked for this end, or co-signers have to
@@ -271,10 +279,10 @@ class SignExtendPaid(_AnsweringCall):
 
 
 class SignDecline(_AnsweringCall):
-    """Decline a reservation, a later end, or the room that a revision adds, as one of its farmers.
+    """Decline a reservation, an extension, or the capacity that a revision adds, as one of its farmers.
 
     A reservation that is not deployed yet becomes ``invalid``. A running one keeps its end at this farmer's nodes,
-    and its present revision. To decline a revision, name it, and sign its text and its number.
+    and its current revision. To decline a revision, give its number, and sign its text and that number.
 
     Errors: ``not_found`` if there is no such reservation or signer; ``permission`` if the signature does not verify or
     the signer is not one of the farmers; ``conflict`` if there is nothing that the farmer can decline.
@@ -312,17 +320,17 @@ class _CustomerCall(StateCall):
 
 
 class WorkloadRetry(_CustomerCall):
-    """Try a failed workload again. Its node deletes what is left of it first.
+    """Retry a failed workload. Its node deletes what is left of it first.
 
     A volume or a zdb loses its data, so ``delete_data`` has to confirm it. So does a container whose image declares a
-    ``VOLUME`` where it has no volume. Containers that use a failed volume or network are started again with it.
+    ``VOLUME`` where it has no volume. Containers that use a failed volume or network restart with it.
 
     Errors: ``input`` if the id does not look like ``12-3``; ``not_found`` if there is no such workload; ``permission``
     for everybody but the customer and the operator; ``conflict`` if it has not failed, or would lose data.
 
     ```in
     gwid = (S)          # the global workload id, <reservation id>-<workload id>
-    delete_data = (B)   # whether the data of a volume, zdb or container can go
+    delete_data = (B)   # whether the data of a volume, zdb or container may be deleted
     ```
     """
 
@@ -334,12 +342,12 @@ class WorkloadRetry(_CustomerCall):
 
 
 class PaymentReturned(_CustomerCall):
-    """Say that a farmer has returned the money for time that did not run.
+    """Confirm that a farmer has refunded the time that did not run.
 
-    Everything that this farmer's lost nodes should run is deleted then.
+    The workloads on this farmer's lost nodes are deleted then.
 
     Errors: ``not_found`` if there is no such reservation; ``permission`` for everybody but the customer and the
-    operator; ``conflict`` if the farmer has nothing to return.
+    operator; ``conflict`` if the farmer owes no refund.
 
     ```in
     reservation_id = (I)   # the reservation

@@ -18,7 +18,7 @@ class User(Protocol):
 
     @property
     def pubkey(self) -> str:
-        """The ed25519 public key, as hex text of 64 digits."""
+        """The ed25519 public key, as 64 hex digits."""
 
 
 class Node(Protocol):
@@ -30,7 +30,7 @@ class Node(Protocol):
 
     @property
     def public_key_hex(self) -> str:
-        """Its ed25519 public key as hex text of 64 digits; empty if it is not known."""
+        """Its ed25519 public key as 64 hex digits; empty if it is not known."""
 
 
 class Farm(Protocol):
@@ -47,7 +47,7 @@ MODELS = {
     "Result": ("tfgrid.workloads.reservation.result.1", "What a node reported about a workload"),
     "StatsAggregator": ("tfgrid.workloads.reservation.statsaggregator.1", "Where a workload sends its statistics"),
     "Mount": ("tfgrid.workloads.reservation.container.mount.1", "A volume inside a container"),
-    "Connection": ("tfgrid.workloads.reservation.network.connection.1", "A container's place in a network"),
+    "Connection": ("tfgrid.workloads.reservation.network.connection.1", "A container's address in a network"),
     "Capacity": ("tfgrid.workloads.reservation.container.capacity.1", "The cores and the memory of a container"),
     "Container": ("tfgrid.workloads.reservation.container.1", "A container"),
     "Volume": ("tfgrid.workloads.reservation.volume.1", "A volume"),
@@ -56,8 +56,8 @@ MODELS = {
     "NetworkResource": ("tfgrid.workloads.network.net_resource.1", "A network's part on one node"),
     "Network": ("tfgrid.workloads.reservation.network.1", "A network over one or more nodes"),
     "Kubernetes": ("tfgrid.workloads.reservation.k8s.1", "A kubernetes machine"),
-    "Data": ("tfgrid.workloads.reservation.data.1", "The order of a reservation, which never changes"),
-    "Reservation": ("tfgrid.workloads.reservation.1", "A reservation: the order, and its progress"),
+    "Data": ("tfgrid.workloads.reservation.data.1", "The signed part of a reservation"),
+    "Reservation": ("tfgrid.workloads.reservation.1", "A reservation: its signed data, and its progress"),
     "Workload": ("tfgrid.workloads.reservation.workload.1", "A workload as a node gets it, in its envelope"),
     "UserEntry": ("tfgrid.phonebook.user.1", "A user", User),
     "Price": ("tfgrid.directory.node.resource.price.1", "A farmer's prices in one currency"),

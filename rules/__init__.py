@@ -1,10 +1,14 @@
-"""The rules of reservations: states, quorum, signed bytes, registration, and what nodes get.
+"""The rules of reservations: states, quorum, signatures, validation, prices, and what nodes get.
 
-Pure functions of documents and the current time, without stores, threads, clocks or sockets. The pages
-``docs/states.md``, ``docs/signatures.md``, ``docs/registration.md`` and ``docs/lists.md`` describe the same.
+These are pure functions of documents and the current time, without stores, threads, clocks or sockets.
 
-Begin with `_states`, which ends with the table of states; `_engine` applies events to a `Case` by it. The checks of new
-reservations begin in `_registration`. Names that are imported with ``as`` are for this package alone.
+- States: the table is at the end of `_states`, and `_engine` applies it to a `Case`. More of its conditions and effects
+  are in `_paying`, `_extending`, `_revising`, `_retrying` and `_ending`.
+- Validation begins in `_registration`. `_signed_text` reads the fields that the models do not have.
+- Money: `_prices` computes prices, `_bills` lists what was bought, and `_refunds` computes refunds.
+- Status: `_tasks` says who has to act next, `_status` how the workloads are doing, `_warnings` what can lose data.
+
+Names that are imported with ``as`` are internal to this package.
 """
 
 from ..models.documents import (
@@ -30,6 +34,8 @@ from ..released import Plain, VolumeFact, plainly_right
 from ._accept_rules import ACCEPTED, AcceptRule
 from ._accept_rules import acceptance_of as acceptance_of  # for the actors alone
 from ._accept_rules import with_acceptance as with_acceptance
+from ._addresses import answers_at
+from ._bills import MAX_WAIT, PaymentState
 from ._case import Case, Placement, Progress, Proposal, QueueRow, Step, WorkloadRef, placements_of, workloads_of
 from ._case import with_fields as with_fields  # for the directory alone
 from ._due import added_prices, awaited_farmers, is_free
@@ -61,8 +67,6 @@ from ._formats import IMAGE_NAME as IMAGE_NAME
 from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
 from ._formats import is_open_secret as is_open_secret  # for drafts alone
 from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
-from ._heading import Heading, digest_of, heading_of, is_name
-from ._heading import check_name as check_name
 from ._known import (
     KnownEntries,
     Lookups,
@@ -77,16 +81,17 @@ from ._networks import client_peers, node_address, node_address_beside
 from ._networks import members_of as members_of
 from ._offers import AVAILABLE, IMAGES, Availability, image_form
 from ._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
-from ._option_reading import is_about_workloads, options_of, read_options, unseal_options
-from ._option_words import describe_options
+from ._option_labels import describe_options
+from ._option_reading import read_options, unseal_options
 from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
 from ._options import Options as Options
-from ._payments import MAX_WAIT, Payment, PaymentState, Refund, payments_of, reference_of, refunds_of
+from ._payments import Payment, payments_of, reference_of
 from ._plan import Difference, plan_of
-from ._prices import Tariff, check_prices, names_by_node, prices_of
+from ._prices import Tariff, names_by_node, prices_of
 from ._prices import recovered_rates as recovered_rates  # for the actors alone
 from ._quorum import Quorum, can_extend, quorum, signers_of
 from ._quorum import gives_shell as gives_shell
+from ._refunds import Refund, refunds_of
 from ._registration import (
     check_document_size,
     check_json,
@@ -132,25 +137,31 @@ from ._signatures import (
     verify,
     verify_result,
 )
+from ._signed_text import DIFFERS_FROM_JSON as DIFFERS_FROM_JSON
+from ._signed_text import Extras as Extras
+from ._signed_text import (
+    Heading,
+    check_prices,
+    digest_of,
+    heading_of,
+    is_about_workloads,
+    is_name,
+    options_of,
+    sites_of,
+)
+from ._signed_text import check_name as check_name
+from ._signed_text import check_unknown_workloads as check_unknown_workloads
+from ._signed_text import extras_of as extras_of
+from ._signed_text import read_extras as read_extras
+from ._signed_text import split_extras as split_extras
+from ._signed_text import with_extras as with_extras
+from ._signed_text import with_prices as with_prices
 from ._site_status import SiteStatus, site_statuses
-from ._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in, sites_of
+from ._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in
 from ._sites import SITES_PATH as SITES_PATH
 from ._states import TABLE, Row, Trigger, next_deadline, next_due
-from ._status import (
-    SIGNING,
-    Task,
-    WorkloadStatus,
-    answers_at,
-    ends_soon,
-    outcome_of,
-    statuses_of,
-    summary_of,
-    tasks_of,
-    waits_for,
-    who_signs,
-    why_invalid,
-    with_progress,
-)
+from ._status import WorkloadStatus, outcome_of, statuses_of, summary_of, with_progress
+from ._tasks import SIGNING, Task, ends_soon, tasks_of, waits_for, who_signs, why_invalid
 from ._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
 from ._terms import Sites as Sites
 from ._warnings import Wording, label_of, warnings_of
@@ -198,7 +209,7 @@ __all__ += ["AVAILABLE", "IMAGES", "NOTHING", "Availability", "Gwid", "Hardware"
 __all__ += ["container_resources", "envelope", "format_gwid", "hand_out", "image_form", "parse_gwid", "reserved_by"]
 __all__ += ["cores_of", "node_resources", "reserving", "root_resources", "total_of", "turn_of"]
 __all__ += ["is_registry", "may_pull_from", "registry_of"]
-# The status for people:
+# Status:
 __all__ += ["SECRET_FIELDS", "Progress", "Task", "WorkloadStatus", "answers_at", "ends_soon"]
 __all__ += ["statuses_of", "summary_of", "tasks_of", "waits_for", "who_signs", "why_invalid", "with_progress"]
 __all__ += ["describe_options", "label_of", "report_of", "without_logs", "without_secrets"]

@@ -1,4 +1,4 @@
-"""Whose orders start at a farm without its farmer's confirmation (``docs/money.md``, "Orders that start by rule")."""
+"""Accept rules: what starts at a farm without its farmer's signature (``docs/money.md``)."""
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
@@ -15,21 +15,21 @@ from ._terms import Acceptance, Price
 
 _TRUSTED, _FREE = "accepted_as_trusted", "accepted_as_free"
 ACCEPTED = {_TRUSTED: "the farmer trusts this customer", _FREE: "the farmer accepts whatever costs nothing"}
-"""The rules that accept an order, each with its reason in words. The history has them as its ``call``."""
+"""The reason for each kind of acceptance. The keys appear in the history as its ``call``."""
 
 
 class AcceptRule(msgspec.Struct, frozen=True, omit_defaults=True):
     """What a farmer accepts at one farm. By default, nothing."""
 
-    customers: tuple[int, ...] = ()  # the threebot ids of those who are trusted, whatever they order
-    everybody: bool = False  # whether orders that cost nothing start, within these limits; 0 is no limit
-    millicores: int = 0  # that one customer has in such orders together
+    customers: tuple[int, ...] = ()  # the threebot ids of trusted customers, who can order anything
+    everybody: bool = False  # whether anybody's free reservations start, within the limits below; 0 is no limit
+    millicores: int = 0  # per customer, over all her free reservations
     memory: int = 0  # MiB, likewise
     disk: int = 0  # GiB, likewise
-    seconds: int = 0  # from now to the end of such an order
+    seconds: int = 0  # from now to the end of the reservation
 
     def allows(self, room: Resources, seconds: int) -> bool:
-        """Return whether everybody can have so much room for nothing, for so long."""
+        """Return whether any customer can have these resources for free, for this many seconds."""
         wanted = (room.millicores, room.memory, room.hdd + room.ssd, seconds)
         limits = (self.millicores, self.memory, self.disk, self.seconds)
         return self.everybody and all(not limit or each <= limit for each, limit in zip(wanted, limits, strict=True))
@@ -44,15 +44,15 @@ def acceptance_of(
     others: Callable[[], Iterable[Case]],
     fits: Callable[[Mapping[str, Resources]], bool],
 ) -> Acceptance | None:
-    """Return how the rules of all farms of a farmer accept what she is asked for; None if one of them does not.
+    """Return the acceptance of what a farmer is asked for; None unless the rules of all her farms accept it.
 
     Arguments:
-        case: the reservation, which waits for her with the order, a later end or more room.
+        case: the reservation. It waits for her to confirm it, an extension, or added capacity.
         farmer: her threebot id.
-        now: the time, in seconds since 1970.
-        rules: those of her farms, by node id.
+        now: the current Unix time.
+        rules: the rules of her farms, by node id.
         others: returns the customer's other reservations that are not over.
-        fits: returns whether nodes have the room that it newly takes, beside everything else that is reserved there.
+        fits: returns whether the given resources fit on their nodes without overbooking.
     """
     number, nodes = asked_number(case), case.nodes_of(farmer) - case.lost_nodes()
     own = {rules.get(node_id, AcceptRule()) for node_id in nodes}
@@ -67,25 +67,26 @@ def acceptance_of(
         return None
     reserved = reserved_by(case.agreed_on(is_released=False))
     added = {node_id: Resources.of(share.room) for node_id, share in case.growth.shares.items()} if case.growth else {}
-    rooms = [room for node_id, room in (*reserved.items(), *added.items()) if node_id in nodes]
+    counted = [resources for node_id, resources in (*reserved.items(), *added.items()) if node_id in nodes]
     for other in others():
         if any((each.tid, each.rule) == (farmer, _FREE) for each in _acceptances(other)):
             theirs = reserved_by(other.agreed_on(is_released=False))
-            rooms += [room for node_id, room in theirs.items() if other.owner_of(node_id) == farmer]
+            counted += [resources for node_id, resources in theirs.items() if other.owner_of(node_id) == farmer]
     end = case.terms.requests[-1].until if number else case.end_of(farmer)
-    new = {} if number else {node_id: room for node_id, room in (added or reserved).items() if node_id in nodes}
-    if all(rule.allows(reduce(Resources.plus, rooms, NOTHING), end - now) for rule in distrusting) and fits(new):
+    new = (
+        {} if number else {node_id: resources for node_id, resources in (added or reserved).items() if node_id in nodes}
+    )
+    if all(rule.allows(reduce(Resources.plus, counted, NOTHING), end - now) for rule in distrusting) and fits(new):
         return Acceptance(farmer, number, _FREE, now)
     return None
 
 
 def _acceptances(case: Case) -> list[Acceptance]:
-    growths = case.terms.changes.growths if case.terms.changes else ()
-    return [*case.terms.accepted, *[each for growth in growths for each in growth.accepted]]
+    return [*case.terms.accepted, *[each for growth in case.growths for each in growth.accepted]]
 
 
 def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
-    """Return a reservation with the terms that follow from an acceptance. Its state stays."""
+    """Return a case with an acceptance added to its terms. The state does not change."""
     terms, farmer, growth = case.terms, acceptance.tid, case.growth
     if growth and terms.changes:
         accepted = with_fields(growth, accepted=(*growth.accepted, acceptance))
@@ -99,5 +100,5 @@ def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
 
 
 def _with_free(free: tuple[int, ...], farmer: int, prices: Iterable[Price]) -> tuple[int, ...]:
-    """Add a farmer to those at whose nodes something is free, unless she has a price for it."""
+    """Add a farmer to `Terms.free`, unless the reservation has a price at one of her farms."""
     return free if any(each.farmer_tid == farmer for each in prices) else tuple(sorted({*free, farmer}))

@@ -14,7 +14,7 @@ from ._options import Options, WorkloadOptions
 from ._terms import Answer, Growth, Sites, Stamp, Terms
 
 GRACE = 3 * 86400
-"""The seconds for which workloads run on after their end while their farmer has not answered a request."""
+"""The grace period in seconds: workloads run on this long if their farmer has not answered an extension."""
 
 Document = TypeVar("Document")
 
@@ -49,7 +49,7 @@ class Placement(NamedTuple):
 
 
 class Progress(NamedTuple):
-    """What a node does for a workload that it has not reported on yet."""
+    """A node's progress message for a workload that it has not reported on yet."""
 
     workload_id: int  # the id within the reservation
     node_id: str
@@ -57,7 +57,7 @@ class Progress(NamedTuple):
 
 
 class WorkloadRef(msgspec.Struct, frozen=True):
-    """A workload, with its place in the data."""
+    """A workload, with its kind and its path in the data."""
 
     kind: WorkloadKind
     path: str  # its path, such as ``data_reservation.zdbs[0]``
@@ -66,24 +66,24 @@ class WorkloadRef(msgspec.Struct, frozen=True):
     options: WorkloadOptions | None = None  # its entry in the options, if it has one
 
     def __post_init__(self) -> None:
-        places = self.workload.network_resources if self.kind is WorkloadKind.network else (self.workload,)
-        msgspec.structs.force_setattr(self, "node_ids", tuple([each.node_id for each in places]))
+        located = self.workload.network_resources if self.kind is WorkloadKind.network else (self.workload,)
+        msgspec.structs.force_setattr(self, "node_ids", tuple([each.node_id for each in located]))
 
     def node_path(self, place: int) -> str:
-        """Return the path of a node id."""
+        """Return the path of the field that holds ``node_ids[place]``."""
         resource = f".network_resources[{place}]" if self.kind is WorkloadKind.network else ""
         return f"{self.path}{resource}.node_id"
 
 
 class Proposal(msgspec.Struct, frozen=True):
-    """A revision that waits for signatures. Its text is stored apart."""
+    """A revision that waits for signatures. Its text is stored separately."""
 
     number: int
     digest: str  # of its text
     epoch: int  # when its customer signed it
     data: Data
     options: Options = ()
-    delete_data: tuple[int, ...] = ()  # the workloads whose data can go
+    delete_data: tuple[int, ...] = ()  # the workloads whose data may be deleted
     agreed: tuple[Answer, ...] = ()  # of co-signers
     sites: Sites = ()
 
@@ -92,13 +92,13 @@ class Proposal(msgspec.Struct, frozen=True):
 class Case(msgspec.Struct, frozen=True, gc=False):
     """A reservation, with what the server knows about it. The rules are functions of a case."""
 
-    reservation: Reservation  # is replaced, never changed; it has the data of the revision that counts
+    reservation: Reservation  # immutable; it has the data of the current revision
     farmers: tuple[int, ...] = ()  # the threebot ids of the farmers whose nodes it uses, as they were at registration
     placements: tuple[Placement, ...] = ()  # every workload on every node it runs on
     reporters: tuple[str, ...] = ()  # the node that sent each result: ``reporters[i]`` sent ``reservation.results[i]``
-    progress: tuple[Progress, ...] = ()  # what nodes do for pending workloads, if they said it
+    progress: tuple[Progress, ...] = ()  # the progress messages of pending workloads
     terms: Terms = Terms()  # what was agreed on since its registration
-    options: Options = ()  # those of the revision that counts
+    options: Options = ()  # of the current revision
     proposal: Proposal | None = None
 
     @property
@@ -113,18 +113,23 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def holds(self) -> bool:
-        """Whether it holds room, names and ports: until it is over, but not while it is unpaid for too long."""
+        """Whether it holds capacity, names and ports: until it is over, or has been unpaid for too long."""
         return not self.is_over and not (self.terms.is_released and self.state < NextAction.deploy)
 
     @property
     def revision(self) -> int:
-        """The number of the revision that counts; 1 for the order itself."""
+        """The number of the current revision; 1 if it was never changed."""
         return self.terms.changes.current if self.terms.changes else 1
 
     @property
+    def growths(self) -> tuple[Growth, ...]:
+        """The capacity that each revision added or asked for, oldest first."""
+        return self.terms.changes.growths if self.terms.changes else ()
+
+    @property
     def growth(self) -> Growth | None:
-        """The room that the revision adds which waits for signatures; None if there is none."""
-        growths = self.terms.changes.growths if self.terms.changes else ()
+        """The capacity that the waiting revision adds; None if no revision waits, or it adds none."""
+        growths = self.growths
         return growths[-1] if self.proposal and growths and growths[-1].revision == self.proposal.number else None
 
     @property
@@ -137,19 +142,19 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         return self.terms.changes.stamps.get((node_id, workload_id), _UNCHANGED) if self.terms.changes else _UNCHANGED
 
     def changed(self, **changes: object) -> Self:
-        """Return the same case with other fields in its `Terms.changes`, which it has."""
+        """Return a copy with some fields of `Terms.changes` replaced. That must not be None."""
         return self.agreed_on(changes=with_fields(self.terms.changes, **changes))
 
     def holding(self, reservation: Reservation) -> Self:
-        """Return the same case with another reservation in it."""
+        """Return a copy with another reservation in it."""
         return with_fields(self, reservation=reservation)
 
     def agreed_on(self, **terms: object) -> Self:
-        """Return the same case with some of its terms changed."""
+        """Return a copy with some fields of its terms replaced."""
         return with_fields(self, terms=with_fields(self.terms, **terms))
 
     def with_results(self, results: Mapping[tuple[str, str], Result]) -> Self:
-        """Return the same case with other results, as `results` returns them."""
+        """Return a copy with other results, in the form that `results` returns."""
         reservation = with_fields(self.reservation, results=list(results.values()))
         return with_fields(self, reservation=reservation, reporters=tuple([node_id for _, node_id in results]))
 
@@ -165,7 +170,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         return {(result.workload_id, node_id): result for result, node_id in pairs}
 
     def reports(self) -> list[tuple[Placement, Result | None]]:
-        """Return each placement with what its node reported; None if it has not."""
+        """Return each placement with its node's last result; None if there is none yet."""
         results, number = self.results(), self.reservation.id
         return [(each, results.get((format_gwid(number, each.workload_id), each.node_id))) for each in self.placements]
 
@@ -188,12 +193,12 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         return [each for each, result in self.reports() if not is_deletion(result)]
 
     def failed(self) -> list[Placement]:
-        """Return the placements that failed, and can be tried again."""
+        """Return the placements that failed, and can be retried."""
         errors = [each for each, result in self.reports() if result is not None and result.state == ResultState.error]
         errors = [each for each in errors if not self.stamp_of(*each.row).is_pending]
         return [each for each in errors if not self.is_ending(*each.row) and each.node_id not in self.terms.lost]
 
-    # What counts for each farmer
+    # For each farmer
 
     def owner_of(self, node_id: str) -> int:
         """Return the threebot id of the farmer of a node, as it was at the registration."""
@@ -204,26 +209,26 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         return [farmer for farmer in self.farmers or (0,) if farmer not in self.terms.stopped]
 
     def nodes_of(self, farmer: int) -> set[str]:
-        """Return the nodes of a farmer that it uses."""
+        """Return the nodes of a farmer that the reservation uses."""
         return {each.node_id for each in self.placements if self.owner_of(each.node_id) == farmer}
 
     def lost_nodes(self) -> set[str]:
-        """Return the nodes on which nothing can run: they are lost, or were when the customer got the money back."""
+        """Return the nodes that are marked as lost, and those that were when the customer confirmed their refund."""
         return {*self.terms.lost, *self.terms.dropped}
 
     @property
     def first_end(self) -> int:
-        """Its end without extensions, in seconds since 1970: that of the signed text, plus the time that it waited."""
+        """Its end without extensions, in Unix time: the signed end, plus the time that it waited to be deployed."""
         return self.reservation.data_reservation.expiration_reservation + self.terms.delay
 
     @property
     def ends(self) -> int:
-        """Until when it runs, in seconds since 1970: the earliest end of its farmers; 0 if everything is deleted."""
+        """Until when it runs, in Unix time: the earliest of its farmers' ends; 0 if everything is deleted."""
         farmers = self.running_farmers() if self.state <= NextAction.deploy else ()
         return min(map(self.end_of, farmers), default=0)
 
     def end_of(self, farmer: int) -> int:
-        """Return until when the workloads at a farmer's nodes are paid, in seconds since 1970."""
+        """Return until when the workloads at a farmer's nodes are paid, in Unix time."""
         return self.terms.ends.get(farmer, self.first_end)
 
     def end_of_workload(self, workload_id: int, node_id: str = "") -> int:
@@ -268,6 +273,6 @@ def workloads_of(data: Data, options: Options = ()) -> list[WorkloadRef]:
 
 
 def placements_of(data: Data, workloads: Sequence[WorkloadRef] = ()) -> tuple[Placement, ...]:
-    """Return each pair of a workload and its node, in the order of the model. The workloads may be known already."""
+    """Return each pair of a workload and its node, in the order of the model. Pass ``workloads`` if you have them."""
     found = workloads or workloads_of(data)
     return tuple([Placement(each.workload.workload_id, int(each.kind), on) for each in found for on in each.node_ids])

@@ -14,7 +14,7 @@ from ._terms import Price, Share
 def extension_bills(
     case: Case, farmer: int, seconds: int, without: Collection[str], shares: Mapping[str, Share]
 ) -> Iterator[tuple[Price, dict[str, Decimal]]]:
-    """Yield what more time costs at each farm of a farmer, with the price for 30 days of each node in it.
+    """Yield the price of an extension at each farm of a farmer, with each node's rate for 30 days.
 
     ``without`` and ``shares`` are as in a `Request`.
     """
@@ -27,10 +27,9 @@ def extension_bills(
 
 
 def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
-    """Return what a later end costs: the present size on the nodes that are not lost, at the prices that were agreed.
+    """Return the price of an extension to ``until``: the current size at the agreed rates, without lost nodes.
 
-    By default, it is the end that the customer asked for last, at the farmers who have not answered. Its price stays
-    as it was then.
+    Without ``until``, return the price of the latest request, as it was then, at the farmers who have not answered it.
     """
     farmers, without = tuple(case.running_farmers()), tuple(case.lost_nodes())
     shares: Mapping[str, Share] = present_shares(case) if until else {}
@@ -43,7 +42,7 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
 
 
 def monthly_prices(case: Case) -> tuple[Price, ...]:
-    """Return the prices of the order, each with what its confirmed room costs for 30 days now."""
+    """Return the original prices, with ``monthly`` updated to the capacity that is confirmed now."""
     if case.terms.changes is None:
         return case.terms.prices
     ordered, confirmed = {each.farm_id for each in case.terms.prices}, case.terms.changes.confirmed
@@ -55,7 +54,7 @@ def monthly_prices(case: Case) -> tuple[Price, ...]:
 
 
 def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
-    """Return the farmers who have not confirmed the order, a later end or more room, and their prices."""
+    """Return the farmers who have not confirmed the reservation, an extension or added capacity, and the prices."""
     if case.state < NextAction.deploy:
         farmers, prices = quorum(case, Purpose.farmer).missing, case.terms.prices
     elif growth := case.growth:
@@ -66,12 +65,12 @@ def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
 
 
 def asked_number(case: Case) -> int:
-    """Return the number of the request that farmers are asked about; 0 for the order, and for more room."""
+    """Return the number of the extension that farmers are asked for; 0 for the reservation, or added capacity."""
     return 0 if case.growth else len(case.terms.requests)
 
 
 def awaited_farmers(case: Case) -> list[tuple[int, int]]:
-    """Return the farmers for whom a reservation waits now, as its signers have signed, each with the `asked_number`."""
+    """Return the farmers whose turn it is, each with the `asked_number`. It is empty until the signers are done."""
     if case.state is NextAction.deploy and (case.growth or case.terms.requests):
         is_signed = quorum(case, Purpose.change if case.growth else Purpose.extend).reached
     else:
@@ -80,14 +79,14 @@ def awaited_farmers(case: Case) -> list[tuple[int, int]]:
 
 
 def is_free(case: Case, farmer: int) -> bool:
-    """Return whether a reservation costs nothing at a farmer's nodes; while she is asked for more, whether that does.
+    """Return whether a reservation is free at a farmer's nodes. While an extension or revision waits, whether that is.
 
-    At a farm without prices, it is free only if the farmer's rule accepted it: else they agree on a price elsewhere.
+    At a farm without prices, it is free only if the farmer's rule accepted it. Otherwise the price is agreed elsewhere.
     """
     if (growth := case.growth) and farmer in growth.ends:
         return farmer in growth.free
     if farmer in quorum(case, Purpose.extend_paid).missing and any(
         each.farmer_tid == farmer for each in case.terms.prices
     ):
-        return all(each.farmer_tid != farmer for each in added_prices(case))  # as all that has a price is lost
+        return all(each.farmer_tid != farmer for each in added_prices(case))  # true if all priced nodes are lost
     return farmer in case.terms.free and all(each.farmer_tid != farmer for each in farm_prices(case))

@@ -1,4 +1,4 @@
-"""Conditions and effects of the table for what ends: workloads that are deleted, and nodes that are lost.
+"""Conditions and effects of the table of states, for deletion and lost nodes.
 
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
@@ -13,21 +13,21 @@ def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) 
     return any(each.node_id == event.node_id for each in case.placements)
 
 
-def give_up(case: Case, event: events.NodeLost, now: int) -> Step:
-    """Wait no longer for the node; name what is owed."""
+def mark_lost(case: Case, event: events.NodeLost, now: int) -> Step:
+    """Stop waiting for the node; list the refund."""
     since = max(now, case.terms.stopped.get(case.owner_of(event.node_id), 0))  # also if the clock was set back
     plan = plan_of(case, case.proposal) if case.proposal else ()
-    if any(node_id == event.node_id for each in plan for node_id, _ in each.rows):  # it can never count
+    if any(node_id == event.node_id for each in plan for node_id, _ in each.rows):  # it can never take effect
         case = with_fields(case, proposal=None)
     return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
 
 
-def take_back(case: Case, event: events.NodeFound, _now: int) -> Step:
+def mark_found(case: Case, event: events.NodeFound, _now: int) -> Step:
     """Wait for the node again."""
     lost = {node_id: since for node_id, since in case.terms.lost.items() if node_id != event.node_id}
     requests, dropped, own = case.terms.requests, case.terms.dropped, case.nodes_of(case.owner_of(event.node_id))
     if requests and event.node_id not in dropped and own <= {*requests[-1].without}:
-        # Its farmer was not asked for the later end, and is now: it must not cost nothing.
+        # The extension was priced without this farmer's nodes. Add this one, or it would be free.
         without = tuple([each for each in requests[-1].without if each != event.node_id])
         requests = (*requests[:-1], with_fields(requests[-1], without=without))
     return Step(case.agreed_on(lost=lost, requests=requests))
@@ -50,9 +50,9 @@ def drop_lost_nodes(case: Case, farmer: int, now: int) -> Step:
 
 
 def _delete_at(case: Case, nodes: set[str]) -> Step:
-    """Return the step that queues the deletion of everything at some nodes, where nothing is tried again.
+    """Return the step that queues the deletion of everything on some nodes, and cancels the retries there.
 
-    What is owed for those that are lost stays owed, even if they come back.
+    Refunds for the lost ones among them stay due, even if they come back.
     """
     terms, rows = case.terms, tuple([each.row for each in case.not_yet_deleted() if each.node_id in nodes])
     lost = {node_id: since for node_id, (since, _) in terms.lost.items() if node_id in nodes}

@@ -1,4 +1,4 @@
-"""Applies events to a reservation by the table of states, also to show what a signature would change."""
+"""Applies events to a reservation by the table of states. Also previews what a signature would change."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -13,14 +13,14 @@ from ._case import Case, Placement, QueueRow, Step, is_deletion, with_fields
 from ._enums import NextAction, Purpose
 from ._formats import format_gwid
 from ._options import Options
-from ._payments import repayments_of
 from ._quorum import Quorum, quorum, signers_of
+from ._refunds import repayments_of
 from ._refusals import refusal
 from ._retrying import is_being_retried
 from ._revising import is_repeat
 from ._settings import Settings
 from ._states import TABLE, Row, keep_result, next_deadline
-from ._status import waits_for, what_ended
+from ._tasks import waits_for, what_ended
 from ._terms import Answer, Terms
 
 
@@ -138,7 +138,7 @@ def _is_repeat(case: Case, event: events.Event) -> bool:
 
 
 def _is_known(case: Case, event: events.Event) -> bool:
-    """Return whether the terms of a reservation have an event already."""
+    """Return whether the terms of a reservation already record an event."""
     terms = case.terms
     match event:
         case events.Answered(Purpose.extend, answer):
@@ -173,7 +173,7 @@ def _size_of_results(case: Case) -> int:
 
 
 def _impossible(case: Case, event: events.Event) -> str:
-    """Return the reason for an event without a row: the state, the event, and what the reservation waits for."""
+    """Return the message for an event without a row: the state, the event, and what the reservation waits for."""
     what: str = event.name
     if isinstance(event, events.ResultReported):
         what += f" with a result {'deleted' if is_deletion(event.result) else 'ok or error'}"
@@ -196,11 +196,11 @@ _STEPS = (
 def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: int = 0) -> Case:
     """Return a reservation as it would be with one more signature, or the same case if that changes nothing.
 
-    ``until`` is the later end that the customer asks for. The signature names the number and the end of the latest
-    request in the returned case.
+    ``until`` is the end that the customer requests in an extension. The number and the end to sign are those of the
+    latest request in the returned case.
 
     Raises:
-        Conflict: nobody can sign this now, or ``until`` is before the present end.
+        Conflict: nobody can sign this now, or ``until`` is before the current end.
         PermissionDenied: this person cannot sign this.
         InputError: ``until`` is too far away.
     """
@@ -225,7 +225,7 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
 
 
 def as_deleted(case: Case, now: int, *, by_operator: bool) -> Case:
-    """Return a reservation as it would be if its signers or the operator deleted it; the same if they cannot."""
+    """Return a reservation as it would be if its signers or the operator deleted it; unchanged if they cannot."""
     with suppress(Conflict):
         if by_operator:
             return apply(case, events.OperatorDeleted(), now).case
@@ -247,7 +247,7 @@ def _counts(case: Case, purpose: Purpose, tid: int, now: int) -> bool:
 
 
 def still_needed(case: Case, purpose: Purpose) -> Iterator[tuple[Purpose, Quorum]]:
-    """Yield the signatures that are missing until that happens for which one signs, by purpose."""
+    """Yield each quorum that still blocks the deployment, extension, revision or deletion of ``purpose``."""
     for steps in _STEPS:
         if purpose in steps and (quorum(case, steps[-1]).missing or (steps is _STEPS[3] and case.proposal)):
             yield from ((step, counted) for step in steps if (counted := quorum(case, step)).missing)

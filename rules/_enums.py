@@ -19,7 +19,7 @@ OPEN = tuple([int(state) for state in NextAction if state < NextAction.invalid])
 """The states of reservations that are not over."""
 
 LIVE = tuple([int(state) for state in NextAction if state < NextAction.delete])
-"""The states of those that are not to be deleted, either."""
+"""The states of reservations that are neither over nor being deleted."""
 
 
 class ResultState(IntEnum):
@@ -55,7 +55,7 @@ class Purpose(StrEnum):
 
 
 PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}
-"""The purposes of signatures by the calls that take them, which are also tasks of people."""
+"""The purpose of a signature, by the name of its call. Tasks use the same names."""
 
 _CATEGORIES = ("zdb", "container", "network", "volume", "kubernetes")
 CATEGORY_OF = {WorkloadKind[name]: number for number, name in enumerate(_CATEGORIES)}

@@ -26,7 +26,7 @@ class Registered(Event, frozen=True):
 
 
 class CustomerSigned(Event, frozen=True):
-    """The customer signed; the signature is hex text."""
+    """The customer signed; the signature is a hex string."""
 
     name = "sign_customer"
     signature: str
@@ -41,7 +41,7 @@ class Signed(Event, frozen=True):
 
     @property
     def answer(self) -> Answer:
-        """The same signature as an answer to the order itself, which has number 0."""
+        """The same signature as an `Answer` with number 0, which stands for the reservation itself."""
         return Answer(self.tid, 0, self.entry.signature, self.entry.epoch)
 
 
@@ -67,11 +67,11 @@ class DeleteSigned(Signed, frozen=True):
 
 
 class Answered(Event, frozen=True):
-    """A user asked for a later end, agreed to it, confirmed its payment, or declined it or the order (number 0)."""
+    """A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself."""
 
     purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``
     answer: Answer
-    until: int = 0  # the end that is asked for, in seconds since 1970
+    until: int = 0  # the requested end, in Unix time
 
     @property
     def name(self) -> str:  # type: ignore[override]
@@ -85,12 +85,12 @@ class Proposed(Event, frozen=True):
     name = "reservation_change"
     proposal: Proposal
     base: str  # the digest of the text that it changes
-    tariffs: Mapping[str, Tariff] = {}  # what the farms of its nodes ask for now; free nodes are absent
+    tariffs: Mapping[str, Tariff] = {}  # the current prices, by node id; free nodes are absent
     free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
 
 
 class RevisionAnswered(Event, frozen=True):
-    """A user agreed to a revision, confirmed the payment of its added room, or declined that."""
+    """A user approved a revision, confirmed the payment of its added capacity, or declined it."""
 
     purpose: Purpose  # ``change``, ``change-paid`` or ``decline``
     answer: Answer  # with the number of the revision
@@ -102,14 +102,14 @@ class RevisionAnswered(Event, frozen=True):
 
 
 class Accepted(Event, frozen=True):
-    """A farmer's rule accepts what waits for the farmer: the order, a later end, or more room."""
+    """A farmer's rule accepts the reservation, an extension, or added capacity."""
 
     name = "accept_rule"
     acceptance: Acceptance
 
 
 class Retried(Event, frozen=True):
-    """The customer wants a failed workload to be tried again."""
+    """The customer retries a failed workload."""
 
     name = "workload_retry"
     workload_id: int
@@ -117,22 +117,22 @@ class Retried(Event, frozen=True):
 
 
 class PaymentReturned(Event, frozen=True):
-    """The customer has the money back from a farmer."""
+    """The customer confirmed a farmer's refund."""
 
     name = "payment_returned"
     farmer_tid: int
-    epoch: int = 0  # when, by the clock; deadlines can be behind it
+    epoch: int = 0  # Unix time by the clock; the time of deadlines can be behind it
 
 
 class NodeLost(Event, frozen=True):
-    """A node was given up."""
+    """A node was marked as lost."""
 
     name = "node_lost"
     node_id: str
 
 
 class NodeFound(Event, frozen=True):
-    """A node that was given up polls with its login, or sends a signed report."""
+    """A lost node is back: it polled with its login, or sent a signed result."""
 
     name = "node_found"
     node_id: str
@@ -176,9 +176,10 @@ class DeadlinePassed(Event, frozen=True):
 
 
 def priced_time(event: Event, now: int, lag: int) -> int:
-    """Return the time of a signature for comparing it with that of a price, which is by the clock.
+    """Return the time of a signature on the clock that prices use.
 
-    ``now`` follows the deadlines. They were ``lag`` seconds behind then, and still are unless that was confirmed.
+    ``now`` is the time of deadlines. When the price was set, that was ``lag`` seconds behind the clock. It still is,
+    unless the operator has confirmed the clock since.
     """
     match event:
         case Accepted():

@@ -1,4 +1,4 @@
-"""Conditions and effects of the table for later ends.
+"""Conditions and effects of the table of states, for extensions.
 
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
@@ -15,8 +15,8 @@ from ._terms import Answer, Request
 # Conditions
 
 
-def asks_for_later(case: Case, event: events.Answered, now: int) -> bool:
-    """Its customer asks for a later end, and has not signed the deletion."""
+def is_requested(case: Case, event: events.Answered, now: int) -> bool:
+    """Its customer requests an extension, and has not signed the deletion."""
     if event.answer.number != len(case.terms.requests) + 1:
         return False
     check_signer(case, event, (case.reservation.customer_tid,))
@@ -30,8 +30,8 @@ def asks_for_later(case: Case, event: events.Answered, now: int) -> bool:
     return True
 
 
-def agrees_to_later(case: Case, event: events.Answered, _now: int) -> bool:
-    """A co-signer agrees to the latest request, and has not signed the deletion."""
+def is_approved(case: Case, event: events.Answered, _now: int) -> bool:
+    """A co-signer approves the latest extension, and has not signed the deletion."""
     requests = case.terms.requests
     if event.answer.number != len(requests):
         if not requests:
@@ -41,8 +41,8 @@ def agrees_to_later(case: Case, event: events.Answered, _now: int) -> bool:
     return True
 
 
-def pays_for_later(case: Case, event: events.Answered, _now: int) -> bool:
-    """Enough co-signers agreed, and a farmer confirms the payment."""
+def is_paid(case: Case, event: events.Answered, _now: int) -> bool:
+    """Enough co-signers approved, and a farmer confirms the payment."""
     check_signer(case, event)
     if not _is_asked(case, event.answer):
         return False
@@ -51,16 +51,16 @@ def pays_for_later(case: Case, event: events.Answered, _now: int) -> bool:
     return True
 
 
-def declines_later(case: Case, event: events.Answered, _now: int) -> bool:
-    """A farmer does not take the latest request, and has not confirmed its payment."""
+def is_declined(case: Case, event: events.Answered, _now: int) -> bool:
+    """A farmer declines the latest extension, and has not confirmed its payment."""
     check_signer(case, event)
     return _is_asked(case, event.answer)
 
 
 def _is_asked(case: Case, answer: Answer) -> bool:
-    """Return whether a farmer answers the latest request, and has not paid it yet.
+    """Return whether an answer is to the latest request, from a farmer who has not confirmed it yet.
 
-    One who declined can still do so, unless the reservation has grown since.
+    A farmer who declined can still confirm it, unless the reservation has grown since.
     """
     if not 0 < answer.number == len(case.terms.requests):
         return False
@@ -69,11 +69,11 @@ def _is_asked(case: Case, answer: Answer) -> bool:
 
 
 def _has_grown(case: Case) -> bool:
-    """Return whether a reservation needs more room than its latest request was priced with, or is about to."""
+    """Return whether a reservation needs more capacity than its latest request was priced for, or soon will."""
     if (changes := case.terms.changes) is None:
         return False
     request, used = case.terms.requests[-1], present_shares(case)
-    if not request.shares:  # it is for the room that was ordered first
+    if not request.shares:  # it is for the original capacity
         return case.growth is not None or any(each.since for each in changes.growths)
     return exceeds(used, request.shares) or (case.proposal is not None and is_larger(case, case.proposal))
 
@@ -81,8 +81,8 @@ def _has_grown(case: Case) -> bool:
 # Effects
 
 
-def request_later(case: Case, event: events.Answered, _now: int) -> Step:
-    """Keep the request; answers to earlier ones go, and so does a waiting revision that needs more room."""
+def keep_request(case: Case, event: events.Answered, _now: int) -> Step:
+    """Keep the request; drop the answers to earlier ones, and a waiting revision that adds capacity."""
     answer, lost = event.answer, tuple(sorted(case.lost_nodes()))
     request = Request(event.until, answer.signature, answer.epoch, lost, present_shares(case))
     after = case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=())
@@ -97,12 +97,12 @@ def count_agreement(case: Case, event: events.Answered, _now: int) -> Step:
 
 
 def move_end(case: Case, event: events.Answered, _now: int) -> Step:
-    """The later end counts for the farmer's nodes, where spare room is given up."""
+    """The new end applies to the farmer's nodes, where spare capacity is released."""
     return Step(extended(case.agreed_on(paid=(*case.terms.paid, event.answer)), event.answer.tid))
 
 
 def extended(case: Case, farmer: int) -> Case:
-    """Return a reservation whose latest request counts at a farmer's nodes, for the room that it was priced with."""
+    """Return a case whose latest request applies to a farmer's nodes, with the capacity that it was priced for."""
     request, changes = case.terms.requests[-1], case.terms.changes
     after = case.agreed_on(ends={**case.terms.ends, farmer: request.until})
     if changes is None:

@@ -1,4 +1,4 @@
-"""Reads and checks the texts of an order as nodes do: addresses, ranges, keys, paths, images, global workload ids."""
+"""Parses and validates strings as nodes do: addresses, CIDR ranges, keys, paths, images, global workload ids."""
 
 import posixpath
 import re
@@ -14,16 +14,16 @@ from ..models.documents import Container
 from ..schema import NOT_SET, brief
 
 Address: TypeAlias = IPv4Address | IPv6Address
-Range: TypeAlias = IPv4Network | IPv6Network
+Cidr: TypeAlias = IPv4Network | IPv6Network
 
 _PRIVATE = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")))
 _HOST_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9.])?")
 _MAX_HOST_LENGTH = 253
 _WIREGUARD_KEY = re.compile(r"[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=")
-_CACHED = 4096  # the size of the caches: parsing addresses and ranges is a third of all checks, and most of them repeat
+_CACHE_SIZE = 4096  # parsing addresses and ranges takes a third of validation, and most of them repeat
 
 
-@lru_cache(_CACHED)
+@lru_cache(_CACHE_SIZE)
 def read_address(text: str) -> Address | None:
     """Read an address; None for anything else. Nodes do not support zones, as in ``fe80::1%eth0``."""
     try:
@@ -32,24 +32,24 @@ def read_address(text: str) -> Address | None:
         return None
 
 
-@lru_cache(_CACHED)
-def read_range(text: str) -> Range | None:
-    """Read an ``(iprange)`` with its prefix length, as ``10.10.1.0/24``; None for one without, which nodes refuse.
+@lru_cache(_CACHE_SIZE)
+def read_cidr(text: str) -> Cidr | None:
+    """Parse a CIDR range such as ``10.10.1.0/24``; None without a prefix length, which nodes refuse.
 
     Bits after the prefix are dropped, as a node does.
     """
     return ip_network(text, strict=False) if text.partition("/")[2].isdigit() else None
 
 
-def is_inside(subnet: Range, reach: Range) -> bool:
-    """Return whether a range is inside another one."""
-    return subnet.prefixlen >= reach.prefixlen and subnet.network_address in reach
+def is_inside(subnet: Cidr, network: Cidr) -> bool:
+    """Return whether a subnet is inside a network."""
+    return subnet.prefixlen >= network.prefixlen and subnet.network_address in network
 
 
-@lru_cache(_CACHED)
-def is_private(reach: Range) -> bool:
-    """Return whether all of a range is private (IPv4) or unique-local (IPv6)."""
-    return any(is_inside(reach, private) for private in _PRIVATE)
+@lru_cache(_CACHE_SIZE)
+def is_private(network: Cidr) -> bool:
+    """Return whether a whole network is private (IPv4) or unique-local (IPv6)."""
+    return any(is_inside(network, private) for private in _PRIVATE)
 
 
 def describe_number(number: int) -> str:
@@ -63,12 +63,12 @@ def is_port(number: int) -> bool:
 
 
 def wrong_port(number: int, path: str) -> Problem:
-    """Return the mistake of a number that is no port."""
+    """Return the validation error for a number that is not a port."""
     return Problem(f"{describe_number(number)}; a port is 1 to 65535", path)
 
 
 def is_endpoint(text: str) -> bool:
-    """Return whether a text is ``host:port``; an IPv6 address as host is in brackets."""
+    """Return whether a string is ``host:port``; an IPv6 address as host is in brackets."""
     host, _, port = text.rpartition(":")
     if len(host) > _MAX_HOST_LENGTH or not re.fullmatch("[0-9]{1,5}", port) or not is_port(int(port)):
         return False
@@ -80,7 +80,7 @@ def is_endpoint(text: str) -> bool:
 
 
 def is_wireguard_key(text: str) -> bool:
-    """Return whether a text is a key as WireGuard writes it: base64 of 32 bytes."""
+    """Return whether a string is a key as WireGuard writes it: base64 of 32 bytes."""
     return _WIREGUARD_KEY.fullmatch(text) is not None
 
 
@@ -90,7 +90,7 @@ def read_path(text: str) -> str | None:
     return path if text.startswith("/") and path != "/" and "\0" not in text else None
 
 
-HIGHEST = 2**63 - 1  # the highest id that the store can keep
+_MAX_ID = 2**63 - 1  # the highest id that the store can keep
 _NUMBER = r"[1-9][0-9]{0,18}"  # no sign, space or leading zero, so that each workload has one spelling
 _GLOBAL = re.compile(rf"({_NUMBER})-({_NUMBER})")
 _LOCAL = re.compile(rf"-({_NUMBER})")
@@ -109,10 +109,10 @@ def format_gwid(reservation_id: int, workload_id: int) -> str:
 
 
 def read_gwid(text: str) -> Gwid | None:
-    """Read a global workload id; None for any other text."""
+    """Read a global workload id; None for any other string."""
     found = _GLOBAL.fullmatch(text)
     gwid = Gwid(int(found[1]), int(found[2])) if found else None
-    return gwid if gwid and max(gwid) <= HIGHEST else None
+    return gwid if gwid and max(gwid) <= _MAX_ID else None
 
 
 def parse_gwid(text: str, *, path: str = "gwid") -> Gwid:
@@ -125,7 +125,7 @@ def parse_gwid(text: str, *, path: str = "gwid") -> Gwid:
 
 
 def local_workload_id(text: str) -> int | None:
-    """Return the workload that ``-<workload id>`` names in its own reservation; None for any other text."""
+    """Return the workload that ``-<workload id>`` names in its own reservation; None for any other string."""
     found = _LOCAL.fullmatch(text)
     return int(found[1]) if found else None
 
@@ -141,7 +141,7 @@ IMAGE_NAME = re.compile(
 """An OCI image, as podman and docker take it: a registry, a path there, and a tag or a digest."""
 
 FLIST_ADDRESS = re.compile(r"https?://(?!hub\.docker\.com/)[^\s/]+/\S+")
-"""The address of a flist, which can be anywhere but among the web pages about images."""
+"""The URL of a flist. Pages of Docker Hub are excluded, as people mistake them for images."""
 
 _ADDRESSES = {
     "flist": (
@@ -167,7 +167,7 @@ def check_image(container: Container, path: str) -> Iterator[Problem]:
 
 
 def check_ssh_keys(keys: list[str], path: str) -> Iterator[Problem]:
-    """Check that each text is a public key, or the keys of a user of GitHub."""
+    """Check that each string is a public key, or ``github:NAME``."""
     for position, key in enumerate(keys):
         if _PRIVATE_KEY not in key and not _SSH_KEY.fullmatch(key.strip()):
             message = "is not a public SSH key, such as 'ssh-ed25519 AAAA… alice@laptop', and not github:<name>"
@@ -175,23 +175,23 @@ def check_ssh_keys(keys: list[str], path: str) -> Iterator[Problem]:
 
 
 _HEX = re.compile("(?:[0-9a-fA-F]{2})+")
-_SMALLEST_BOX = 96  # the hex digits that sealing adds to a text
+_MIN_SEALED_LENGTH = 96  # the hex digits that sealing adds to a string
 
 
 def is_open_secret(field: str, text: str, *, takes_filler: bool = True) -> bool:
-    """Return whether the text of a secret field is neither empty nor sealed, so that others could read it.
+    """Return whether a secret field is neither empty nor sealed, so that others could read it.
 
-    Programs fill secrets that nobody uses with hex such as ``00`` or ``abab``. With ``takes_filler``, these texts of
-    at most two different digits pass, except as a password.
+    Clients fill unused secrets with hex such as ``00`` or ``abab``. With ``takes_filler``, strings of at most two
+    different digits pass, except as a password.
     """
     if not _HEX.fullmatch(text):
         return bool(text)
     is_filler = takes_filler and field != "password" and len(set(text)) <= 2
-    return len(text) < _SMALLEST_BOX and not is_filler
+    return len(text) < _MIN_SEALED_LENGTH and not is_filler
 
 
 def check_private_keys(part: object, path: str) -> Iterator[Problem]:
-    """Find the texts with a private key in a part of an order."""
+    """Find private keys in the strings of a document, at any depth."""
     if isinstance(part, str) and _PRIVATE_KEY in part:
         yield Problem("has a private key, which others could read; use the public key, or seal it as a secret", path)
     elif isinstance(part, dict):

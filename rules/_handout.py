@@ -15,20 +15,20 @@ from ._reports import without_log
 from ._resources import container_resources
 from ._sites import routes_of
 
-_ORDER = ("network", "zdb", "volume", "container", "kubernetes")
+_START_ORDER = ("network", "zdb", "volume", "container", "kubernetes")
 """The order in which a node starts the workloads of a reservation: those that others need come first."""
 
-_NO_END = 10 * 365 * 86400
-"""The seconds that workloads last in polls. Some nodes delete them by themselves after the first duration they got."""
+_POLLED_DURATION = 10 * 365 * 86400
+"""In seconds. Some nodes keep the first duration that they receive, and delete the workload after it."""
 
 
 def hand_out(case: Case, node_id: str, workload_schema: Schema) -> list[Workload]:
-    """Return the workloads of a reservation that a node has to run, or to delete in the reverse order.
+    """Return the workloads of a reservation that a node has to run or delete, sorted by `turn_of`.
 
-    Only the manager ends a workload, so a node gets a duration of ten years for what runs, whenever that ends.
+    Running workloads get a duration of ten years, because only the manager ends a workload.
 
     An empty ``node_id`` stands for all nodes, with each workload once. The list is empty before deploy. It leaves out
-    workloads that the node (or for all nodes, each of them) has reported as deleted. Deletions come first.
+    workloads that the node (or each of their nodes) has reported as deleted.
     """
     if case.state < NextAction.deploy or case.state is NextAction.invalid:
         return []
@@ -40,9 +40,9 @@ def hand_out(case: Case, node_id: str, workload_schema: Schema) -> list[Workload
 
 
 def turn_of(workload: Workload) -> int:
-    """Return a number by which the workloads of a reservation are sorted for nodes: negative if they delete it."""
-    place = _ORDER.index(WorkloadKind(int(workload.type)).name)
-    return -1 - place if workload.to_delete else place
+    """Return the sort key of a workload within its reservation. Deletions come first, in reverse order."""
+    rank = _START_ORDER.index(WorkloadKind(int(workload.type)).name)
+    return -1 - rank if workload.to_delete else rank
 
 
 def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: str = "") -> Workload:
@@ -61,8 +61,8 @@ def _envelope(
     case: Case, found: WorkloadRef, node_id: str, workload_schema: Schema, *, is_polled: bool = False
 ) -> Workload:
     reservation, number = case.reservation, found.workload.workload_id
-    places = [each for each in case.placements if each.workload_id == number and node_id in ("", each.node_id)]
-    to_delete, duration = all(case.is_ending(*each.row) for each in places), _NO_END
+    placements = [each for each in case.placements if each.workload_id == number and node_id in ("", each.node_id)]
+    to_delete, duration = all(case.is_ending(*each.row) for each in placements), _POLLED_DURATION
     if not is_polled:
         duration = case.end_of_workload(number, node_id) - reservation.epoch
     empty = cast("Workload", workload_schema.type())
@@ -99,7 +99,7 @@ def _content(case: Case, found: WorkloadRef, node_id: str) -> dict[str, Any]:
             content["hosts"] = _hosts(case, found.workload)
     stamp = case.stamp_of(content["node_id"], found.workload.workload_id)
     if found.options:
-        # Nodes that cannot change anything refuse the options that are about revisions.
+        # Nodes without the feature ``change`` refuse the options that only revisions use.
         options = with_fields(found.options, secrets={}, **({} if stamp.since else {"attempt": 0, "pull": 0}))
         content["options"] = msgspec.json.decode(msgspec.json.encode(options))
     if case.revision > 1:
@@ -126,7 +126,7 @@ SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature"}  # ``json`
 def without_secrets(document: Document) -> Document:
     """Return a copy of a reservation or a workload's envelope in which every field of `SECRET_FIELDS` is empty.
 
-    So are the options of a workload, and the names of the containers beside it. Results are as in `without_logs`.
+    The envelope's ``options`` and ``hosts`` are emptied too. Results are as in `without_logs`.
     """
     cleared: Any = _cleared("", document)
     if hasattr(cleared, "results"):

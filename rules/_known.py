@@ -1,4 +1,4 @@
-"""The things that a reservation refers to: users, nodes with their offers, and volumes and networks of others."""
+"""What a reservation refers to: users, nodes and their offers, and other reservations' volumes and networks."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
@@ -10,7 +10,7 @@ from ..released import warn
 from ..schema import NOT_SET
 from ._accept_rules import AcceptRule
 from ._case import WorkloadRef, placements_of, workloads_of
-from ._formats import Address, Gwid, Range, format_gwid, read_address, read_gwid, read_range
+from ._formats import Address, Cidr, Gwid, format_gwid, read_address, read_cidr, read_gwid
 from ._networks import Member, in_subnet, members_of
 from ._offers import Availability
 from ._options import Options
@@ -28,7 +28,7 @@ class Lookups(msgspec.Struct, frozen=True):
     node_ids: frozenset[str] = frozenset()  # nodes to look up in the directory
     reservation_ids: frozenset[int] = frozenset()  # other reservations whose volumes it mounts
     network_nodes: frozenset[str] = frozenset()  # nodes on which it uses networks of other reservations
-    options: Options = ()  # as they were sent, with their mistakes
+    options: Options = ()  # as sent, not validated yet
     sites: Sites = ()  # likewise
 
 
@@ -39,13 +39,13 @@ class KnownEntries(msgspec.Struct, frozen=True):
     keys: Mapping[int, bytes] = {}  # the public keys of the threebot ids that the phonebook has
     farmers: Mapping[str, int] = {}  # the threebot id of the farmer of each node that the directory has
     hardware: Mapping[str, Hardware] = {}  # the capacity of the nodes; nodes that did not report it are absent
-    availability: Mapping[str, Availability] = {}  # which orders the nodes take; absent ones take all
-    tariffs: Mapping[str, Tariff] = {}  # what the farms of the nodes ask for; free nodes are absent
+    availability: Mapping[str, Availability] = {}  # what the nodes accept; absent ones accept everything
+    tariffs: Mapping[str, Tariff] = {}  # the prices, by node id; free nodes are absent
     ports: Mapping[str, Collection[int]] = {}  # the UDP ports that nodes report as taken
     known_tids: frozenset[int] = frozenset()  # deprecated: the threebot ids that the phonebook has
     volumes: Mapping[str, object] = {}  # deprecated: `check_other_reservations` checks volumes
     free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
-    accept_rules: Mapping[str, AcceptRule] = {}  # those of the farms of the nodes, by node id; absent for none
+    accept_rules: Mapping[str, AcceptRule] = {}  # by node id; absent if its farm has none
 
     def __post_init__(self) -> None:
         """Accept the fields of earlier versions."""
@@ -54,7 +54,7 @@ class KnownEntries(msgspec.Struct, frozen=True):
             msgspec.structs.force_setattr(self, "keys", {**dict.fromkeys(self.known_tids, b""), **self.keys})
 
     def roots(self) -> dict[str, Resources]:
-        """Return the room that the root of each container takes, for the nodes that count it."""
+        """Return the disk space of a container's root, for each node that counts it."""
         return {
             node_id: root_resources(offer.root_size, self.hardware[node_id].sru)
             for node_id, offer in self.availability.items()
@@ -86,10 +86,10 @@ def farmers_of(data: Data, surroundings: KnownEntries, settings: Settings) -> tu
     With ``unknown_nodes = "declared"``, the ``farmer_tid`` of a workload counts for nodes that the directory does not
     know. A node without a farmer is an `InputError`; `check_registration` finds it before.
     """
-    known = surroundings.farmers
-    wanted = surroundings.needs.node_ids or {each.node_id for each in placements_of(data)}
-    farmers = {known[node_id] for node_id in wanted if node_id in known}
-    if unknown := wanted - known.keys():
+    known = surroundings  # the parameter's name is released
+    wanted = known.needs.node_ids or {each.node_id for each in placements_of(data)}
+    farmers = {known.farmers[node_id] for node_id in wanted if node_id in known.farmers}
+    if unknown := wanted - known.farmers.keys():
         if settings.unknown_nodes != "declared":
             raise InputError(f"{', '.join(sorted(unknown))}: not in the directory", path="data_reservation")
         farmers |= {each.workload.farmer_tid for each in workloads_of(data) if not unknown.isdisjoint(each.node_ids)}
@@ -135,7 +135,7 @@ def check_other_reservations(data: Data, others: Mapping[int, Data]) -> list[Pro
 
 
 def continued_networks(data: Data, other: Data, node_id: str) -> set[str]:
-    """Return the names of the networks on a node that an order has from another one, as to add nodes or peers.
+    """Return the names of the networks on a node that ``data`` repeats from ``other``, to add nodes or peers.
 
     Both have the same key, port and subnet there, and different addresses for their workloads.
     """
@@ -157,13 +157,13 @@ def _ends_on(node_id: str, data: Data) -> set[tuple[str, str, int, str]]:
 def mounted_gwids(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
     """Yield the volumes of other reservations that containers mount, with the path of the field."""
     for position, container in enumerate(data.containers):
-        for place, mount in enumerate(container.volumes):
+        for index, mount in enumerate(container.volumes):
             if gwid := read_gwid(mount.volume_id):
-                yield f"data_reservation.containers[{position}].volumes[{place}].volume_id", container, gwid
+                yield f"data_reservation.containers[{position}].volumes[{index}].volume_id", container, gwid
 
 
 def foreign_members(data: Data) -> list[Member]:
-    """Return everything that is in a network of another reservation."""
+    """Return the containers and machines that are in a network of another reservation."""
     own = {network.name for network in data.networks} | {""}
     return [member for member in members_of(data) if member.network_id not in own]
 
@@ -188,29 +188,29 @@ def _networks(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
     foreign = foreign_members(data)
     subnets, owners = _taken(others) if foreign else ({}, {})
     for member in foreign:
-        place, address = (member.network_id, member.node_id), read_address(member.ipaddress)
-        if place not in subnets:
+        key, address = (member.network_id, member.node_id), read_address(member.ipaddress)
+        if key not in subnets:
             message = f"this customer has no network {member.network_id!r} on node {member.node_id!r}"
             yield Problem(message, f"{member.path}.network_id")
         elif address is not None:
-            reasons = [in_subnet(address, subnet) for subnet in subnets[place]]
+            reasons = [in_subnet(address, subnet) for subnet in subnets[key]]
             if all(reasons):
                 yield Problem(reasons[0], f"{member.path}.ipaddress")
-            elif owner := owners.get((*place, address)):
+            elif owner := owners.get((*key, address)):
                 message = f"{address} is the address of a workload of reservation {owner} already"
                 yield Problem(message, f"{member.path}.ipaddress")
 
 
 def _taken(
     others: Mapping[int, Data],
-) -> tuple[dict[tuple[str, str], list[Range]], dict[tuple[str, str, Address | None], int]]:
+) -> tuple[dict[tuple[str, str], list[Cidr]], dict[tuple[str, str, Address | None], int]]:
     """Return the subnets by network and node, and the reservations by network, node and address."""
-    subnets: dict[tuple[str, str], list[Range]] = {}
+    subnets: dict[tuple[str, str], list[Cidr]] = {}
     owners: dict[tuple[str, str, Address | None], int] = {}
     for reservation_id, other in others.items():
         for network in other.networks:
             for resource in network.network_resources:
-                if subnet := read_range(resource.iprange):
+                if subnet := read_cidr(resource.iprange):
                     subnets.setdefault((network.name, resource.node_id), []).append(subnet)
         for member in members_of(other):
             owners[member.network_id, member.node_id, read_address(member.ipaddress)] = reservation_id

@@ -8,7 +8,7 @@ import msgspec
 from ..errors import Problem
 from ..models.documents import Data, Network, NetworkResource, Peer
 from . import _formats as formats
-from ._formats import Address, Range, read_address, read_range
+from ._formats import Address, Cidr, read_address, read_cidr
 
 _NO_KEY = "is not a WireGuard key, which is 32 bytes as base64 text"
 
@@ -25,10 +25,10 @@ class Member(msgspec.Struct, frozen=True, gc=False):
 
 
 def members_of(data: Data) -> Iterator[Member]:
-    """Yield everything that has an address in a network."""
+    """Yield each address that a container or a kubernetes machine has in a network."""
     for position, container in enumerate(data.containers):
-        for place, connection in enumerate(container.network_connection):
-            path = f"data_reservation.containers[{position}].network_connection[{place}]"
+        for index, connection in enumerate(container.network_connection):
+            path = f"data_reservation.containers[{position}].network_connection[{index}]"
             where = container.node_id, connection.network_id, connection.ipaddress
             yield Member(path, *where, "container", container.workload_id)
     for position, machine in enumerate(data.kubernetes):
@@ -43,7 +43,7 @@ def node_address(subnet: str) -> str:
 
 
 def node_address_beside(data: Data, node_id: str, address: str) -> str:
-    """Return a node's own address in the subnet that contains ``address``; empty if the order has no such subnet."""
+    """Return a node's own address in the subnet that contains ``address``; empty if there is no such subnet."""
     own = formats.read_address(address)
     for resource in (resource for network in data.networks for resource in network.network_resources):
         if own and resource.node_id == node_id and own in ip_network(resource.iprange, strict=False):
@@ -52,7 +52,7 @@ def node_address_beside(data: Data, node_id: str, address: str) -> str:
 
 
 def client_peers(data: Data) -> list[Peer]:
-    """Return the peers that are no nodes: the computers of customers, each once."""
+    """Return the WireGuard peers that are not nodes, each once: the customer's own devices."""
     resources = [resource for network in data.networks for resource in network.network_resources]
     nodes = {resource.wireguard_public_key for resource in resources}
     peers = {peer.public_key: peer for resource in resources for peer in resource.peers if not peer.endpoint}
@@ -70,38 +70,38 @@ def check_networks(data: Data) -> Iterator[Problem]:
         elif (earlier := names.setdefault(network.name, path)) != path:
             yield Problem(f"{earlier} already has the name {network.name!r}", f"{path}.name")
         yield from _network(network, path)
-        for place, resource in enumerate(network.network_resources):
-            yield from _wireguard(resource, f"{path}.network_resources[{place}]", ports)
+        for index, resource in enumerate(network.network_resources):
+            yield from _wireguard(resource, f"{path}.network_resources[{index}]", ports)
     yield from _addresses(data)
 
 
 def _network(network: Network, path: str) -> Iterator[Problem]:
-    """A network has a private range, and a separate subnet on each of its nodes."""
-    reach = read_range(network.iprange)
-    if reach is None:
+    """Check that a network has a private CIDR range, and a separate subnet on each of its nodes."""
+    cidr = read_cidr(network.iprange)
+    if cidr is None:
         yield Problem(f"{network.iprange!r} is not a range, such as 10.10.0.0/16", f"{path}.iprange")
-    elif not formats.is_private(reach):
-        yield Problem(f"{reach} is neither a private nor a unique-local range", f"{path}.iprange")
+    elif not formats.is_private(cidr):
+        yield Problem(f"{cidr} is neither a private nor a unique-local range", f"{path}.iprange")
     if not network.network_resources:
         yield Problem("is empty; a network is on at least one node", f"{path}.network_resources")
     nodes: dict[str, str] = {}
-    subnets: list[tuple[Range, int]] = []
-    for place, resource in enumerate(network.network_resources):
-        where, subnet = f"{path}.network_resources[{place}]", read_range(resource.iprange)
+    subnets: list[tuple[Cidr, int]] = []
+    for index, resource in enumerate(network.network_resources):
+        where, subnet = f"{path}.network_resources[{index}]", read_cidr(resource.iprange)
         if resource.node_id and (earlier := nodes.setdefault(resource.node_id, where)) != where:
             yield Problem(f"node {resource.node_id!r} is in this network already, as {earlier}", f"{where}.node_id")
         if subnet is None:
             yield Problem(f"{resource.iprange!r} is not a range, such as 10.10.1.0/24", f"{where}.iprange")
-        elif reach is not None and not formats.is_inside(subnet, reach):
-            yield Problem(f"{subnet} is not inside the range of its network, {reach}", f"{where}.iprange")
+        elif cidr is not None and not formats.is_inside(subnet, cidr):
+            yield Problem(f"{subnet} is not inside the range of its network, {cidr}", f"{where}.iprange")
         else:
-            subnets.append((subnet, place))
+            subnets.append((subnet, index))
     yield from _overlaps(subnets, path)
 
 
-def _overlaps(subnets: Sequence[tuple[Range, int]], path: str) -> Iterator[Problem]:
+def _overlaps(subnets: Sequence[tuple[Cidr, int]], path: str) -> Iterator[Problem]:
     """Find subnets that overlap, in one pass sorted by the first address."""
-    widest: tuple[Range, int] | None = None
+    widest: tuple[Cidr, int] | None = None
     for each in sorted(subnets, key=lambda found: (found[0].version, int(found[0].network_address), found[1])):
         if widest is not None and each[0].network_address in widest[0]:
             (first, earlier), (second, later) = sorted((widest, each), key=lambda found: found[1])
@@ -125,18 +125,18 @@ def _wireguard(resource: NetworkResource, path: str, ports: dict[tuple[str, int]
         where = f"{path}.peers[{number}]"
         if not formats.is_wireguard_key(peer.public_key):
             yield Problem(_NO_KEY, f"{where}.public_key")
-        if peer.iprange and read_range(peer.iprange) is None:
+        if peer.iprange and read_cidr(peer.iprange) is None:
             yield Problem(f"{peer.iprange!r} is not a range, such as 10.10.1.0/24", f"{where}.iprange")
-        for place, text in enumerate(peer.allowed_iprange):
-            if read_range(text) is None:
-                yield Problem(f"{text!r} is not a range, such as 10.10.1.0/24", f"{where}.allowed_iprange[{place}]")
+        for index, text in enumerate(peer.allowed_iprange):
+            if read_cidr(text) is None:
+                yield Problem(f"{text!r} is not a range, such as 10.10.1.0/24", f"{where}.allowed_iprange[{index}]")
         if peer.endpoint and not formats.is_endpoint(peer.endpoint):
             message = f"{peer.endpoint!r} is neither empty nor host:port, as in 192.0.2.1:6001 or [2001:db8::1]:6001"
             yield Problem(message, f"{where}.endpoint")
 
 
 def _addresses(data: Data) -> Iterator[Problem]:
-    """An address is used once. If the network is in this reservation, the address is in the subnet of its node."""
+    """Check that each address is used once, and is in its node's subnet if the network is in this reservation."""
     networks = {network.name: network for network in data.networks}
     taken: dict[tuple[str, Address], str] = {}
     for member in members_of(data):
@@ -154,7 +154,7 @@ def _addresses(data: Data) -> Iterator[Problem]:
 
 
 def _in_network(member: Member, address: Address, network: Network) -> Iterator[Problem]:
-    subnets = [read_range(each.iprange) for each in network.network_resources if each.node_id == member.node_id]
+    subnets = [read_cidr(each.iprange) for each in network.network_resources if each.node_id == member.node_id]
     if not subnets:
         message = f"network {member.network_id!r} is not on node {member.node_id!r}"
         yield Problem(message, f"{member.path}.network_id")
@@ -162,7 +162,7 @@ def _in_network(member: Member, address: Address, network: Network) -> Iterator[
         yield Problem(message, f"{member.path}.ipaddress")
 
 
-def in_subnet(address: Address, subnet: Range) -> str:
+def in_subnet(address: Address, subnet: Cidr) -> str:
     """Return why a workload cannot have an address in a node's subnet; empty if it can."""
     if address not in subnet:
         return f"{address} is not in {subnet}, the subnet of its node in that network"

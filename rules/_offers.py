@@ -1,4 +1,4 @@
-"""What nodes offer, and which workloads they therefore refuse (``docs/directory.md``, "Which orders a node gets")."""
+"""What nodes offer, and which workloads they therefore refuse (``docs/directory.md``)."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
@@ -18,25 +18,25 @@ _FIRST_USER_PORT = 1024
 
 
 class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Which orders a node takes. By default it takes all, as nodes without an offer do."""
+    """What a node accepts. The default, for nodes without an offer, accepts everything."""
 
     kinds: tuple[str, ...] = ()  # the kinds of workloads that it runs; empty without an offer
     images: tuple[str, ...] = ()  # the forms of image addresses that it takes, from `IMAGES`
     public_ip6: bool = False  # whether its containers can have public IPv6 addresses
-    waits: bool = False  # whether it waits for approval, and gets no orders
-    paused: bool = False  # whether its farmer paused it, so that it gets no new orders
-    seen: int = 0  # when it polled, in seconds since 1970; stored at its first poll, and then every hour
+    waits: bool = False  # whether it waits for approval, and gets no reservations
+    paused: bool = False  # whether its farmer paused it, so that it gets no new reservations
+    seen: int = 0  # its last poll, in Unix time; stored at its first poll, and then every hour
     features: tuple[str, ...] = ()  # what else it can do, such as ``options`` and ``networks``
     root_size: int = 0  # the GiB of its disk that the root of each container takes
     architecture: str = ""  # of its processor, as images name it: amd64, arm64
     registries: tuple[str, ...] = ()  # private hosts that it pulls from, each with or without a port
     gateway: str = ""  # the domain below which it publishes containers; empty if it is no gateway
     name_price: str = ""  # of a name for 30 days, in the currency of its farm; empty for nothing
-    ssh_port: int = 0  # the TCP port at which customers reach the inside of their containers; 0 for none
+    ssh_port: int = 0  # the TCP port of its SSH server for customers; 0 for none
 
     @property
     def offer(self) -> str:
-        """The offer in words, as ``container (docker), volume``, or ``everything``."""
+        """The offer as a label, such as ``container (docker), volume`` or ``everything``."""
         if self.public_ip6 and {*self.kinds, *self.images} == {*WorkloadKind.__members__, *IMAGES}:
             return "everything"
         images = ", ".join((*self.images, *["public IPv6"] * self.public_ip6))
@@ -44,7 +44,7 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 AVAILABLE = Availability()
-"""A node that takes all orders."""
+"""A node that accepts everything."""
 
 
 def image_form(address: str) -> str:
@@ -54,8 +54,8 @@ def image_form(address: str) -> str:
 
 def check_availability(found: WorkloadRef, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
-    for place, node_id in enumerate(found.node_ids):
-        node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(place), found.kind.name
+    for index, node_id in enumerate(found.node_ids):
+        node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(index), found.kind.name
         if node.waits:
             yield Problem(f"node {node_id!r} gets no orders until its farmer approves it; {_OTHERS}", path)
         elif node.paused:
@@ -66,10 +66,10 @@ def check_availability(found: WorkloadRef, nodes: Mapping[str, Availability]) ->
         elif node.kinds and found.kind is WorkloadKind.container:
             yield from _check_container(found.workload, found.path, node)
         elif node.kinds and found.kind is WorkloadKind.network:
-            port = found.workload.network_resources[place].wireguard_listen_port
+            port = found.workload.network_resources[index].wireguard_listen_port
             if 0 < port < _FIRST_USER_PORT:
                 message = f"is {port}, a system port of its node; use one from {_FIRST_USER_PORT} on"
-                yield Problem(message, f"{found.path}.network_resources[{place}].wireguard_listen_port")
+                yield Problem(message, f"{found.path}.network_resources[{index}].wireguard_listen_port")
 
 
 def _check_container(container: Container, path: str, node: Availability) -> Iterator[Problem]:
@@ -79,10 +79,10 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
         if form == "flist":
             wanted = "images whose address begins with docker://, as docker://docker.io/library/nginx:1.27"
         yield Problem(f"its node takes only {wanted}", f"{path}.flist")
-    for place, connection in enumerate(container.network_connection):
+    for index, connection in enumerate(container.network_connection):
         if connection.public_ip6 and not node.public_ip6:
             message = f"its node has no public IPv6 addresses for containers; {_OTHERS}"
-            yield Problem(message, f"{path}.network_connection[{place}].public_ip6")
+            yield Problem(message, f"{path}.network_connection[{index}].public_ip6")
     if len(container.network_connection) > 1 and "networks" not in node.features:
         message = f"its node connects a container to one network only; {_OTHERS}"
         yield Problem(message, f"{path}.network_connection[1]")
@@ -91,9 +91,9 @@ def _check_container(container: Container, path: str, node: Availability) -> Ite
     if form == "docker" and not may_pull_from(host := registry_of(container.flist), node.registries):
         advice = "ask its farmer to allow that registry"
         yield Problem(f"its node does not pull from {host}, which is a private address; {advice}", f"{path}.flist")
-    for place, mount in enumerate(container.volumes):
+    for index, mount in enumerate(container.volumes):
         if ":" in mount.mountpoint or "," in mount.mountpoint:
-            yield Problem("its node cannot mount at a path with : or , in it", f"{path}.volumes[{place}].mountpoint")
+            yield Problem("its node cannot mount at a path with : or , in it", f"{path}.volumes[{index}].mountpoint")
 
 
 def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:

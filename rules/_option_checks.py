@@ -75,9 +75,9 @@ def _container(options: WorkloadOptions, path: str, found: WorkloadRef) -> Itera
     container = found.workload
     yield from check_fields(options, path, container.entrypoint, [mount.mountpoint for mount in container.volumes])
     cores = int(container_resources({"cpu": container.capacity.cpu, "memory": 0}).cpu)
-    least, most = max((cores - 1) * 1000 + 1, _MIN_MILLICORES), cores * 1000
-    if options.millicores and not least <= options.millicores <= most:
-        message = f"is {options.millicores}; with capacity.cpu {cores} it is {least} to {most}"
+    minimum, maximum = max((cores - 1) * 1000 + 1, _MIN_MILLICORES), cores * 1000
+    if options.millicores and not minimum <= options.millicores <= maximum:
+        message = f"is {options.millicores}; with capacity.cpu {cores} it is {minimum} to {maximum}"
         yield Problem(message, f"{path}.millicores")
     for field in ("attempt", "pull"):
         if not 0 <= getattr(options, field) < NOT_SET:
@@ -98,9 +98,9 @@ def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoin
 
     ``entrypoint`` and ``mountpoints`` are those of the container's model.
     """
-    for field, most in _MAX_ENTRIES.items():
-        if (amount := len(getattr(options, field))) > most:
-            yield Problem(f"{amount} entries; the most is {most}", f"{path}.{field}")
+    for field, maximum in _MAX_ENTRIES.items():
+        if (amount := len(getattr(options, field))) > maximum:
+            yield Problem(f"{amount} entries; the most is {maximum}", f"{path}.{field}")
     if entrypoint and options.entrypoint is not None:
         yield Problem("the container has an entrypoint already; leave out one of the two", f"{path}.entrypoint")
     yield from _strings(options.entrypoint or (), f"{path}.entrypoint", _MAX_COMMAND_BYTES)
@@ -120,13 +120,13 @@ def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoin
         yield from _login(options.registry_login, f"{path}.registry_login")
 
 
-def _strings(strings: Sequence[str], path: str, most: int) -> Iterator[Problem]:
+def _strings(strings: Sequence[str], path: str, maximum: int) -> Iterator[Problem]:
     """Check strings that become the arguments of a program."""
     together = " ".join(strings)
     if "\0" in together or _SURROGATE.search(together):
         yield Problem("has a zero byte, or a character that is not Unicode", path)
-    elif (size := len(together.encode())) > most:
-        yield Problem(f"{size} bytes; the most is {most}", path)
+    elif (size := len(together.encode())) > maximum:
+        yield Problem(f"{size} bytes; the most is {maximum}", path)
 
 
 def _login(login: RegistryLogin, path: str) -> Iterator[Problem]:
@@ -168,7 +168,7 @@ def _files(files: Mapping[str, File], path: str) -> Iterator[Problem]:
 
 
 def _is_path(text: str) -> bool:
-    """Return whether a text is an absolute path below ``/``, without detours and control characters."""
+    """Return whether a string is an absolute path below ``/``, without ``..`` and control characters."""
     is_plain = text.isprintable() and ".." not in text.split("/") and len(text.encode()) <= _MAX_PATH_BYTES
     return is_plain and read_path(text) is not None
 
@@ -189,7 +189,7 @@ def _mount_targets(options: WorkloadOptions, path: str, mountpoints: Iterable[st
             yield Problem(f"{brief(target)} is {taken[target]} already", where)
         else:
             taken[target] = what
-            files |= {target: where} if what == "a file" else {}
+            files |= {target: where} if field.startswith("files.") else {}
     for target, what in taken.items() if files else ():
         for folder in files.keys() & map(str, PurePosixPath(target).parents):
             yield Problem(f"is a file, so {brief(target)} cannot be {what} inside it", files[folder])
@@ -201,8 +201,8 @@ def _names(entries: Sequence[_Entry]) -> Iterator[Problem]:
     for path, options, _ in entries:
         names = [(f"{path}.name", options.name, MAX_NAME)] if options.name else []
         names += [(f"{path}.aliases[{at}]", alias, MAX_ALIAS) for at, alias in enumerate(options.aliases)]
-        for where, name, most in names:
-            if reason := name_problem(name, most):
+        for where, name, maximum in names:
+            if reason := name_problem(name, maximum):
                 yield Problem(f"{brief(name, 40)!r} {reason}", where)
             elif (earlier := taken.setdefault(name.lower(), where)) != where:
                 yield Problem(f"{earlier} has the name {name!r} already; case makes no difference", where)
@@ -211,7 +211,7 @@ def _names(entries: Sequence[_Entry]) -> Iterator[Problem]:
 
 
 def name_problem(name: str, most: int) -> str:
-    """Return why a text cannot be a name or an alias of at most some characters; empty if it can."""
+    """Return why a string is not a valid name or alias of up to ``most`` characters; empty if it is."""
     if len(name) > most or not _HOST_NAME.fullmatch(name):
         return f"is not a host name: up to {most} letters and digits, with - _ or . between them"
     if _NUMERIC.fullmatch(name):
@@ -220,7 +220,7 @@ def name_problem(name: str, most: int) -> str:
 
 
 def _dependencies(containers: Sequence[_Entry]) -> Iterator[Problem]:
-    """Check that what containers wait for can happen."""
+    """Check that each ``depends_on`` can be met, and that there is no cycle."""
     named = {entry[1].name: entry for entry in containers if entry[1].name}
     for path, options, found in containers:
         for name, condition in list(options.depends_on.items())[: _MAX_ENTRIES["depends_on"]]:

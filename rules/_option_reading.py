@@ -1,4 +1,4 @@
-"""Reads options from a signed text, from plain data, and from what was sealed. Each mistake has its path."""
+"""Parses options from plain data, and from sealed JSON. Each validation error has its path."""
 
 from collections.abc import Callable, Mapping
 from functools import cache
@@ -24,25 +24,8 @@ _EXPECTED: Mapping[object, str] = {
 }
 
 
-def options_of(json: str) -> Options:
-    """Return the options in the signed text of a reservation; none if the text is empty. What is sealed stays so.
-
-    Raises:
-        InputError: the text is not a JSON object, or its options cannot be read.
-    """
-    listed = object_of(json or "{}", "json").get("options")
-    options, problems = read_options(listed if is_about_workloads(listed) else None)
-    InputError.raise_if_any(problems)
-    return options
-
-
-def is_about_workloads(value: object) -> bool:
-    """Return whether ``options`` or ``publish`` of a signed text is about workloads. Some clients sign their own."""
-    return isinstance(value, list) and any(isinstance(each, Mapping) and "workload_id" in each for each in value)
-
-
 def read_options(listed: object) -> tuple[Options, list[Problem]]:
-    """Read the list ``options``, and return its entries with all mistakes of form.
+    """Read the list ``options``, and return its entries with all type errors.
 
     A field that is null or cannot be read has its default, so that the others can still be checked.
     """
@@ -62,12 +45,12 @@ def read_options(listed: object) -> tuple[Options, list[Problem]]:
 def unseal_options(
     options: WorkloadOptions, unseal: Callable[[str], str], content: Mapping[str, Any] | None = None
 ) -> WorkloadOptions:
-    """Return options with what was sealed in them, checked as registration checks the others.
+    """Return options merged with their sealed part, which is validated as at registration.
 
-    ``content`` is the container as its node gets it. With it, its entry point and its mounts are compared, too.
+    ``content`` is the container as its node gets it. If it is given, its entry point and mounts are checked, too.
 
     Raises:
-        InputError: what was sealed has mistakes, or replaces something that the signers read.
+        InputError: the sealed part is invalid, or replaces something that the signers have read.
     """
     if not options.sealed:
         return options
@@ -104,7 +87,7 @@ def _fields_of(kind: type[msgspec.Struct]) -> dict[str, msgspec.structs.FieldInf
 
 
 def read_part(kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
-    """Read an object field by field, as msgspec stops at the first mistake. Return None if too much is missing."""
+    """Read an object field by field, as msgspec stops at the first error. Return None if a required one is missing."""
     given, known, read = _plain(value), _fields_of(kind), dict[str, object]()
     if not isinstance(given, Mapping):
         problems.append(Problem(f"must be an object with the fields {', '.join(known)}", path))

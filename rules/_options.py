@@ -1,4 +1,4 @@
-"""The options of containers and volumes: what a reservation says of them beside the models (``docs/options.md``).
+"""The options of containers and volumes: the fields that the models do not have (``docs/options.md``).
 
 The models keep their md5, so options travel in the list ``options`` of the signed text. Their names are Compose's.
 """
@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 import msgspec
 
-OPTIONS_PATH = "data_reservation.options"  # in mistakes, whether they came there or in the signed text
+OPTIONS_PATH = "data_reservation.options"  # the path of errors, also for options in the signed text
 
 Condition = Literal["service_started", "service_healthy", "service_completed_successfully"]
 
@@ -18,7 +18,7 @@ class _Part(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
 
 
 class Healthcheck(_Part, frozen=True):
-    """How to tell that a container works. What is empty or 0 comes from the image, or else is Docker's default."""
+    """The health check of a container. Fields that are empty or 0 come from the image, or from Docker's defaults."""
 
     test: tuple[str, ...] = ()  # CMD and a command, CMD-SHELL and a script, or NONE
     interval: float = 0  # seconds, as are the next three
@@ -63,8 +63,8 @@ class WorkloadOptions(_Part, frozen=True):
     registry_login: RegistryLogin | None = None  # only inside ``sealed``
     sealed: str = ""  # a JSON object with fields of `SEALABLE`, sealed to the node
     # These three only tell revisions apart (``docs/changing.md``):
-    attempt: int = 0  # a higher one starts it again, though nothing else has changed
-    pull: int = 0  # a higher one looks up its image's tag again
+    attempt: int = 0  # raise it to restart the container without another change
+    pull: int = 0  # raise it to pull the image's tag again
     secrets: Mapping[str, str] = {}  # a keyed digest of each sealed value, by which the customer recognises it
 
 
@@ -76,16 +76,16 @@ SEALABLE = ("entrypoint", "command", "files", "healthcheck", "registry_login")
 
 
 def options_in(content: Mapping[str, Any]) -> WorkloadOptions:
-    """Return the options in the ``content`` of a workload, as a node gets it. What is sealed stays so."""
+    """Return the options in the ``content`` of a workload, as a node gets it. Sealed options stay sealed."""
     return msgspec.convert(content.get("options", {}), WorkloadOptions)
 
 
 class ContainerReport(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a node says of a container in the ``data_json`` of a result, beside its addresses; also if it failed."""
+    """What a node reports of a container in a result's ``data_json``, beside its addresses; also if it failed."""
 
-    image_digest: str = ""  # as sha256:…; empty before the pull, and from nodes that do not tell it
+    image_digest: str = ""  # as sha256:…; empty before the pull, and from nodes that do not report it
     ports: tuple[str, ...] = ()  # what the image exposes, as 80/tcp
     http_ports: tuple[int, ...] = ()  # where HTTP answered
     image_volumes: tuple[str, ...] = ()  # the image's VOLUME folders without a volume: their data is in its root
     done: bool = False  # whether it is a job that ended with code 0
-    reverted: bool = False  # whether another version runs than the one that counts; the result's message says why
+    reverted: bool = False  # whether an earlier version runs instead; the result's message says why

@@ -1,16 +1,17 @@
-"""Conditions and effects of the table for money: payments, orders that need none, and refunds.
+"""Conditions and effects of the table of states, for payments, accept rules and refunds.
 
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
 
 from . import _events as events
 from ._accept_rules import with_acceptance
+from ._bills import MAX_WAIT
 from ._case import Case, Step, with_fields
 from ._due import awaited_farmers
 from ._ending import drop_lost_nodes
 from ._enums import NextAction, Purpose
-from ._payments import MAX_WAIT, repayments_of, with_waived
 from ._quorum import quorum
+from ._refunds import repayments_of, with_waived
 from ._refusals import check_signer, refusal
 
 # Conditions
@@ -22,7 +23,7 @@ def is_awaited(case: Case, event: events.Accepted, _now: int) -> bool:
 
 
 def pays_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
-    """A farmer confirms a payment for what a rule has started."""
+    """A farmer confirms a payment for what a rule started on credit."""
     accepted = [(each.tid, each.number) for each in case.terms.accepted]
     return (event.answer.tid, event.answer.number) in accepted and quorum(case, Purpose.farmer).reached
 
@@ -33,8 +34,8 @@ def pays_too_late(case: Case, event: events.Answered | events.FarmerSigned, _now
     return True
 
 
-def declines_order(case: Case, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
-    """A farmer does not take the order."""
+def is_declined(case: Case, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
+    """A farmer declines the reservation."""
     check_signer(case, event)
     return event.answer.number == 0
 
@@ -63,12 +64,12 @@ def run_all(case: Case, event: events.FarmerSigned | events.Accepted, now: int) 
 
 
 def accept(case: Case, event: events.Accepted, _now: int) -> Step:
-    """The farmer need not sign; a later end counts at once for the farmer's nodes."""
+    """The farmer need not sign; an extension applies to the farmer's nodes at once."""
     return Step(with_acceptance(case, event.acceptance))
 
 
 def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
-    """Keep the payment, which is for the time that was not cut off."""
+    """Keep the payment, less what would be refunded."""
     if isinstance(event, events.FarmerSigned):
         signatures = [*case.reservation.signatures_farmer, with_fields(event.entry, tid=event.tid)]
         paid = case.holding(with_fields(case.reservation, signatures_farmer=signatures))
@@ -78,7 +79,7 @@ def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now
 
 
 def keep_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
-    """Keep the payment, which has to be returned."""
+    """Keep the payment, which has to be refunded."""
     return Step(case.agreed_on(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
 
 
@@ -88,7 +89,7 @@ def keep_reason(case: Case, event: events.Answered, _now: int) -> Step:
 
 
 def note_return(case: Case, event: events.PaymentReturned, now: int) -> Step:
-    """Keep the amounts; everything at the farmer's lost nodes is deleted."""
+    """Keep the refund; delete everything on the farmer's lost nodes."""
     farmer = event.farmer_tid
     after = case.agreed_on(repaid=(*case.terms.repaid, *repayments_of(case, farmer, event.epoch or now)))
     is_running = case.state is NextAction.deploy and farmer in case.running_farmers()
@@ -96,5 +97,5 @@ def note_return(case: Case, event: events.PaymentReturned, now: int) -> Step:
 
 
 def release(case: Case, _event: object, _now: int) -> Step:
-    """Free its room, names and ports."""
+    """Release its capacity, names and ports."""
     return Step(case.agreed_on(is_released=True))

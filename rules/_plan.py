@@ -1,4 +1,4 @@
-"""What a revision changes, and what it must not change (``docs/changing.md``). Parsed fields are compared."""
+"""The diff between two revisions, and what a revision must not change (``docs/changing.md``)."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any, Literal
@@ -21,7 +21,7 @@ _CAN_CHANGE: Mapping[WorkloadKind, frozenset[str]] = {
     WorkloadKind.volume: frozenset({"size", "name"}),
     WorkloadKind.network: frozenset({"peers"}),
 }
-"""The fields that can change, but for containers: of these, all can but `_OF_THE_NODE`."""
+"""The fields that can change. For containers, all can except `_OF_THE_NODE`."""
 _OF_THE_NODE = frozenset({"node_id", "network_connection"})
 _IGNORED = frozenset({"workload_id", "farmer_tid", "secrets", "capacity", "millicores", "network_resources"})
 _BY_NAME = ("environment", "secret_environment", "files")
@@ -38,7 +38,7 @@ class Difference(msgspec.Struct, frozen=True):
     name: str  # empty if it has none
     action: Literal["add", "change", "remove"]
     fields: tuple[str, ...] = ()  # that change, as ``flist``, ``environment.TOKEN`` or ``publish.NAME``
-    details: str = ""  # the same in words
+    details: str = ""  # the same, for people
     node_ids: tuple[str, ...] = ()  # the nodes that have to do it
 
     @property
@@ -74,7 +74,7 @@ def _difference(old: WorkloadRef | None, new: WorkloadRef | None, routes: tuple[
     what = found.workload.workload_id, found.kind.name, name
     if old is None or new is None:
         values = _fields_of(found)
-        sizes = ", ".join(_words(field, values[field]) for field in _UNITS if field in values)
+        sizes = ", ".join(_labelled(field, values[field]) for field in _UNITS if field in values)
         return Difference(*what, "add" if new else "remove", (), sizes, found.node_ids)
     before, after = _fields_of(old), _fields_of(new)
     fields = [field for field in {**before, **after} if before.get(field) != after.get(field)]
@@ -82,19 +82,19 @@ def _difference(old: WorkloadRef | None, new: WorkloadRef | None, routes: tuple[
     if new.kind is WorkloadKind.network:
         names = {each: _changed_names(*[part.get((each, what[0]), []) for part in routes]) for each in nodes}
         fields += [f"publish.{name}" for changed in names.values() for name in changed]
-        details += [words for changed in names.values() for words in changed.values()]
+        details += [text for changed in names.values() for text in changed.values()]
         nodes = tuple([each for each in nodes if names[each] or f"peers.{each}" in fields])
     return Difference(*what, "change", tuple(fields), "; ".join(details), nodes) if fields else None
 
 
 def _changed_names(before: list[Route], after: list[Route]) -> dict[str, str]:
-    """Return in words what happens to each name that changes at a gateway."""
+    """Return a description of each public name that changes at a gateway."""
     added = {each.name: f"publish {each.name} → {each.address}:{each.port}" for each in after if each not in before}
     return {each.name: f"unpublish {each.name}" for each in before if each not in after} | added
 
 
 def _fields_of(found: WorkloadRef) -> dict[str, object]:
-    """Return the fields of a workload and of its options. Each variable, file and node's peers is one."""
+    """Return the fields of a workload and its options, flattened: each variable, file and node's peers is one."""
     options = msgspec.structs.asdict(found.options or WorkloadOptions())
     fields = {**options, **msgspec.structs.asdict(found.workload)}
     if found.kind is WorkloadKind.container:
@@ -113,13 +113,13 @@ def _details(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> str:
     for field in fields:
         group, _, name = field.partition(".")
         if field in _UNITS and field in before and field in after:
-            parts[f"{_words(field, before[field])} → {_value(field, after[field])}"] = []
+            parts[f"{_labelled(field, before[field])} → {_value(field, after[field])}"] = []
         elif field == "sealed":
             parts["sealed options"] = _changed_secrets(old, new)
         else:
             label = "environment" if group == "secret_environment" else _LABELS.get(group, group)
             parts.setdefault(label, []).extend([brief(name, 60)] if group in _BY_NAME else [])
-    return "; ".join(f"{label} {_few(names)}".strip() for label, names in parts.items())
+    return "; ".join(f"{label} {_abridged(names)}".strip() for label, names in parts.items())
 
 
 def _changed_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
@@ -130,12 +130,12 @@ def _changed_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
     return [brief(name, 60) for name in names if name.removeprefix("environment.") not in variables]
 
 
-def _few(names: list[str]) -> str:
+def _abridged(names: list[str]) -> str:
     names = list(dict.fromkeys(names))
     return ", ".join(names[:_MAX_LISTED]) + f" and {len(names) - _MAX_LISTED} more" * (len(names) > _MAX_LISTED)
 
 
-def _words(field: str, value: object) -> str:
+def _labelled(field: str, value: object) -> str:
     return f"{_LABELS.get(field, field)} {_value(field, value)}"
 
 
@@ -202,10 +202,8 @@ def _check_removal(
     case: Case, proposal: Proposal, old: WorkloadRef, after: Mapping[int, WorkloadRef]
 ) -> Iterator[Problem]:
     number = old.workload.workload_id
-    gwid, results = (
-        format_gwid(case.reservation.id, number),
-        [each for place, each in case.reports() if place.workload_id == number],
-    )
+    gwid = format_gwid(case.reservation.id, number)
+    results = [result for placement, result in case.reports() if placement.workload_id == number]
     if old.kind not in (WorkloadKind.container, WorkloadKind.volume):
         yield Problem(f"lacks {old.kind.name} {gwid}; only containers and volumes can be removed", "data_reservation")
     elif number not in proposal.delete_data and (
@@ -220,7 +218,7 @@ def _check_removal(
 
 
 def _possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, WorkloadRef]) -> list[str]:
-    """Return the containers that stay, and mount a volume now, or may run an earlier version that does."""
+    """Return the remaining containers that mount a volume, or may still run an earlier version that does."""
     number, node_id, present = volume.workload.workload_id, volume.workload.node_id, _present(case)
     names = (number, format_gwid(case.reservation.id, number))
     unsettled = {each.workload_id for each in (*reverted(case), *case.failed())}

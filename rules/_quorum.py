@@ -57,23 +57,23 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
     signing request says, or the customer alone if it names nobody; for provision, the customer's own signature is
     enough then.
 
-    ``extend`` and ``extend-paid`` count those who signed the latest request for a later end: as many co-signers as for
+    ``extend`` and ``extend-paid`` count those who signed the latest extension: as many co-signers as for
     provision, and every farmer whose workloads would run longer. ``decline`` needs one farmer.
 
-    ``change`` and ``change-paid`` count those who signed the revision that waits, else the one that counts: the quorums
-    of both signing requests, and every farmer at whose nodes it adds room.
+    ``change`` and ``change-paid`` count those who signed the waiting revision, or else the current one: the quorums
+    of both signing requests, and every farmer on whose nodes it adds capacity.
 
     A farmer whose rule has accepted what is asked for is not needed.
     """
     match purpose:
         case Purpose.extend:
-            return _agreement(case)
+            return _extension_approvals(case)
         case Purpose.extend_paid:
-            return _payments(case)
+            return _extension_payments(case)
         case Purpose.change:
-            return _consent(case)
+            return _revision_approvals(case)
         case Purpose.change_paid:
-            return _room_payments(case)
+            return _growth_payments(case)
         case Purpose.decline:
             return Quorum(1, tuple([each.tid for each in case.terms.declined]), ())
     reservation, request, allowed = case.reservation, _request(case, purpose), signers_of(case, purpose)
@@ -89,18 +89,18 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
     return Quorum(needed, counted, missing)
 
 
-def _agreement(case: Case) -> Quorum:
+def _extension_approvals(case: Case) -> Quorum:
     """Count the co-signers of the latest request. The customer has signed it anyway."""
     allowed, request = signers_of(case, Purpose.extend), _request(case, Purpose.extend)
     asked = [case.reservation.customer_tid] if case.terms.requests else []
     signed = tuple([tid for tid in (*asked, *[each.tid for each in case.terms.agreed]) if tid in allowed])
     needed = request.quorum_min if request else 1
-    refused = (*signed, *quorum(case, Purpose.delete).signed)  # who wants it to be deleted cannot agree
+    refused = (*signed, *quorum(case, Purpose.delete).signed)  # signers of the deletion cannot approve
     missing = () if len(signed) >= needed else tuple([tid for tid in allowed if tid not in refused])
     return Quorum(needed, signed, missing)
 
 
-def _payments(case: Case) -> Quorum:
+def _extension_payments(case: Case) -> Quorum:
     """Count the farmers who confirmed the payment of the latest request."""
     terms = case.terms
     number, until = len(terms.requests), terms.requests[-1].until if terms.requests else 0
@@ -111,27 +111,23 @@ def _payments(case: Case) -> Quorum:
     return Quorum(len(asked), signed, tuple([farmer for farmer in asked if farmer not in paid | declined]))
 
 
-def _consent(case: Case) -> Quorum:
-    """Count the signers of the revision that waits. It can erase a disk, so those who decide on deletion sign, too."""
+def _revision_approvals(case: Case) -> Quorum:
+    """Count the signers of the waiting revision. It can erase a volume, so the deletion's quorum is needed, too."""
     if case.proposal is None:
         signed = case.terms.changes.signers if case.terms.changes else ()
         return Quorum(len(signed), signed, ())
-    signed, missing, short = (
-        (case.reservation.customer_tid, *[each.tid for each in case.proposal.agreed]),
-        list[int](),
-        0,
-    )
+    signed = (case.reservation.customer_tid, *[each.tid for each in case.proposal.agreed])
+    missing, short = list[int](), 0
     for request in filter(None, (_request(case, Purpose.provision), _request(case, Purpose.delete))):
         if (more := request.quorum_min - len({*request.signers} & {*signed})) > 0:
             missing, short = missing + [tid for tid in request.signers if tid not in signed], max(short, more)
     return Quorum(len(signed) + short, signed, tuple(dict.fromkeys(missing)))
 
 
-def _room_payments(case: Case) -> Quorum:
-    """Count the farmers who confirmed the payment of the room that a waiting revision adds."""
-    growths = case.terms.changes.growths if case.terms.changes else ()
+def _growth_payments(case: Case) -> Quorum:
+    """Count the farmers who confirmed the payment of the capacity that a revision adds."""
     number = case.proposal.number if case.proposal else case.revision
-    if (growth := next((each for each in growths if each.revision == number), None)) is None:
+    if (growth := next((each for each in case.growths if each.revision == number), None)) is None:
         return Quorum(0, (), ())
     signed = tuple([each.tid for each in growth.paid])
     missing = tuple([tid for tid in growth.ends if tid not in {*signed, *[each.tid for each in growth.accepted]}])
@@ -139,7 +135,7 @@ def _room_payments(case: Case) -> Quorum:
 
 
 def can_extend(case: Case, farmer: int, until: int) -> bool:
-    """Return whether anything at a farmer's nodes would run longer with an end."""
+    """Return whether an extension to ``until`` would make anything on a farmer's nodes run longer."""
     return case.end_of(farmer) < until and not case.nodes_of(farmer) <= case.lost_nodes()
 
 
@@ -152,7 +148,7 @@ def _request(case: Case, purpose: Purpose) -> SigningRequest | None:
 
 
 def gives_shell(data: Data, customer_tid: int, workload_id: int) -> bool:
-    """Return whether a customer may run commands in a container: not if that gets around those who sign changes."""
+    """Return whether a customer may run commands in a container. A shell must not bypass the co-signers."""
     requests = (each for each in (data.signing_request_provision, data.signing_request_delete) if each.signers)
     is_alone = all(each.quorum_min <= (customer_tid in each.signers) for each in requests)
     return is_alone or any(each.interactive for each in data.containers if each.workload_id == workload_id)

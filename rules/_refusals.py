@@ -10,7 +10,7 @@ from ._quorum import quorum, signers_of
 def check_signer(
     case: Case, event: events.Signed | events.Answered | events.RevisionAnswered, allowed: tuple[int, ...] = ()
 ) -> None:
-    """Refuse a signer who is not allowed, by default not listed; and a later end of who has signed the deletion."""
+    """Refuse a signer who is not ``allowed`` (by default, not listed), or who extends after signing the deletion."""
     tid, allowed = event.answer.tid, allowed or signers_of(case, event.purpose)
     if tid not in allowed:
         raise PermissionDenied(

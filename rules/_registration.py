@@ -1,7 +1,7 @@
-"""Checks a new reservation, and reports all mistakes with their paths (``docs/registration.md``).
+"""Validates a new reservation, and reports all errors with their paths (``docs/registration.md``).
 
-`_networks` checks networks, and `_known` checks what depends on other reservations. The model refuses unknown
-fields and wrong types before.
+The model has already refused unknown fields and wrong types. `_networks` checks networks, and `_known` checks what
+depends on other reservations.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -28,10 +28,10 @@ from ._shares import added_amounts
 from ._sites import check_sites
 
 _MAX_NODE_ID_LENGTH = 255  # the maximum length of a node id in bytes of UTF-8, as it is a key in the store
-_LARGEST = {WorkloadKind.volume: 2**20, WorkloadKind.zdb: 2**20, WorkloadKind.kubernetes: 255}
+_MAX_SIZES = {WorkloadKind.volume: 2**20, WorkloadKind.zdb: 2**20, WorkloadKind.kubernetes: 255}
 """The largest size of a workload: GiB of disk, or the number of a kubernetes size, which is one byte in nodes."""
 
-_MOST = {"cpu": 1024, "memory": 2**24}  # the maximum of virtual cores, and of MiB of memory, of one container
+_MAX_CAPACITY = {"cpu": 1024, "memory": 2**24}  # the maximum of virtual cores, and of MiB of memory, of one container
 _UNSET = frozenset((0, NOT_SET))
 _NOT_SEALED = (
     "is not sealed: others could read it, and the node could not; seal it to the node's key with signing.seal, "
@@ -51,19 +51,20 @@ def check_registration(
     The reservation has both ``json`` and ``data_reservation``. ``surroundings`` has the entries of phonebook and
     directory that it `needs`, and its options.
     """
-    data, known = reservation.data_reservation, surroundings.keys.keys()
-    found = surroundings.needs.workloads or workloads_of(data)
+    known = surroundings  # the parameter's name is released
+    data, users = reservation.data_reservation, known.keys.keys()
+    found = known.needs.workloads or workloads_of(data)
     by_id = {each.workload.workload_id: each for each in found}
     return [
-        *_user(reservation.customer_tid, known, "customer_tid"),
-        *_signing_request(data.signing_request_provision, "signing_request_provision", 0, known, settings),
-        *_signing_request(data.signing_request_delete, "signing_request_delete", 1, known, settings),
+        *_user(reservation.customer_tid, users, "customer_tid"),
+        *_signing_request(data.signing_request_provision, "signing_request_provision", 0, users, settings),
+        *_signing_request(data.signing_request_delete, "signing_request_delete", 1, users, settings),
         *_workload_ids(found, settings.maximum_workloads),
-        *(problem for each in found for problem in _workload(each, by_id, surroundings, settings)),
-        *(_options(surroundings, found, by_id) if surroundings.needs.options else ()),
-        *(_room(surroundings, found) if surroundings.hardware else ()),
+        *(problem for each in found for problem in _workload(each, by_id, known, settings)),
+        *(_options(known, found, by_id) if known.needs.options else ()),
+        *(_fits_hardware(known, found) if known.hardware else ()),
         *check_networks(data),
-        *(check_sites(sites, data, surroundings.availability) if (sites := surroundings.needs.sites) else ()),
+        *(check_sites(sites, data, known.availability) if (sites := known.needs.sites) else ()),
         *_expirations(data, now, settings),
         *_private_keys(reservation),
     ]
@@ -76,7 +77,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
     """
     found, limit = known.needs.workloads, settings.maximum_workloads
     touched = {each.workload_id for each in plan_of(case, proposal)}
-    # Its nodes are known, and go on with what they run while they take no new orders.
+    # A paused or unapproved node takes no new reservations, but those that it runs can change.
     offers = {node_id: with_fields(each, paused=False, waits=False) for node_id, each in known.availability.items()}
     owners = {each.node_id: case.owner_of(each.node_id) for each in case.placements}
     known = with_fields(known, availability=offers, farmers={**known.farmers, **owners})
@@ -95,7 +96,7 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
 
 
 def check_nodes_take(case: Case, proposal: Proposal, known: KnownEntries) -> Iterator[Problem]:
-    """Check that the nodes of a revision can change what runs, and give the room that it adds."""
+    """Check that the nodes of a revision support changes, and can give the capacity that it adds."""
     touched = {node_id for each in plan_of(case, proposal) for node_id in each.node_ids} - case.lost_nodes()
     added = added_amounts(case, proposal)
     for node_id in sorted(touched):
@@ -106,14 +107,16 @@ def check_nodes_take(case: Case, proposal: Proposal, known: KnownEntries) -> Ite
             why = "its farmer paused it" if node.paused else "it is not approved" if node.waits else "it was sold"
             yield Problem(f"node {node_id!r} gives no more capacity, as {why}", "data_reservation")
     if added and known.hardware:
-        yield from _room(known, [each for each in known.needs.workloads if not added.keys().isdisjoint(each.node_ids)])
+        yield from _fits_hardware(
+            known, [each for each in known.needs.workloads if not added.keys().isdisjoint(each.node_ids)]
+        )
 
 
 def _mounts_left(found: WorkloadRef, by_id: Mapping[int, WorkloadRef]) -> Iterator[Problem]:
     """Check that the volumes of a container that does not change are still there."""
-    for place, mount in enumerate(found.workload.volumes if found.kind is WorkloadKind.container else ()):
+    for index, mount in enumerate(found.workload.volumes if found.kind is WorkloadKind.container else ()):
         if problem := _volume_problem(mount.volume_id, found.workload, by_id):
-            yield Problem(problem, f"{found.path}.volumes[{place}].volume_id")
+            yield Problem(problem, f"{found.path}.volumes[{index}].volume_id")
 
 
 def check_json(text: str) -> list[Problem]:
@@ -136,46 +139,48 @@ def _options(
     yield from check_option_support(workloads, known.availability)
 
 
-def _room(known: KnownEntries, workloads: Sequence[WorkloadRef]) -> Iterator[Problem]:
+def _fits_hardware(known: KnownEntries, workloads: Sequence[WorkloadRef]) -> Iterator[Problem]:
     totals = {node_id: total_of(each) for node_id, each in known.hardware.items()}
     return check_capacity(workloads, totals, lambda there, _: f"but its node has {there}", known.roots())
 
 
-def _user(tid: int, known: Collection[int], path: str) -> Iterator[Problem]:
+def _user(tid: int, users: Collection[int], path: str) -> Iterator[Problem]:
     if tid == NOT_SET:
         yield Problem("the threebot id is not set", path)
-    elif tid not in known:
+    elif tid not in users:
         yield Problem(f"threebot {tid} is not in the phonebook", path)
 
 
 def _signing_request(
-    request: SigningRequest, name: str, lowest: int, known: Collection[int], settings: Settings
+    request: SigningRequest, name: str, minimum: int, users: Collection[int], settings: Settings
 ) -> Iterator[Problem]:
-    """Check the signers, and that they can reach the quorum. ``lowest`` is the lowest quorum that is allowed."""
+    """Check the signers, and that they can reach the quorum. ``minimum`` is the lowest valid quorum."""
     path = f"data_reservation.{name}"
     signers, needed = request.signers, request.quorum_min
     if len(signers) > settings.maximum_signers:
         yield Problem(f"{len(signers)} signers; the most is {settings.maximum_signers}", f"{path}.signers")
     for position, tid in enumerate(signers):
-        yield from _user(tid, known, f"{path}.signers[{position}]")
-    most = len(set(signers))
-    if most and not lowest <= needed <= most:
-        message = f"the quorum of {most} signers is {lowest} to {most}, but it {formats.describe_number(needed)}"
+        yield from _user(tid, users, f"{path}.signers[{position}]")
+    distinct = len(set(signers))
+    if distinct and not minimum <= needed <= distinct:
+        message = (
+            f"the quorum of {distinct} signers is {minimum} to {distinct}, but it {formats.describe_number(needed)}"
+        )
         yield Problem(message, f"{path}.quorum_min")
-    elif not most and needed not in _UNSET:
+    elif not distinct and needed not in _UNSET:
         message = (
             f"a quorum of {needed} without signers cannot be reached; leave it out to let the customer decide alone"
         )
         yield Problem(message, f"{path}.quorum_min")
 
 
-def _workload_ids(workloads: Sequence[WorkloadRef], most: int) -> Iterator[Problem]:
+def _workload_ids(workloads: Sequence[WorkloadRef], maximum: int) -> Iterator[Problem]:
     """Check the number of workloads, and that their ids over all kinds are 1 to n."""
     amount = len(workloads)
     if not amount:
         yield Problem("the reservation has no workloads", "data_reservation")
-    elif amount > most:
-        yield Problem(f"{amount} workloads; the most is {most}", "data_reservation")
+    elif amount > maximum:
+        yield Problem(f"{amount} workloads; the most is {maximum}", "data_reservation")
     wanted = f"the ids of {amount} workloads are 1 to {amount}" if amount > 1 else "the id of a single workload is 1"
     taken: dict[int, WorkloadRef] = {}
     for found in workloads:
@@ -187,23 +192,23 @@ def _workload_ids(workloads: Sequence[WorkloadRef], most: int) -> Iterator[Probl
 
 
 def _workload(
-    found: WorkloadRef, by_id: Mapping[int, WorkloadRef], surroundings: KnownEntries, settings: Settings
+    found: WorkloadRef, by_id: Mapping[int, WorkloadRef], known: KnownEntries, settings: Settings
 ) -> Iterator[Problem]:
     """Check one workload. ``by_id`` has all workloads of the reservation."""
     workload, path = found.workload, found.path
-    yield from _nodes(found, surroundings, settings)
-    if surroundings.availability:
-        yield from check_availability(found, surroundings.availability)
+    yield from _nodes(found, known, settings)
+    if known.availability:
+        yield from check_availability(found, known.availability)
     for position, aggregator in enumerate(workload.stats_aggregator):
         if not formats.is_port(aggregator.port):
             yield formats.wrong_port(aggregator.port, f"{path}.stats_aggregator[{position}].port")
-    for field, text, place in _secrets_of(found, settings):
+    for field, text, subpath in _secrets_of(found, settings):
         if isinstance(text, str) and formats.is_open_secret(field, text):
-            yield Problem(_NOT_SEALED, f"{path}.{place}")
+            yield Problem(_NOT_SEALED, f"{path}.{subpath}")
     if found.kind is WorkloadKind.container:
         yield from _container(workload, path, by_id, settings)
         yield from _capacity(workload.capacity, f"{path}.capacity")
-    elif found.kind in _LARGEST and (reason := _size_problem(workload.size, _LARGEST[found.kind])):
+    elif found.kind in _MAX_SIZES and (reason := _size_problem(workload.size, _MAX_SIZES[found.kind])):
         yield Problem(reason, f"{path}.size")
     if found.kind is WorkloadKind.kubernetes:
         yield from formats.check_ssh_keys(workload.ssh_keys, f"{path}.ssh_keys")
@@ -217,7 +222,7 @@ def _secrets_of(found: WorkloadRef, settings: Settings) -> Iterator[tuple[str, o
     match found.kind:
         case WorkloadKind.container:
             for name, value in workload.secret_environment.items():
-                if not _variable_problem(name, value, settings.maximum_environment_bytes):  # one mistake is enough
+                if not _variable_problem(name, value, settings.maximum_environment_bytes):  # one error is enough
                     yield "secret_environment", value, f"secret_environment.{brief(name)}"
         case WorkloadKind.network:
             field = "wireguard_private_key_encrypted"
@@ -229,22 +234,22 @@ def _secrets_of(found: WorkloadRef, settings: Settings) -> Iterator[tuple[str, o
             yield "cluster_secret", workload.cluster_secret, "cluster_secret"
 
 
-def _nodes(found: WorkloadRef, surroundings: KnownEntries, settings: Settings) -> Iterator[Problem]:
+def _nodes(found: WorkloadRef, known: KnownEntries, settings: Settings) -> Iterator[Problem]:
     farmer, is_declared = found.workload.farmer_tid, False
-    for place, node_id in enumerate(found.node_ids):
+    for index, node_id in enumerate(found.node_ids):
         if not node_id:
-            yield Problem("names no node", found.node_path(place), next_step="node list")
+            yield Problem("names no node", found.node_path(index), next_step="node list")
         elif len(node_id.encode()) > _MAX_NODE_ID_LENGTH:
-            yield Problem(f"a node id has at most {_MAX_NODE_ID_LENGTH} bytes", found.node_path(place))
-        elif node_id not in surroundings.farmers:
+            yield Problem(f"a node id has at most {_MAX_NODE_ID_LENGTH} bytes", found.node_path(index))
+        elif node_id not in known.farmers:
             is_declared = settings.unknown_nodes == "declared"
             if not is_declared:
-                yield Problem(f"node {node_id!r} is not in the directory", found.node_path(place))
+                yield Problem(f"node {node_id!r} is not in the directory", found.node_path(index))
     if is_declared and farmer == NOT_SET:
         message = "is not set, and the directory does not know the node: nobody could sign as its farmer"
         yield Problem(message, f"{found.path}.farmer_tid")
     elif is_declared:
-        yield from _user(farmer, surroundings.keys.keys(), f"{found.path}.farmer_tid")
+        yield from _user(farmer, known.keys.keys(), f"{found.path}.farmer_tid")
 
 
 def _container(
@@ -259,8 +264,8 @@ def _container(
     yield from _environment(container.environment, f"{path}.environment", settings)
     yield from _environment(container.secret_environment, f"{path}.secret_environment", settings)
     taken: dict[str, str] = {}
-    for place, mount in enumerate(container.volumes):
-        where, point = f"{path}.volumes[{place}]", formats.read_path(mount.mountpoint)
+    for index, mount in enumerate(container.volumes):
+        where, point = f"{path}.volumes[{index}]", formats.read_path(mount.mountpoint)
         if point is None:
             message = f"{mount.mountpoint!r} is not an absolute path in the container, such as /data"
             yield Problem(message, f"{where}.mountpoint")
@@ -278,12 +283,12 @@ def _environment(environment: Mapping[str, Any], path: str, settings: Settings) 
             yield Problem(reason, f"{path}.{brief(name)}")
 
 
-def _variable_problem(name: str, value: object, most: int) -> str:
+def _variable_problem(name: str, value: object, maximum: int) -> str:
     """Return why an environment variable is invalid; empty if it is valid."""
     if not isinstance(value, str):
         return f"is of type {type(value).__name__}; the values of an environment are texts"
-    if (size := len(value.encode())) > most:
-        return f"{size} bytes; the most is {most}"
+    if (size := len(value.encode())) > maximum:
+        return f"{size} bytes; the most is {maximum}"
     if not name or "=" in name or "\0" in name + value:
         return "this is not a valid variable: its name is empty or has a =, or there is a zero byte"
     return ""
@@ -307,20 +312,20 @@ def _volume_problem(volume_id: str, container: Container, by_id: Mapping[int, Wo
 
 def _capacity(capacity: Capacity, path: str) -> Iterator[Problem]:
     # If it is 0 or not set, there is a default: existing clients do not send the field.
-    for field, most in _MOST.items():
+    for field, maximum in _MAX_CAPACITY.items():
         amount = getattr(capacity, field)
         if amount < 0:
             yield Problem(f"is {amount}; it cannot be negative", f"{path}.{field}")
-        elif most < amount != NOT_SET:
-            yield Problem(f"is {amount}; the largest is {most}", f"{path}.{field}")
+        elif maximum < amount != NOT_SET:
+            yield Problem(f"is {amount}; the largest is {maximum}", f"{path}.{field}")
 
 
-def _size_problem(size: int, largest: int) -> str:
+def _size_problem(size: int, maximum: int) -> str:
     if size == NOT_SET:
         return "is not set"
     if size <= 0:
         return f"is {size}; a size is more than 0"
-    return f"is {size}; the largest is {largest}" if size > largest else ""
+    return f"is {size}; the largest is {maximum}" if size > maximum else ""
 
 
 def _expirations(data: Data, now: int, settings: Settings) -> Iterator[Problem]:
@@ -368,7 +373,7 @@ def _differences(a: object, b: object, path: str) -> Iterator[str]:
         for name in dict.fromkeys((*a, *b)):
             yield from _differences(a.get(name, _ABSENT), b.get(name, _ABSENT), f"{path}.{name}")
     elif isinstance(a, list | tuple) and isinstance(b, list | tuple):
-        for place, (one, other) in enumerate(zip_longest(a, b, fillvalue=_ABSENT)):
-            yield from _differences(one, other, f"{path}[{place}]")
+        for index, (one, other) in enumerate(zip_longest(a, b, fillvalue=_ABSENT)):
+            yield from _differences(one, other, f"{path}[{index}]")
     elif type(a) is not type(b) or a != b:
         yield path

@@ -9,7 +9,7 @@ from ._formats import IMAGE_NAME, is_private, read_address
 _HOST = re.compile(r"(?:\[(?P<address>[0-9a-f:.]+)\]|(?P<name>[\w.-]+))(?::(?P<port>[0-9]{1,5}))?", re.ASCII)
 _ENDS_IN_NUMBER = re.compile(r"(.*\.)?([0-9]+|0x[0-9a-f]*)")
 _NEARBY = tuple(map(ip_network, ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "100.64.0.0/10", "::/127", "fe80::/10")))
-"""The machine itself, its links, and the network of its provider."""
+"""Loopback, link-local and carrier-grade NAT ranges."""
 
 
 def registry_of(image: str) -> str:
@@ -19,7 +19,7 @@ def registry_of(image: str) -> str:
 
 
 def is_registry(text: str) -> bool:
-    """Return whether a text is ``HOST`` or ``HOST:PORT``; an IPv6 address as host is in brackets."""
+    """Return whether a string is ``HOST`` or ``HOST:PORT``; an IPv6 address as host is in brackets."""
     return _split(text) is not None
 
 

@@ -1,4 +1,4 @@
-"""What the results of containers say, and who may read it (``docs/access.md``)."""
+"""Parses the ``data_json`` of results, and hides the logs in them from third parties (``docs/access.md``)."""
 
 import re
 
@@ -7,7 +7,7 @@ import msgspec
 from ..models.documents import Result
 from ._case import Case, Placement, with_fields
 from ._enums import CATEGORY_OF, ResultState, WorkloadKind
-from ._formats import is_port
+from ._formats import is_port, read_address
 from ._options import ContainerReport
 
 _NO_REPORT = ContainerReport()
@@ -20,9 +20,9 @@ _decode = msgspec.json.Decoder(ContainerReport).decode
 
 
 def report_of(result: Result | None) -> ContainerReport:
-    """Return what a node says of a container in a result. What is missing or malformed is empty.
+    """Return what a node reports of a container in a result. Missing or malformed fields are empty.
 
-    Of other workloads, it has only whether they were reverted.
+    For other workloads, only ``reverted`` is read.
     """
     is_container = result is not None and result.category == CATEGORY_OF[WorkloadKind.container]
     if result is None or not (is_container or "reverted" in result.data_json):
@@ -51,7 +51,7 @@ _decode_served = msgspec.json.Decoder(_Served).decode
 
 
 def urls_of(result: Result | None) -> frozenset[str] | None:
-    """Return the names that a gateway serves, from its result of a network; None unless that is up and has names."""
+    """Return the URLs that a gateway serves, from its result of a network; None if the result lists none."""
     try:
         return _decode_served(result.data_json or "{}").urls if result else None
     except (ValueError, RecursionError):
@@ -88,12 +88,37 @@ def without_logs(case: Case) -> Case:
 
 
 def without_log(result: Result) -> Result:
-    """Return a result without message and data, unless it is ok or of another workload than a container.
+    """Return a result without message and data if they can quote logs: that of a container that is not ok.
 
-    A container that went back to an earlier version is ok, but its message says why.
+    A reverted container is ok, but its message is hidden too, as it says why the revision failed.
     """
     if report_of(result).reverted and result.state == ResultState.ok:
         return with_fields(result, message=_FOR_PARTIES)
     if result.state == ResultState.ok or result.category != CATEGORY_OF[WorkloadKind.container]:
         return result
     return with_fields(result, message=_FOR_PARTIES if result.state == ResultState.error else "", data_json="")
+
+
+class _Reported(msgspec.Struct):
+    """The addresses in the ``data_json`` of a result."""
+
+    IP: str = ""  # of a zdb, with its port
+    Port: int = 0
+    public_ip6: str = ""  # of a container
+
+
+_read_reported = msgspec.json.Decoder(_Reported).decode
+
+
+def reported_address(result: Result) -> str:
+    """Return the address that a node reported for a zdb, or a container with a public address; empty for none."""
+    try:
+        reported = _read_reported(result.data_json or "{}")
+    except (msgspec.MsgspecError, ValueError, RecursionError):
+        return ""
+    if read_address(reported.public_ip6):
+        return reported.public_ip6
+    address = read_address(reported.IP)
+    if address is None or not is_port(reported.Port):
+        return ""
+    return f"[{address}]:{reported.Port}" if address.version == 6 else f"{address}:{reported.Port}"

@@ -1,4 +1,4 @@
-"""The room that workloads need on their nodes: cores, memory and disks."""
+"""The resources that workloads reserve on their nodes: cores, memory and disk."""
 
 from __future__ import annotations
 
@@ -47,15 +47,15 @@ class Resources(NamedTuple):
 
     @classmethod
     def of(cls, amounts: Sequence[int]) -> Resources:
-        """Return the room with some `amounts`."""
+        """Return the resources for a tuple in the form of `amounts`."""
         return cls(cores_of(amounts[0]), *amounts[1:])
 
     def above(self, other: Resources) -> Resources:
-        """Return by how much each amount exceeds that of another room; 0 where it does not."""
+        """Return by how much each amount exceeds that of ``other``; 0 where it does not."""
         return Resources.of([max(each, 0) for each in self.minus(other).amounts])
 
     def plus(self, other: Resources, times: int = 1) -> Resources:
-        """Return the sum with another room, or with several of them."""
+        """Return the sum with ``times`` times ``other``."""
         cpu = self.cpu + other.cpu * times
         return Resources(
             cpu if isinstance(cpu, int) else cores_of(round(cpu * 1000)),
@@ -70,7 +70,7 @@ class Resources(NamedTuple):
 
 
 NOTHING = Resources()
-"""No room at all."""
+"""No resources at all."""
 
 
 def cores_of(millicores: int) -> int | float:
@@ -84,10 +84,9 @@ def root_resources(root_size: int, ssd: int) -> Resources:
 
 
 def container_resources(capacity: Mapping[str, int], millicores: int = 0) -> Resources:
-    """Return the cores and the memory that a container gets: one core and 1 GiB for what is 0 or not set.
+    """Return the cores and the memory of a container. The defaults, for 0 or not set, are one core and 1 GiB.
 
-    ``capacity`` is the field of that name, as plain data. With the ``millicores`` of its options, the cores are those
-    that it reserves and pays.
+    ``capacity`` is the field of that name, as plain data. The option ``millicores``, if set, replaces its cores.
     """
     cores = cores_of(millicores) if 0 < millicores < NOT_SET else _set(capacity["cpu"]) or _CORES_BY_DEFAULT
     return Resources(cores, _set(capacity["memory"]) or _MEMORY_BY_DEFAULT)
@@ -117,29 +116,29 @@ def resources_of(found: WorkloadRef) -> Resources:
 def node_resources(workloads: Iterable[WorkloadRef]) -> Iterator[tuple[str, Resources]]:
     """Yield the nodes on which workloads reserve something, with what each reserves there."""
     for found in workloads:
-        if any(room := resources_of(found)):
-            yield found.workload.node_id, room
+        if any(resources := resources_of(found)):
+            yield found.workload.node_id, resources
 
 
 def reserved_by(case: Case) -> Mapping[str, Resources]:
     """Return what a reservation reserves on its nodes; nodes on which it reserves nothing are absent.
 
-    It reserves room as long as it `Case.holds`. A workload that its node reported as deleted reserves nothing; a failed
-    one can be tried again.
+    It reserves capacity while `Case.holds` is true. A workload that its node reported as deleted reserves nothing; a
+    failed one does, as it can be retried.
     """
     return by_node([*node_resources(reserving(case)), *spare_resources(case).items()])
 
 
-def by_node(rooms: Iterable[tuple[str, Resources]]) -> dict[str, Resources]:
-    """Return the sum of some rooms on each node."""
+def by_node(reserved: Iterable[tuple[str, Resources]]) -> dict[str, Resources]:
+    """Return the sum of the resources on each node."""
     sums: dict[str, Resources] = {}
-    for node_id, room in rooms:
-        sums[node_id] = sums.get(node_id, NOTHING).plus(room)
+    for node_id, resources in reserved:
+        sums[node_id] = sums.get(node_id, NOTHING).plus(resources)
     return sums
 
 
 def spare_resources(case: Case) -> dict[str, Resources]:
-    """Return the room that farmers have confirmed and a smaller revision does not use, by node. It stays reserved."""
+    """Return the capacity that is confirmed but unused since a revision shrank, by node. It stays reserved."""
     if case.terms.changes is None or case.state is not NextAction.deploy:
         return {}
     used, running = by_node(node_resources(reserving(case))), case.running_farmers()
@@ -156,14 +155,14 @@ def reserving(case: Case) -> list[WorkloadRef]:
     reservation = case.reservation
     if not case.holds:
         return []
-    # The id of the workload is enough: only networks are on several nodes, and they take no room.
+    # The id of the workload is enough: only networks are on several nodes, and they reserve nothing.
     ended = {result.workload_id for result in reservation.results if result.state == ResultState.deleted}
     workloads = workloads_of(reservation.data_reservation, case.options)
     return [each for each in workloads if format_gwid(reservation.id, each.workload.workload_id) not in ended]
 
 
 def total_of(hardware: Hardware) -> Resources:
-    """Return the total room of a node."""
+    """Return the total capacity of a node."""
     return Resources(hardware.cru, hardware.mru * 1024, hardware.hru, hardware.sru)
 
 
@@ -177,32 +176,32 @@ def check_capacity(
 
     Arguments:
         workloads: those of one reservation.
-        there: the room of the nodes; other nodes are not checked.
-        tell: returns the end of a message, given the amount on the node, and what the workloads need there so far.
+        there: the available capacity, by node id; other nodes are not checked.
+        tell: returns the end of a message, given what the node has, and what the workloads need there so far.
         roots: what the root of each container takes, by node.
     """
     needed: dict[str, Resources] = {}
     for found in workloads:
-        node_id = getattr(found.workload, "node_id", "")  # a network has none, and needs no room
+        node_id = getattr(found.workload, "node_id", "")  # a network has none, and reserves nothing
         if node_id not in there:
             continue
-        room, is_container = resources_of(found), found.kind is WorkloadKind.container
+        resources, is_container = resources_of(found), found.kind is WorkloadKind.container
         if is_container and node_id in roots:
-            room = room.plus(roots[node_id])
-        needed[node_id] = together = needed.get(node_id, NOTHING).plus(room)
-        for name, own, wanted, most in zip(Resources._fields, room, together, there[node_id], strict=True):
-            if own and wanted > most:
+            resources = resources.plus(roots[node_id])
+        needed[node_id] = together = needed.get(node_id, NOTHING).plus(resources)
+        for name, own, wanted, available in zip(Resources._fields, resources, together, there[node_id], strict=True):
+            if own and wanted > available:
                 others = " with the workloads before it" if wanted > own else ""
                 field = f"capacity.{name}" if is_container else "size"
                 if is_container and name in ("hdd", "ssd"):
                     field, others = "node_id", f" for its root{others}"
                 elif others and getattr(roots.get(node_id, NOTHING), name):
                     others += " and the roots of its containers"
-                reason = tell(_in_words(name, max(most, 0)), together)
-                yield Problem(f"needs {_in_words(name, wanted)}{others}, {reason}", f"{found.path}.{field}")
+                reason = tell(_format_amount(name, max(available, 0)), together)
+                yield Problem(f"needs {_format_amount(name, wanted)}{others}, {reason}", f"{found.path}.{field}")
 
 
-def _in_words(resource: str, amount: float) -> str:
+def _format_amount(resource: str, amount: float) -> str:
     """Return an amount of a resource, as ``10 GiB of hard disk``."""
     return "1 core" if (resource, amount) == ("cpu", 1) else f"{amount} {_UNITS[resource]}"
 

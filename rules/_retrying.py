@@ -1,4 +1,4 @@
-"""Conditions and effects of the table for workloads that are tried again.
+"""Conditions and effects of the table of states, for retries.
 
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
@@ -14,7 +14,7 @@ from ._reports import report_of, urls_of
 
 
 def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
-    """It failed, and no data would be lost, or its customer gives it up."""
+    """It failed, and no data would be lost, or its customer accepts the loss."""
     gwid = format_gwid(case.reservation.id, event.workload_id)
     failed = _failed(case, event.workload_id)
     if not failed:
@@ -39,12 +39,12 @@ def run_again(case: Case, event: events.Reported, _now: int) -> Step:
     """Forget its result, and queue it to run."""
     row, gwid = (event.node_id, event.workload_id), format_gwid(case.reservation.id, event.workload_id)
     retries = tuple([each for each in case.terms.retries if each != row])
-    results = {place: result for place, result in case.results().items() if place != (gwid, event.node_id)}
+    results = {key: result for key, result in case.results().items() if key != (gwid, event.node_id)}
     return Step(case.with_results(results).agreed_on(retries=retries), enqueue=(row,))
 
 
 def is_being_retried(case: Case, workload_id: int) -> bool:
-    """Return whether a workload is deleted to run again, on all nodes on which it failed."""
+    """Return whether a retry is under way on all nodes on which a workload failed."""
     return any(each == workload_id for _, each in case.terms.retries) and not _failed(case, workload_id)
 
 
@@ -53,7 +53,7 @@ def _failed(case: Case, workload_id: int) -> list[Placement]:
 
 
 def _loss(case: Case, failed: list[Placement]) -> str:
-    """Return which data another try of a workload would delete; empty for none."""
+    """Return a message about the data that a retry would delete; empty for none."""
     gwid = format_gwid(case.reservation.id, failed[0].workload_id)
     if failed[0].kind in (WorkloadKind.volume, WorkloadKind.zdb):
         return f"workload {gwid} can have data"
@@ -67,7 +67,7 @@ def _loss(case: Case, failed: list[Placement]) -> str:
 
 
 def _users_of(case: Case, failed: list[Placement]) -> list[Placement]:
-    """Return the containers that mount a failed disk, or are in a failed network, on the same node."""
+    """Return the containers on the same node that mount a failed volume, or are in a failed network."""
     data, nodes = case.reservation.data_reservation, {each.node_id for each in failed}
     number = failed[0].workload_id
     names = {each.name for each in data.networks if each.workload_id == number}

@@ -1,4 +1,4 @@
-"""Conditions and effects of the table for revisions (``docs/changing.md``).
+"""Conditions and effects of the table of states, for revisions (``docs/changing.md``).
 
 The first lines of the docstrings are printed on the page ``docs/states.md``.
 """
@@ -10,22 +10,22 @@ from . import _events as events
 from ._case import Case, Proposal, QueueRow, Step, placements_of, with_fields
 from ._enums import Purpose
 from ._formats import format_gwid
-from ._heading import digest_of
-from ._payments import with_waived
 from ._plan import check_plan, last_id_of, plan_of
 from ._quorum import quorum, signers_of
+from ._refunds import with_waived
 from ._refusals import check_signer, refusal
 from ._shares import first_rates, first_shares, growth_of, is_larger, joined
+from ._signed_text import digest_of
 from ._terms import Changes, Growth, Stamp
 
 _FAMILIES = ("containers", "volumes")  # what can be added and removed
-_MAX_UNPAID = 16  # how many growths are kept that never counted, in case their money arrives after all
+_MAX_UNPAID = 16  # growths that never took effect are kept, in case their payment arrives late
 
 # Conditions
 
 
 def is_next(case: Case, event: events.Proposed, _now: int) -> bool:
-    """Its customer signs the next revision of the text that counts; nothing grows while a later end waits."""
+    """Its customer signs the successor of the current revision; it cannot grow while an extension waits."""
     changes, proposal = changes_of(case), event.proposal
     if proposal.number != changes.latest + 1 or event.base != changes.digest:
         number = case.reservation.id
@@ -41,14 +41,14 @@ def is_next(case: Case, event: events.Proposed, _now: int) -> bool:
 
 
 def agrees(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
-    """A signer of provisioning or of deletion agrees to the revision that waits."""
+    """A signer of provisioning or of deletion approves the waiting revision."""
     check_signer(case, event)
     _check_waiting(case, event)
     return True
 
 
 def pays(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
-    """Both quorums agreed, and a farmer confirms the payment of the added room."""
+    """Both quorums approved, and a farmer confirms the payment of the added capacity."""
     check_signer(case, event)
     if not (growth := case.growth) or event.answer.number != growth.revision or event.answer.tid not in growth.ends:
         return False
@@ -58,7 +58,7 @@ def pays(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
 
 
 def pays_later(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
-    """A farmer confirms a payment for room that a rule has accepted, or that no longer counts."""
+    """A farmer confirms a payment for capacity that a rule has accepted, or that is no longer requested."""
     check_signer(case, event)
     if (growth := _growth(case, event.answer.number)) is None or event.answer.tid not in growth.ends:
         raise refusal(case, f"has no revision {event.answer.number} that adds capacity at threebot {event.answer.tid}")
@@ -66,7 +66,7 @@ def pays_later(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
 
 
 def declines(case: Case, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
-    """A farmer does not give the room that the waiting revision adds."""
+    """A farmer declines the capacity that the waiting revision adds."""
     if not isinstance(event, events.RevisionAnswered):
         return False
     check_signer(case, event)
@@ -77,7 +77,7 @@ def declines(case: Case, event: events.Answered | events.RevisionAnswered, _now:
 
 
 def is_signed(case: Case, _event: object, _now: int) -> bool:
-    """Everybody has signed the revision that waits, or it changes no workload."""
+    """Everybody has signed the waiting revision, or it changes no workload."""
     if case.proposal is None:
         return False
     if quorum(case, Purpose.change).reached and quorum(case, Purpose.change_paid).reached:
@@ -87,7 +87,7 @@ def is_signed(case: Case, _event: object, _now: int) -> bool:
 
 
 def deleted_as_removed(case: Case, event: events.Reported, _now: int) -> bool:
-    """Its own node has deleted what a revision removed."""
+    """Its node has deleted what a revision removed."""
     case.check_placed(event.workload_id, event.node_id, path="node_id")
     return event.is_deletion and event.workload_id in case.removed
 
@@ -111,7 +111,7 @@ def _check_waiting(case: Case, event: events.RevisionAnswered) -> None:
 
 
 def keep_proposal(case: Case, event: events.Proposed, now: int) -> Step:
-    """Keep it; it replaces one that waits, with its signatures."""
+    """Keep the revision; it replaces a waiting one and its signatures."""
     changes, proposal = changes_of(case), event.proposal
     growth = growth_of(case, proposal, event.tariffs, event.free_nodes, now)
     unpaid = [each for each in changes.growths if not (each.since or each.paid)][: -_MAX_UNPAID + 1]
@@ -128,11 +128,11 @@ def count_consent(case: Case, event: events.RevisionAnswered, _now: int) -> Step
 
 
 def count_payment(case: Case, event: events.RevisionAnswered, _now: int) -> Step:
-    """Keep the payment; if its revision never counted, it has to be returned."""
+    """Keep the payment; if its revision never took effect, it has to be refunded."""
     answer = event.answer
     growths = [
         with_fields(each, paid=(*each.paid, answer)) if each.revision == answer.number else each
-        for each in changes_of(case).growths
+        for each in case.growths
     ]
     paid, growth = case.changed(growths=tuple(growths)), _growth(case, answer.number)
     return Step(with_waived(paid, answer.tid, 0, answer.number) if growth and growth.since else paid)
@@ -144,7 +144,7 @@ def drop_proposal(case: Case, event: events.RevisionAnswered, _now: int) -> Step
 
 
 def roll_out(case: Case, event: events.Event, now: int) -> Step:
-    """It counts; queue the workloads that it touches."""
+    """The revision takes effect; queue the workloads that it touches."""
     changes, proposal, growth = changes_of(case), case.proposal, case.growth
     if proposal is None:
         return Step(case)
@@ -181,16 +181,16 @@ def forget(case: Case, event: events.Reported, _now: int) -> Step:
     return Step(after.agreed_on(retries=tuple([each for each in case.terms.retries if each != row])), dequeue=(row,))
 
 
-# What they have in common
+# Helpers
 
 
 def changes_of(case: Case) -> Changes:
-    """Return what revisions have changed about a reservation, also if there is none."""
+    """Return the `Changes` of a reservation; the initial ones if it has no revision."""
     return case.terms.changes or Changes(digest_of(case.reservation.json), last_id_of(case), first_shares(case))
 
 
 def is_repeat(case: Case, event: events.Proposed | events.RevisionAnswered) -> bool:
-    """Return whether a reservation has a revision or a signature of one already."""
+    """Return whether a reservation already has this revision, or this signature of one."""
     changes, proposal = case.terms.changes, case.proposal
     if changes is None:
         return False
@@ -206,10 +206,10 @@ def is_repeat(case: Case, event: events.Proposed | events.RevisionAnswered) -> b
 
 
 def without_workloads(case: Case, workload_ids: Collection[int]) -> Case:
-    """Return a case without some containers and volumes, and without all that it knows of them."""
+    """Return a case without some containers and volumes, and without their results, options and progress."""
     data, gwids = case.reservation.data_reservation, {format_gwid(case.reservation.id, each) for each in workload_ids}
     kept = {name: [each for each in getattr(data, name) if each.workload_id not in workload_ids] for name in _FAMILIES}
-    after = case.with_results({place: result for place, result in case.results().items() if place[0] not in gwids})
+    after = case.with_results({key: result for key, result in case.results().items() if key[0] not in gwids})
     parts = {name: getattr(case, name) for name in ("placements", "options", "progress")}
     return with_fields(
         after.holding(with_fields(after.reservation, data_reservation=with_fields(data, **kept))),
@@ -231,4 +231,4 @@ def _with_data(case: Case, proposal: Proposal, removed: tuple[int, ...]) -> Case
 
 
 def _growth(case: Case, revision: int) -> Growth | None:
-    return next((each for each in changes_of(case).growths if each.revision == revision), None)
+    return next((each for each in case.growths if each.revision == revision), None)

@@ -19,15 +19,15 @@ class Settings:
     maximum_results_bytes: int = 4 * 1024 * 1024  # of messages and data of all results of a reservation
     # For nodes that the directory does not know, ``declared`` trusts the ``farmer_tid`` of their workloads.
     unknown_nodes: Literal["refuse", "declared"] = "refuse"
-    # ``refuse`` refuses reservations that need more room than is free on their nodes.
+    # ``refuse`` refuses reservations that need more capacity than is free on their nodes.
     overbooking: Literal["allow", "refuse"] = "allow"
     # Signatures that do not name their purpose count once, not at all, or for every purpose of one reservation. With
     # the last, anyone who has seen a co-signer's signature can delete with it.
     unbound_signatures: Literal["single-use", "refuse", "accept"] = "single-use"
     unsigned_results: bool = False  # whether nodes without a known key can report
     newcomers: bool = True  # whether people can add themselves to the phonebook
-    unpaid_hold: int = 7 * 24 * 3600  # seconds for which an unpaid reservation holds its room, names and ports
-    # These limit one user, but neither the operator nor programs in this process.
+    unpaid_hold: int = 7 * 24 * 3600  # seconds for which an unpaid reservation holds its capacity, names and ports
+    # Limits per user. They do not apply to the operator, or to programs in this process.
     maximum_unpaid_reservations: int = 1000
     maximum_unpaid_ports: int = 1000  # the WireGuard ports that they have together
     maximum_farms: int = 100
@@ -40,8 +40,8 @@ class Settings:
 
 def _check(field: Field[Any], value: object) -> Problem | None:
     """Return what is wrong with the value of a setting; None if it is valid."""
-    if words := get_args(field.type):
-        is_valid, wanted = value in words, f"one of {', '.join(words)}"
+    if choices := get_args(field.type):
+        is_valid, wanted = value in choices, f"one of {', '.join(choices)}"
     elif field.type is bool:
         is_valid, wanted = value in (True, False), "true or false"
     else:

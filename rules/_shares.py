@@ -1,4 +1,4 @@
-"""The room and the names that farmers have confirmed, their price, and what a revision adds (``docs/changing.md``)."""
+"""The capacity and public names that farmers have confirmed, and what a revision adds (``docs/changing.md``)."""
 
 from collections.abc import Collection, Iterable, Mapping
 from decimal import Decimal
@@ -6,12 +6,12 @@ from operator import add, sub
 
 from ..errors import Conflict
 from ._case import Case, Proposal, workloads_of
-from ._prices import Tariff, monthly_parts, names_by_node, node_rates, prices_of, rooms_in
+from ._prices import Tariff, current_resources, monthly_parts, names_by_node, node_rates, prices_of
 from ._resources import NOTHING, Resources, by_node, node_resources
 from ._terms import Growth, Price, Share, Sites
 
 _Amounts = tuple[int, ...]  # as `Share.amounts`
-_NAMES, _NOTHING = 4, (0,) * 5  # where they have the names; none of anything
+_NAMES, _NOTHING = 4, (0,) * 5  # the index of the names; all amounts zero
 
 
 def first_rates(case: Case) -> dict[str, tuple[int, str]]:
@@ -21,20 +21,20 @@ def first_rates(case: Case) -> dict[str, tuple[int, str]]:
 
 
 def first_shares(case: Case) -> dict[str, Share]:
-    """Return what a reservation was ordered with. Without its tariff, all resources cost the same."""
+    """Return the shares at registration. If the tariff was not stored, the rate is split equally among resources."""
     rates, shares = first_rates(case), dict[str, Share]()
     for node_id, amounts in _used(case).items():
         farm_id, rate = rates.get(node_id, (0, "0"))
         parts = [Decimal(rate) / sum(map(bool, amounts)) * bool(each) for each in amounts]
         if units := case.terms.tariffs.get(farm_id):
-            parts = monthly_parts(_room_in(amounts), [*map(Decimal, units)])
+            parts = monthly_parts(_resources_in(amounts), [*map(Decimal, units)])
             parts.append(Decimal(rate) - sum(parts) if amounts[_NAMES] else Decimal(0))
         shares[node_id] = _share(amounts, farm_id, parts)
     return shares
 
 
 def present_shares(case: Case) -> dict[str, Share]:
-    """Return what is confirmed without what the present revision does not use, at the same price for each unit."""
+    """Return the confirmed shares, reduced to what the current revision uses, at the same unit prices."""
     used, shares = _used(case), dict[str, Share]()
     for node_id, share in case.terms.changes.confirmed.items() if case.terms.changes else ():
         amounts = used.get(node_id, _NOTHING)
@@ -61,14 +61,13 @@ def rates_in(shares: Mapping[str, Share], farm_id: int) -> dict[str, Decimal]:
 
 
 def farm_prices(case: Case) -> list[Price]:
-    """Return a price of each farm at which a reservation costs something, for its farmer, currency and account."""
-    growths = case.terms.changes.growths if case.terms.changes else ()
-    prices = [*case.terms.prices, *[each for growth in growths if growth.since for each in growth.prices]]
+    """Return one price for each farm that charges for a reservation, to look up farmer, currency and account."""
+    prices = [*case.terms.prices, *[each for growth in case.growths if growth.since for each in growth.prices]]
     return list({each.farm_id: each for each in reversed(prices)}.values())[::-1]
 
 
 def is_larger(case: Case, proposal: Proposal) -> bool:
-    """Return whether a revision needs more of anything on a node than the one that counts."""
+    """Return whether a revision needs more of anything on a node than the current one."""
     return bool(_above(_wanted(proposal), _used(case)))
 
 
@@ -86,7 +85,7 @@ def added_amounts(case: Case, proposal: Proposal) -> dict[str, _Amounts]:
 def growth_of(
     case: Case, proposal: Proposal, tariffs: Mapping[str, Tariff], free_nodes: Collection[str], now: int
 ) -> Growth | None:
-    """Return the added room of a revision, at today's prices until the end; None if it adds none.
+    """Return the capacity that a revision adds, at today's prices until the end; None if it adds none.
 
     Raises:
         Conflict: a farm has another currency now, or the end has come.
@@ -95,15 +94,15 @@ def growth_of(
         return None
     ends = {farmer: case.end_of(farmer) for farmer in sorted(set(map(case.owner_of, added)))}
     begins = max(now, proposal.epoch)
-    if min(ends.values()) <= begins:  # it runs on after an outage, or the clock is ahead: the room would cost nothing
+    if min(ends.values()) <= begins:  # after an outage, or with a clock that is ahead: the capacity would be free
         raise Conflict(
             f"reservation {case.reservation.id} cannot grow: by the clock, its end has come; extend it first"
         )
     prices, free = list[Price](), list[int]()
     for farmer, end in ends.items():
         own = {node_id: amounts for node_id, amounts in added.items() if case.owner_of(node_id) == farmer}
-        rooms = [(node_id, _room_in(amounts)) for node_id, amounts in own.items()]
-        asked = prices_of(rooms, tariffs, end - begins, {node_id: each[_NAMES] for node_id, each in own.items()})
+        reserved = [(node_id, _resources_in(amounts)) for node_id, amounts in own.items()]
+        asked = prices_of(reserved, tariffs, end - begins, {node_id: each[_NAMES] for node_id, each in own.items()})
         is_known = farmer in case.terms.free or all(each in tariffs or each in free_nodes for each in own)
         prices, free = prices + list(asked), free + [farmer] * (is_known and not asked)
     currencies = {each.farm_id: each.currency for each in farm_prices(case)}
@@ -114,21 +113,21 @@ def growth_of(
     shares = {node_id: _share(amounts, 0, ()) for node_id, amounts in added.items()}
     for node_id in added.keys() & tariffs.keys():
         tariff, amounts = tariffs[node_id], added[node_id]
-        parts = (*monthly_parts(_room_in(amounts), tariff.units), tariff.name * amounts[_NAMES])
+        parts = (*monthly_parts(_resources_in(amounts), tariff.units), tariff.name * amounts[_NAMES])
         shares[node_id] = _share(amounts, tariff.farm_id, parts)
     return Growth(proposal.number, begins, ends, shares, tuple(prices), tuple(free), begins - now)
 
 
 def _used(case: Case) -> dict[str, _Amounts]:
-    return _by_node(rooms_in(case), case.terms.sites)
+    return _by_node(current_resources(case), case.terms.sites)
 
 
 def _wanted(proposal: Proposal) -> dict[str, _Amounts]:
     return _by_node(node_resources(workloads_of(proposal.data, proposal.options)), proposal.sites)
 
 
-def _by_node(rooms: Iterable[tuple[str, Resources]], sites: Sites) -> dict[str, _Amounts]:
-    sums, names = by_node(rooms), names_by_node(sites)
+def _by_node(reserved: Iterable[tuple[str, Resources]], sites: Sites) -> dict[str, _Amounts]:
+    sums, names = by_node(reserved), names_by_node(sites)
     return {node_id: (*sums.get(node_id, NOTHING).amounts, names[node_id]) for node_id in {**sums, **names}}
 
 
@@ -145,15 +144,15 @@ def _above(amounts: Mapping[str, _Amounts], others: Mapping[str, _Amounts]) -> d
     return {node_id: each for node_id, each in excess.items() if any(each)}
 
 
-def _room_in(amounts: _Amounts) -> Resources:
+def _resources_in(amounts: _Amounts) -> Resources:
     return Resources.of(amounts[:_NAMES])
 
 
 def _share(amounts: _Amounts, farm_id: int, parts: Iterable[Decimal]) -> Share:
-    room, names, prices = _room_in(amounts).amounts, amounts[_NAMES], list(parts)
+    resources, names, prices = _resources_in(amounts).amounts, amounts[_NAMES], list(parts)
     if not any(prices):
-        return Share(room, names=names)
-    return Share(room, farm_id, tuple([f"{each:f}" for each in prices[: _NAMES + bool(names)]]), names)
+        return Share(resources, names=names)
+    return Share(resources, farm_id, tuple([f"{each:f}" for each in prices[: _NAMES + bool(names)]]), names)
 
 
 def _parts_of(share: Share) -> tuple[Decimal, ...]:

@@ -77,9 +77,9 @@ def signed_bytes(
         purpose: what the signature is for.
         reservation_id: the reservation.
         tid: the threebot id of the signer.
-        number: the number of the request for a later end, for ``extend``, ``extend-paid`` and ``decline``; that of the
+        number: the number of the extension, for ``extend``, ``extend-paid`` and ``decline``; that of the
             revision for ``change``, ``change-paid``, and a ``decline`` of its text.
-        until: the end that is asked for, for ``extend`` and ``extend-paid``.
+        until: the requested end, for ``extend`` and ``extend-paid``.
     """
     if form not in FORMS:
         raise InputError(f"the form must be one of {', '.join(FORMS)}, not {form!r}", path="form")
@@ -238,9 +238,8 @@ def embedded_text(value: object) -> str:
 def verify_result(public_key: bytes, *, state: int, message: str, data_json: str, signature: bytes) -> bool:
     """Return whether a result verifies with a node's key, in the form of 2020 or that of 2019.
 
-    The form of 2019 does not cover the state. So it is not tried for a text that begins with a state byte, which can be
-    a result of 2020 with its state moved into the message, or for one that begins like the texts that nodes sign to
-    log in.
+    The form of 2019 does not cover the state, so it is refused for two kinds of text. One that begins with a state byte
+    could be a result of 2020 with its state moved into the message. One that begins with `OWN_TEXTS` could be a login.
     """
     try:
         with_state = result_bytes(state=state, message=message, data_json=data_json)
@@ -296,12 +295,12 @@ def reporter_of(
 
 
 def _refusal(report: Report, node_id: str, *, keyless: bool) -> PermissionDenied:
-    """Return why a report is refused, without the node of the workload, as anyone can send a report."""
+    """Return the error for a refused report. It does not name the workload's node, as anybody can send one."""
     node, path = f"node {node_id!r}" if node_id else "the node that it runs on", "result.signature"
     if keyless:
-        way_out = "the operator may set unsigned_results, which counts at open servers and for nodes that are logged in"
+        advice = "the operator may set unsigned_results, which counts at open servers and for nodes that are logged in"
         return PermissionDenied(
-            f"the key of {node} is not known, so its result cannot be verified; {way_out}", path=path
+            f"the key of {node} is not known, so its result cannot be verified; {advice}", path=path
         )
     if report.signature is None:
         message = f"the result has no signature (hex of 128 digits, or base64 of 64 bytes) of {node}"

@@ -22,7 +22,7 @@ class SiteStatus(msgspec.Struct, frozen=True):
     node_id: str  # its gateway
     status: str  # ok once the gateway serves it with a certificate; else the status of the network there
     message: str  # of the gateway, while it is not ok
-    cname: str  # what the DNS of an own domain has to name; empty for a name below the gateway's domain
+    cname: str  # the CNAME target for a custom domain; empty for a name below the gateway's domain
 
 
 def site_statuses(
@@ -33,11 +33,11 @@ def site_statuses(
     networks = {(each.workload_id, each.node_id): each for each in workloads}
     for site in case.terms.sites:
         number, _ = target_of(site, reservation.data_reservation) or (0, "")
-        place = format_gwid(reservation.id, number), site.node_id
-        network, url, domain = networks[place], f"https://{site.name}", nodes.get(site.node_id, AVAILABLE).gateway
+        key = format_gwid(reservation.id, number), site.node_id
+        network, url, domain = networks[key], f"https://{site.name}", nodes.get(site.node_id, AVAILABLE).gateway
         status, message = network.status, network.message
         if status in ("ok", "error", "pending") and not case.is_ending(site.node_id, number):
-            if url in (urls_of(results.get(place)) or ()):
+            if url in (urls_of(results.get(key)) or ()):
                 status, message = "ok", ""
             elif status == "ok":
                 status, message = "error", message or "its gateway does not serve it"

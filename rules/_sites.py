@@ -5,20 +5,20 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
-from ..errors import InputError, Problem
+from ..errors import Problem
 from ..models.documents import Data
 from ..schema import brief
 from ._formats import is_port, read_address
 from ._offers import AVAILABLE, Availability
-from ._option_reading import is_about_workloads, object_of, read_part
+from ._option_reading import read_part
 from ._terms import Site, Sites
 
 MAX_SITES = 20
-SITES_PATH = "data_reservation.publish"  # in mistakes, whether they came there or in the signed text
+SITES_PATH = "data_reservation.publish"  # the path of errors, also for names in the signed text
 RESERVED_PREFIX = "customer-"
-"""Begins the names below a gateway's domain that prove whose an own domain is."""
+"""The prefix of the CNAME targets that prove who owns a custom domain."""
 
-_MAX_HOST_NAME = 240  # leaves room for ``_owner.``
+_MAX_HOST_NAME = 240  # leaves space for ``_owner.``
 _HOST_NAME = re.compile(r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
@@ -40,29 +40,17 @@ def is_host_name(text: str) -> bool:
 
 
 def is_below(name: str, domain: str) -> bool:
-    """Return whether a host name is a domain or below it. The server gives out those names; others need a proof."""
+    """Return whether a host name is a domain or below it. The server assigns those names; others need a CNAME."""
     return bool(domain) and f".{name}".endswith(f".{domain}")
 
 
 def proof_of(customer_tid: int, domain: str) -> str:
-    """Return the CNAME that an own domain needs, so that the gateway of a domain publishes it for a customer."""
+    """Return the CNAME target that proves to a gateway that a custom domain belongs to a customer."""
     return f"{RESERVED_PREFIX}{customer_tid}.{domain}"
 
 
-def sites_of(json: str) -> Sites:
-    """Return what the signed text of a reservation publishes; nothing if the text is empty.
-
-    Raises:
-        InputError: the text is not a JSON object, or its list cannot be read.
-    """
-    listed = object_of(json or "{}", "json").get("publish")
-    sites, problems = read_sites(listed if is_about_workloads(listed) else None)
-    InputError.raise_if_any(problems)
-    return sites
-
-
 def read_sites(listed: object) -> tuple[Sites, list[Problem]]:
-    """Read the list ``publish``. Return its entries, or else all mistakes of form."""
+    """Read the list ``publish``. Return its entries, or else all type errors."""
     if listed is None:
         return (), []
     if not isinstance(listed, list | tuple):
@@ -101,18 +89,18 @@ def target_of(site: Site, data: Data) -> tuple[int, str] | None:
 def check_sites(
     sites: Sites, data: Data, nodes: Mapping[str, Availability], *, kept: Sequence[Site] = ()
 ) -> Iterator[Problem]:
-    """Check the names of a reservation, but not who holds them. For ``kept`` ones, the gateway is not asked again."""
+    """Check the public names of a reservation, but not who holds them. ``kept`` ones skip the gateway's checks."""
     seen = set[tuple[str, str]]()
     for position, site in enumerate(sites):
-        path, place = f"{SITES_PATH}[{position}]", (site.node_id, site.name)
+        path, key = f"{SITES_PATH}[{position}]", (site.node_id, site.name)
         if not is_host_name(site.name):
             wanted = "a host name in lowercase ASCII, such as choir.example.org"
             yield Problem(f"must be {wanted}, not {brief(site.name, 80)!r}", f"{path}.name")
-        elif place in seen:
+        elif key in seen:
             yield Problem(f"{site.name} is published twice", f"{path}.name")
         elif site not in kept:
             yield from _check_gateway(site, path, nodes.get(site.node_id, AVAILABLE).gateway, data)
-        seen.add(place)
+        seen.add(key)
         if not is_port(site.port):
             yield Problem(f"must be from 1 to 65535, not {site.port}", f"{path}.port")
         yield from _check_target(site, path, data)

@@ -1,4 +1,4 @@
-"""What is agreed on about a reservation beside its signed text: prices, later ends, payments and revisions.
+"""What is agreed about a reservation beside its signed text: prices, extensions, payments and revisions.
 
 These structs are stored as lists, so new fields go to their ends.
 """
@@ -24,7 +24,7 @@ class Price(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Share(msgspec.Struct, frozen=True, array_like=True):
-    """Room and names on one node, and their price."""
+    """Capacity and public names on one node, and their price."""
 
     room: Amounts
     farm_id: int = 0  # 0 if it has no price
@@ -33,7 +33,7 @@ class Share(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def amounts(self) -> tuple[int, ...]:
-        """The amounts of its room, and its names."""
+        """The four amounts of its capacity, and the number of its names."""
         return *self.room, self.names
 
 
@@ -51,48 +51,48 @@ Sites = tuple[Site, ...]
 
 
 class Request(msgspec.Struct, frozen=True, array_like=True):
-    """The customer's request for a later end."""
+    """The customer's request for an extension."""
 
     until: int
     signature: str
     epoch: int  # when it was accepted, as in every signature
     without: tuple[str, ...] = ()  # the nodes that were lost then, and are not in its price
-    shares: Mapping[str, Share] = {}  # what it is for on each node; empty for the room that was ordered first
+    shares: Mapping[str, Share] = {}  # what it is for on each node; empty for the original capacity
 
 
 class Answer(msgspec.Struct, frozen=True, array_like=True):
-    """What somebody signed about a request."""
+    """A signature for an extension, a revision, or (number 0) the reservation itself."""
 
     tid: int
     number: int  # of the request
     signature: str
     epoch: int
-    reason: str = ""  # why a farmer declined, in words
+    reason: str = ""  # why a farmer declined
     is_late: bool = False  # whether a payment could no longer count when it was confirmed
 
 
 class Acceptance(msgspec.Struct, frozen=True, array_like=True):
-    """An order or an extension that a farmer's rule accepted, in place of the farmer's signature."""
+    """A reservation or an extension that a farmer's rule accepted, in place of the farmer's signature."""
 
     tid: int
-    number: int  # of the request; 0 for the order itself
+    number: int  # of the extension; 0 for the reservation itself
     rule: str  # a key of `ACCEPTED`
     epoch: int
 
 
 class Repayment(msgspec.Struct, frozen=True, array_like=True):
-    """A part of a payment that the customer has back, or never had to pay."""
+    """A part of a payment that was refunded, or written off before it was paid."""
 
     tid: int  # of the farmer
-    number: int  # of the request; 0 for the order itself
+    number: int  # of the extension; 0 for the reservation itself
     farm_id: int
     amount: str
-    epoch: int  # when the customer had it back; 0 if it was taken off a price that was on credit
-    revision: int = 0  # whose added room it was for
+    epoch: int  # when the customer confirmed it; 0 if it was written off a price on credit
+    revision: int = 0  # whose added capacity it was for
 
 
 class Growth(msgspec.Struct, frozen=True, array_like=True):
-    """The room that a revision adds to what farmers have confirmed."""
+    """The capacity that a revision adds to what farmers have confirmed."""
 
     revision: int
     begins: int  # from when its prices count
@@ -100,10 +100,10 @@ class Growth(msgspec.Struct, frozen=True, array_like=True):
     shares: Mapping[str, Share]  # by node
     prices: tuple[Price, ...]
     free: tuple[int, ...]  # the farmers at whose nodes it costs nothing
-    lag: int = 0  # the seconds by which deadlines were behind ``begins``, as the clock was doubted
+    lag: int = 0  # the seconds by which deadlines were behind ``begins``, after a clock jump
     paid: tuple[Answer, ...] = ()
     accepted: tuple[Acceptance, ...] = ()
-    since: int = 0  # when the revision began to count; 0 if it has not
+    since: int = 0  # when the revision took effect; 0 if it has not
 
 
 class Stamp(NamedTuple):
@@ -115,19 +115,19 @@ class Stamp(NamedTuple):
 
 
 class Changes(msgspec.Struct, frozen=True, array_like=True):
-    """What revisions have changed about a reservation. The order itself is revision 1."""
+    """What revisions have changed about a reservation. The original is revision 1."""
 
-    digest: str  # of the text that counts
+    digest: str  # of the current revision's text
     last_id: int  # the highest id that a workload has had
-    confirmed: Mapping[str, Share]  # the room that farmers have confirmed, by node
-    current: int = 1  # the revision that counts
+    confirmed: Mapping[str, Share]  # the capacity that farmers have confirmed, by node
+    current: int = 1  # the revision that is in effect
     latest: int = 1  # the last one that the customer signed
-    since: int = 0  # when the current one began to count; 0 for the order itself
+    since: int = 0  # when the current one took effect; 0 for revision 1
     stamps: Mapping[tuple[str, int], Stamp] = {}  # by node and workload
     removed: tuple[int, ...] = ()  # workloads that the current one lacks, and their nodes have not deleted yet
     growths: tuple[Growth, ...] = ()
-    declined: Answer | None = None  # why the latest one does not count, if a farmer declined it
-    signers: tuple[int, ...] = ()  # who signed the current one, but for farmers
+    declined: Answer | None = None  # the answer of the farmer who declined the latest one
+    signers: tuple[int, ...] = ()  # who signed the current one, without farmers
 
 
 class Terms(msgspec.Struct, frozen=True, array_like=True):
@@ -139,23 +139,23 @@ class Terms(msgspec.Struct, frozen=True, array_like=True):
     agreed: tuple[Answer, ...] = ()  # of co-signers, to the latest request
     paid: tuple[Answer, ...] = ()  # of farmers; for number 0 only what came too late, the others are signatures
     declined: tuple[Answer, ...] = ()
-    ends: Mapping[int, int] = {}  # the later end that counts, by farmer
+    ends: Mapping[int, int] = {}  # the extended end, by farmer
     stopped: Mapping[int, int] = {}  # since when the workloads at a farmer's nodes are to be deleted
-    lost: Mapping[str, tuple[int, int]] = {}  # since when a node is given up, and how many were in ``paid`` then
+    lost: Mapping[str, tuple[int, int]] = {}  # when each node was marked as lost, and ``len(paid)`` then
     retries: tuple[tuple[str, int], ...] = ()  # nodes and workloads that are deleted first, and then run again
-    returned: tuple[tuple[int, int], ...] = ()  # farmers and numbers of payments that earlier versions got back whole
-    dropped: tuple[str, ...] = ()  # nodes that were lost, and delete everything, as the customer has the money back
+    returned: tuple[tuple[int, int], ...] = ()  # farmer and number of each full refund that earlier versions stored
+    dropped: tuple[str, ...] = ()  # lost nodes that were refunded, and have to delete everything
     rates: Mapping[str, tuple[int, str]] = {}  # the farm and the price for 30 days of each node that costs something
     priced: int = 0  # from when its prices count; 0 for its epoch
     delay: int = 0  # the seconds by which its first end moved, as it had to wait
     free: tuple[int, ...] = ()  # the farmers at whose nodes it costs nothing
     accepted: tuple[Acceptance, ...] = ()
-    gone: Mapping[str, int] = {}  # since when nodes were lost whose workloads are deleted, even if they come back
+    gone: Mapping[str, int] = {}  # when lost nodes were marked, once their refund stands even if they come back
     repaid: tuple[Repayment, ...] = ()
-    holds_until: int = 0  # when it stops holding room, names and ports if it is unpaid; 0 for never
+    holds_until: int = 0  # when it stops holding capacity, names and ports if it is unpaid; 0 for never
     is_released: bool = False  # whether that has happened
-    lag: int = 0  # the seconds by which deadlines were behind ``priced``, as the clock was doubted
+    lag: int = 0  # the seconds by which deadlines were behind ``priced``, after a clock jump
     name: str = ""  # of its signed text
-    tariffs: Mapping[int, tuple[str, ...]] = {}  # what its farms asked for a unit of each resource
+    tariffs: Mapping[int, tuple[str, ...]] = {}  # the unit prices of each farm at registration
     changes: Changes | None = None  # None until its customer signs a revision
-    sites: Sites = ()  # what the revision that counts publishes
+    sites: Sites = ()  # what the current revision publishes

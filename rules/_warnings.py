@@ -1,4 +1,4 @@
-"""What the people of a reservation should know before data is lost (``docs/registration.md``, "Warnings")."""
+"""Warnings about what can lose data or end a reservation early (``docs/registration.md``, "Warnings")."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
@@ -14,7 +14,7 @@ from ._reports import report_of
 
 
 class Wording:
-    """What warnings call things: the words of the protocol. Pages have a subclass with their own."""
+    """The nouns and labels in warnings, as the API has them. The dashboard has a subclass with its own."""
 
     def noun(self, word: str) -> str:
         """Return the word for ``container``, ``volume``, ``machine``, ``node`` or ``interactive``."""
@@ -37,12 +37,12 @@ class Wording:
         return f"threebot {tid}"
 
     def time(self, seconds: int) -> str:
-        """Return seconds since 1970 in words."""
+        """Format a Unix time."""
         return moment(seconds)
 
 
 _PROTOCOL = Wording()
-_Lent = Gwid | str  # a disk, or the name of a network
+_Lent = Gwid | str  # a volume, or the name of a network
 
 
 def warnings_of(
@@ -54,11 +54,11 @@ def warnings_of(
     offline: Mapping[str, int] = MappingProxyType({}),
     wording: Wording = _PROTOCOL,
 ) -> list[str]:
-    """Return what can cost a reservation its data or end it early, and what it asks for in vain.
+    """Return warnings about what can lose a reservation's data, end it early, or has no effect.
 
     ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
     is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes, ``offline`` the
-    last poll of those that have stopped polling. ``wording`` says what things are called.
+    last poll of those that are offline. ``wording`` says what things are called.
     """
     if case.state > NextAction.deploy:
         return []
@@ -136,7 +136,7 @@ def _terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) 
 
 
 def _borrowed(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
-    """Yield who uses the disks and networks of a reservation, and which of those that it uses end before it."""
+    """Yield who uses a reservation's volumes and networks, and which borrowed ones end before it does."""
     lent, ends = set(_lends(case)), dict[tuple[_Lent, str], int]()
     for other in others:
         for kind, number, what, node_id in _uses(other):
@@ -156,7 +156,7 @@ def _named(lent: _Lent, wording: Wording) -> str:
 
 
 def _lends(case: Case) -> Iterator[tuple[_Lent, str]]:
-    """Yield the disks and networks of a reservation, each with its node."""
+    """Yield the volumes and networks of a reservation, each with its node."""
     data = case.reservation.data_reservation
     for volume in data.volumes:
         yield Gwid(case.reservation.id, volume.workload_id), volume.node_id
@@ -165,7 +165,7 @@ def _lends(case: Case) -> Iterator[tuple[_Lent, str]]:
 
 
 def _uses(case: Case) -> Iterator[tuple[str, int, _Lent, str]]:
-    """Yield who uses disks and networks of other reservations: its kind and id, what it uses, and their node."""
+    """Yield each use of another reservation's volume or network: the user's kind and id, what it uses, the node."""
     data = case.reservation.data_reservation
     for _, container, gwid in mounted_gwids(data):
         yield "container", container.workload_id, gwid, container.node_id

@@ -181,6 +181,7 @@ def read(monkeypatch):
     return ids
 
 
+@pytest.mark.slow
 def test_a_change_by_another_server_counts_at_once_and_nothing_else_is_read(new_database, read):
     with World(path=new_database()) as world, workloadmanager.start(world.path, clock=world.clock) as other:
         ids = [world.register(world.order(**in_days(number))).id for number in (2, 3, 4)]

@@ -497,10 +497,13 @@ def test_json_and_data_are_made_of_each_other(world):
     ids=range(8),
 )
 def test_a_json_text_that_can_be_read_in_no_way_or_in_two_is_refused(world, text):
-    gc.collect()  # or the finalizers of earlier tests can run where the parser has reached the recursion limit
-    assert paths(refused(world, {"customer_tid": 1, "json": text})) == ["json"]
-    reservation = {"customer_tid": 1, "json": text, DATA: {"extra": 1}}
-    assert paths(refused(world, reservation)) == ["json", f"{DATA}.extra"]
+    gc.disable()  # or the finalizers of earlier tests can run where the parser has reached the recursion limit
+    try:
+        assert paths(refused(world, {"customer_tid": 1, "json": text})) == ["json"]
+        reservation = {"customer_tid": 1, "json": text, DATA: {"extra": 1}}
+        assert paths(refused(world, reservation)) == ["json", f"{DATA}.extra"]
+    finally:
+        gc.enable()
 
 
 def test_a_json_text_that_says_something_else_is_refused(world):

@@ -18,6 +18,12 @@ def app(new_world):
     return App(new_world)
 
 
+@pytest.fixture(scope="module")
+def unchanged_app(world):
+    """An app for the tests whose revisions are all refused."""
+    return App(world)
+
+
 @pytest.fixture
 def guarded(new_world):
     """Bob or carol has to agree to provisioning, and dave to the deletion."""
@@ -160,8 +166,8 @@ def test_only_a_running_reservation_changes(new_world, guarded):
         (1, {"iprange": "10.0.0.0/8"}, "networks[0].iprange"),
     ],
 )
-def test_what_cannot_change_and_what_no_order_can_have_is_refused(app, number, fields, path):
-    assert paths(app.refused(app.edited(number, **fields))) == [path]
+def test_what_cannot_change_and_what_no_order_can_have_is_refused(unchanged_app, number, fields, path):
+    assert paths(unchanged_app.refused(unchanged_app.edited(number, **fields))) == [path]
 
 
 @pytest.mark.parametrize(
@@ -175,8 +181,8 @@ def test_what_cannot_change_and_what_no_order_can_have_is_refused(app, number, f
         ({"zdbs": [{"workload_id": 5, "node_id": "north", "size": 1}]}, "zdbs[0]"),
     ],
 )
-def test_its_end_its_signers_and_its_name_are_fixed(app, fields, path):
-    assert path in paths(app.refused(app.draft() | fields))
+def test_its_end_its_signers_and_its_name_are_fixed(unchanged_app, fields, path):
+    assert path in paths(unchanged_app.refused(unchanged_app.draft() | fields))
 
 
 def test_the_peers_of_a_network_can_change(app):
@@ -315,6 +321,7 @@ def test_a_node_reads_only_the_text_that_counts_and_other_users_none(new_world, 
             app.history(caller=caller, **wanted)
 
 
+@pytest.mark.slow
 def test_the_first_revision_and_the_last_hundred_are_kept(app):
     for number in range(103):
         app.change(app.edited(4, environment={"RUN": str(number)}))

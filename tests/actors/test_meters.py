@@ -47,7 +47,7 @@ def test_polls_are_remembered_by_node(world, context):
 
 def test_polls_of_nodes_without_end_are_bounded():
     """After a day of silence, a node makes room for another."""
-    polls = Polls(most=2)
+    polls = Polls(limit=2)
     for name in ("a", "d" * 10_000, "b", "c"):
         polls.note(name)
     assert ({node_id for _, node_id in polls.silences()}, polls.left_out) == ({"a", "b"}, 2)

@@ -6,6 +6,7 @@ import pytest
 from support.money import DAY, books, owed
 from support.revisions import container, offer_change
 from support.sites import Website, offer_gateway, site, website
+from support.world import World
 
 from workloadmanager.errors import Conflict, InputError
 from workloadmanager.rules import sites_of
@@ -17,6 +18,15 @@ def world(new_world):
     offer_change(new_world, new_world.north)
     offer_gateway(new_world, new_world.south)
     return new_world
+
+
+@pytest.fixture(scope="module")
+def shared():
+    """The same for the tests whose registrations are all refused."""
+    with World() as world:
+        offer_change(world, world.north)
+        offer_gateway(world, world.south)
+        yield world
 
 
 @pytest.fixture
@@ -102,8 +112,8 @@ def test_a_key_of_one_order_is_refused_for_the_same_with_another_name(world):
         ({"gateway": "south"}, "gateway"),
     ],
 )
-def test_a_name_with_a_mistake_is_refused_with_its_path(world, fields, path):
-    assert mistakes(world, website(world, site(world) | fields)) == [f"publish[0].{path}"]
+def test_a_name_with_a_mistake_is_refused_with_its_path(shared, fields, path):
+    assert mistakes(shared, website(shared, site(shared) | fields)) == [f"publish[0].{path}"]
 
 
 def test_a_name_needs_a_gateway_that_reaches_its_container(world):

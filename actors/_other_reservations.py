@@ -1,4 +1,4 @@
-"""Checks an order or a revision against the other reservations of its customer."""
+"""Checks a new reservation or a revision against its customer's other reservations."""
 
 from collections.abc import Collection, Iterator
 
@@ -27,20 +27,20 @@ def check_used(context: Context, reader: Reader, reservation: Reservation, wante
 
 
 def check_users(context: Context, reader: Reader, case: Case, proposal: rules.Proposal) -> Iterator[Problem]:
-    """Check that a revision takes no volume from another reservation, and no address that one has in its networks."""
+    """Check that a revision removes no volume that another reservation mounts, and takes none of its addresses."""
     number, plan = case.reservation.id, rules.plan_of(case, proposal)
     going = {rules.format_gwid(number, each.workload_id) for each in plan if each.action == "remove"}
     added = {each.workload_id for each in plan if each.action == "add"}
-    new = {place: path for place, path, workload_id in _addresses(proposal.data) if workload_id in added}
+    new = {key: path for key, path, workload_id in _addresses(proposal.data) if workload_id in added}
     nodes = {node_id for each in plan if each.action != "change" for node_id in each.node_ids}
     for other in _on_nodes(context, reader, case, nodes):
         for data in (other.reservation.data_reservation, *([other.proposal.data] if other.proposal else ())):
             for gwid in going & {mount.volume_id for each in data.containers for mount in each.volumes}:
                 message = f"volume {gwid} cannot go: reservation {other.reservation.id} mounts it"
                 yield Problem(message, "json.delete_data")
-            for place in new.keys() & {place for place, _, _ in _addresses(data)}:
-                message = f"{place[2]} is the address of a workload of reservation {other.reservation.id} already"
-                yield Problem(message, new[place])
+            for key in new.keys() & {key for key, _, _ in _addresses(data)}:
+                message = f"{key[2]} is the address of a workload of reservation {other.reservation.id} already"
+                yield Problem(message, new[key])
 
 
 def named(context: Context, reader: Reader, customer_tid: int, name: str, now: int) -> Case | None:

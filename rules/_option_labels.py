@@ -1,4 +1,4 @@
-"""The options of a container in words, for everybody who signs them: in the dashboard and on the command line."""
+"""Describes the options of a container to its signers, in the dashboard and on the command line."""
 
 import shlex
 from collections.abc import Iterator, Sequence
