@@ -170,7 +170,7 @@ def _space(folder: Path) -> Check:
     total, _, free = disk_usage(existing)
     sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
     if free < total * MACHINE_SHARE:
-        advice = "free some space, or name a folder on another disk with --folder"
+        advice = "free some space, or name a folder on another disk with --data-dir"
         return Check("space", WARNING, f"{sentence}, and a tenth is reserved for the machine", advice)
     return Check("space", OK, sentence)
 
@@ -178,7 +178,7 @@ def _space(folder: Path) -> Check:
 def _folder(folder: Path) -> Iterator[Check]:
     for parent in filter(Path.exists, folder.resolve().parents):
         if not parent.stat().st_mode & stat.S_IXOTH:
-            advice = f"name another folder with --folder, or: chmod o+x {quote(str(parent))}"
+            advice = f"name another folder with --data-dir, or: chmod o+x {quote(str(parent))}"
             yield Check("folder", WRONG, f"the users of containers cannot pass through {parent}", advice)
 
 
@@ -188,7 +188,7 @@ def _container(folder: Path) -> Check:
     except (RuntimeError, OSError) as error:
         advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
         if re.search(r'[",]|[^ -~]', str(folder)):
-            advice = 'name a folder with --folder whose path is plain ASCII, without " and commas'
+            advice = 'name a folder with --data-dir whose path is plain ASCII, without " and commas'
         return Check("container", WRONG, f"podman cannot start a container: {error}", advice)
     return Check("container", OK, "podman starts containers with limits, users and a root of their own")
 

@@ -181,7 +181,7 @@ def run_podman(node_folder: Path, argv: Sequence[str]) -> int:
     """Run podman on the storage of a node, with the terminal of this process, and return its exit status."""
     home = node_folder.resolve() / "podman"
     if not (node_folder / "workloads").is_dir():
-        raise InputError(f"{node_folder} is not the folder of a node", path="--folder")
+        raise InputError(f"{node_folder} is not the folder of a node", path="--data-dir")
     if (home / "images").is_mount():
         return subprocess.call(["podman", *argv], env=_environment(home), umask=0o022)  # noqa: S603, S607
     if (home / "images.img").exists():

@@ -291,7 +291,7 @@ def known_customer(folder: Path, customer: str) -> Customer:
         NotFound: the folder is not that of a node, or the node does not know one such customer.
     """
     if not (folder / TRUST_FILE).exists():
-        raise NotFound(f"no node has verified workloads in {folder}; name its folder with --folder")
+        raise NotFound(f"no node has verified workloads in {folder}; name its folder with --data-dir")
     with closing(TrustStore(folder)) as store, store.transaction():
         known = store.customers()
     wanted = customer.strip().casefold()
