@@ -328,6 +328,7 @@ def test_an_authority_that_newer_versions_of_python_refuse_is_named_as_such(monk
             client.reservation_list()
 
 
+@pytest.mark.slow
 def test_a_certificate_is_verified():
     """With the file that is named. What does not verify ends the attempts, and the message says what to do."""
     options = Gedis(listen="tls://127.0.0.1:0", tls_certificate=CERTIFICATE)
@@ -369,7 +370,7 @@ def test_what_is_there_is_read(world, client):
 
 def test_a_guest_of_an_open_server_approves_nodes():
     """As with the call itself."""
-    with workloadmanager.start(":memory:", gedis="tcp://127.0.0.1:0") as manager:
+    with workloadmanager.start(":memory:", packages=None, gedis="tcp://127.0.0.1:0") as manager:
         tid = manager.phonebook.add(name="alice", public_key=Key(b"\1" * 32).public_key).id
         manager.directory.add_node(node_id="node-1", farm_id=manager.directory.add_farm(name="a", farmer_tid=tid).id)
         with connect(manager.addresses[0]) as client:

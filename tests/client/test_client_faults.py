@@ -97,6 +97,7 @@ def test_the_pauses_between_attempts_grow(line):
     assert line.connections <= 6
 
 
+@pytest.mark.slow
 def test_a_client_can_wait_for_a_server_as_long_as_it_is_told_to(tmp_path, monkeypatch):
     """After half an hour, old versions of redis-py cannot compute the next pause."""
     monkeypatch.setattr(_connections, "_BACKOFF", EqualJitterBackoff(cap=0))

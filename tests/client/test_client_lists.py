@@ -12,10 +12,13 @@ PAGES = {
     "one reservation": Limits(maximum_page_bytes=1),
     "two reservations": Limits(maximum_page_bytes=2000),
 }
+QUICK = "three of anything"  # the other page sizes repeat its sweep
 CAIRO = {"city": "Cairo", "country": "EG"}
 
 
-@pytest.fixture(scope="module", params=PAGES)
+@pytest.fixture(
+    scope="module", params=[QUICK, *(pytest.param(each, marks=pytest.mark.slow) for each in PAGES if each != QUICK)]
+)
 def world(request):
     """A world with more of everything than its server gives at a time; half of the farms and nodes are in Cairo."""
     shared = ServedWorld({"gedis": Gedis(listen="tcp://127.0.0.1:0", limits=PAGES[request.param])})

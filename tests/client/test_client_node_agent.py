@@ -12,6 +12,7 @@ from workloadmanager import signing
 from workloadmanager.client import InProgress, NodeAgent
 from workloadmanager.errors import Conflict, InputError, Unavailable
 
+
 HOUR = 3600
 
 
@@ -236,6 +237,7 @@ def result_of(world, reservation):
     return str(result.state), result.message
 
 
+@pytest.mark.slow
 def test_what_ended_is_started_again_with_growing_pauses(world, host, keeper):
     """The server hears that it ended, and that it runs when it has run for as long as the pause."""
     world.clock.now = NOW

@@ -79,8 +79,8 @@ def test_a_machine_that_lacks_something_keeps_its_token_and_gets_no_unit(closed,
 
 
 def test_a_folder_in_which_podman_cannot_work_is_refused_before_the_token_is_used(closed, machine, token):
-    status, printed = machine.join(URL, token.token, '--folder=../a "node"')
-    assert (status, "with --folder" in printed, used_by(closed, token)) == (1, True, ""), printed
+    status, printed = machine.join(URL, token.token, '--data-dir=../a "node"')
+    assert (status, "with --data-dir" in printed, used_by(closed, token)) == (1, True, ""), printed
 
 
 def test_a_server_that_is_not_trusted_gets_no_token(closed, machine, token):

@@ -1,8 +1,9 @@
 """A node takes from its server only what customers have signed. These tests need no podman."""
 
 import json
+import sqlite3
 import stat
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 from support.revisions import App, container
@@ -15,6 +16,11 @@ from workloadmanager.schema import to_dict
 from workloadmanager.signing import seal, sign, sign_user
 
 MINER = "docker://registry.example/miner:1"
+
+
+def first_is_quick(first, *others):
+    """Parameters that each need a new world. The quick tests run only the first."""
+    return [first, *(pytest.param(each, marks=pytest.mark.slow) for each in others)]
 
 
 class Server:
@@ -53,6 +59,20 @@ class Server:
 
 
 OLD = NotFound("the server has no call reservation_revisions; its version may be older than this one")
+
+
+@pytest.fixture(autouse=True)
+def commits_without_fsync(monkeypatch):
+    """Flushing each commit to the disk would take a third of the time, and no test here cuts the power."""
+    connect = sqlite3.connect
+
+    def connect_without_fsync(*arguments, **options):
+        database = connect(*arguments, **options)
+        with suppress(sqlite3.DatabaseError):  # a damaged file has to fail in the node's own first statement
+            database.executescript("PRAGMA synchronous = OFF; PRAGMA journal_mode = MEMORY;")
+        return database
+
+    monkeypatch.setattr(sqlite3, "connect", connect_without_fsync)
 
 
 @pytest.fixture
@@ -186,7 +206,9 @@ def test_a_text_with_another_image_is_refused(new_world, server, trust, app):
         assert "is not signed with the key" in refusal(trust, workload)
 
 
-@pytest.mark.parametrize("changes", [{"reservation_id": 2}, {"number": 3}, {"form": "plain"}, {"purpose": "decline"}])
+@pytest.mark.parametrize(
+    "changes", first_is_quick({"reservation_id": 2}, {"number": 3}, {"form": "plain"}, {"purpose": "decline"})
+)
 def test_a_signature_of_the_customer_for_something_else_is_refused(new_world, server, trust, app, changes):
     text = json.dumps(image(app, "miner:1"))
     about = {"purpose": "change", "reservation_id": app.id, "tid": new_world.alice.tid, "number": 2} | changes
@@ -202,7 +224,9 @@ def test_a_workload_that_the_text_does_not_have_on_this_node_is_refused(server, 
         assert "does not have it on this node" in refusal(trust, workload)
 
 
-@pytest.mark.parametrize("fields", [{"user": "01"}, {"user": "../1"}, {"content": {"revision": {"current": "2"}}}])
+@pytest.mark.parametrize(
+    "fields", first_is_quick({"user": "01"}, {"user": "../1"}, {"content": {"revision": {"current": "2"}}})
+)
 def test_a_workload_without_a_plain_customer_or_revision_is_refused(server, trust, app, fields):
     assert "the server does not say" in refusal(trust, with_fields(server.polled(app.id, 4), **fields))
 
@@ -230,7 +254,7 @@ def test_the_volume_of_another_customer_cannot_be_mounted(new_world, server, tru
     assert "belongs to another customer" in refusal(trust, workload)
 
 
-@pytest.mark.parametrize("spelling", [str.lower, str.upper])
+@pytest.mark.parametrize("spelling", first_is_quick(str.lower, str.upper))
 @pytest.mark.usefixtures("app")
 def test_the_sealed_secret_of_another_customer_is_refused_also_after_her_order_is_deleted(
     new_world, server, trust, secret, spelling
@@ -252,7 +276,7 @@ def test_a_sealed_key_of_a_network_cannot_be_read_as_the_options_of_another_cust
     assert "another customer used first" in refusal(trust, workload)
 
 
-@pytest.mark.parametrize("issued", [(0, 0), (100, 100), (100, 200), (200, 100)])
+@pytest.mark.parametrize("issued", first_is_quick((100, 200), (0, 0), (100, 100), (200, 100)))
 def test_an_older_text_is_not_taken_again(server, start, app, issued):
     trust, texts = start(), []
     for name, time in zip(("web:2", "web:3"), issued, strict=True):
@@ -268,7 +292,7 @@ def test_an_older_text_is_not_taken_again(server, start, app, issued):
         assert "an earlier reservation" in refusal(start(), again)
 
 
-@pytest.mark.parametrize("later", [0, 1])
+@pytest.mark.parametrize("later", first_is_quick(0, 1))
 def test_an_older_text_that_never_counted_is_not_taken(server, trust, app, later):
     """Not with a higher number, which it has after a backup was restored, nor as a reservation of a later day."""
     unsent = app.signed(image(app, "miner:1", issued=100, revision=5))
@@ -376,7 +400,7 @@ def test_the_key_that_signed_the_first_workload_is_pinned_and_not_the_phonebooks
     assert known_customer(tmp_path, "ALICE.3bot").key == key_of("alice").public_key
 
 
-@pytest.mark.parametrize("before", ["upgrade", "older server"])
+@pytest.mark.parametrize("before", first_is_quick("upgrade", "older server"))
 def test_what_ran_unverified_pins_its_own_key_before_a_new_order_can(new_world, server, trust, app, secret, before):
     running = server.workloads_list().workloads
     if before == "upgrade":
