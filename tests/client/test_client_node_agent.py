@@ -12,7 +12,6 @@ from workloadmanager import signing
 from workloadmanager.client import InProgress, NodeAgent
 from workloadmanager.errors import Conflict, InputError, Unavailable
 
-
 HOUR = 3600
 
 

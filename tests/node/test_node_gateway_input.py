@@ -3,7 +3,7 @@
 import pytest
 
 # No command or call lets such names through, and none shows the ports, so these tests look behind the doorways.
-from workloadmanager.cli._node_gateway import gateway_options
+from workloadmanager.cli.commands._node_gateway import gateway_options
 from workloadmanager.errors import InputError
 from workloadmanager.node import GatewayOptions
 from workloadmanager.node._gateway import Gateway
