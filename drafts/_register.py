@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Any
 
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
-from ..rules import LIVE, is_name
+from ..rules import LIVE, extras_of, is_name
 from ._build import Sources, finish, refuse_old_server
 from ._defaults import DATA, PAYING, complete
 from ._images import image_ports
@@ -175,7 +175,7 @@ class Order:
             return self._register(dry_run=True), ""
 
     def _read_prices(self, foreseen: Any) -> None:  # noqa: ANN401 - as above
-        self.prices = [] if self.is_signed else json.loads(foreseen.json).get("prices", [])
+        self.prices = [] if self.is_signed else extras_of(foreseen.json).prices or []
 
     def _moments(self) -> dict[str, Any]:
         return {name: self._file.fields[DATA].get(name) for name in MOMENTS}

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, Self
 
 import msgspec
 
-from ..rules import OPEN, Site, digest_of, is_name, members_of, options_of, parse_gwid, sites_of
+from ..rules import OPEN, Site, digest_of, extras_of, members_of, parse_gwid
 from ..schema import to_dict
 from ..signing import Key, verify
 from ._defaults import DATA_MODEL, KINDS
@@ -52,11 +52,11 @@ class Version:
     @classmethod
     def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
         """Parse signed JSON."""
-        signed = json.loads(text)
-        options = {each.workload_id: msgspec.to_builtins(each) for each in options_of(text)}
-        name, deleted = signed.get("name"), signed.get("delete_data") if "revision" in signed else None
+        extras = extras_of(text)
+        options = {each.workload_id: msgspec.to_builtins(each) for each in extras.options}
+        deleted = extras.heading.delete_data if extras.heading else ()
         data = data_in(manager, text)
-        beside = name if is_name(name) else "", tuple(deleted or ()), sites_of(text), devices_in(data, text)
+        beside = extras.name, deleted, extras.sites, devices_in(data, text)
         return cls(number, text, to_dict(data), options, *beside)
 
     def of(self, kind: str) -> dict[int, Entry]:
