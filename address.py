@@ -16,8 +16,8 @@ Scheme = Literal["tcp", "tls", "unix", "http", "https"]
 HTTP = ("http", "https")
 ENCRYPTED = ("tls", "https")
 DEFAULT_PORT = 8901
-"""The port of addresses without one, as in the original server."""
-_MAX_PATH_LENGTH = 107  # the most bytes that the path of a Unix socket has on Linux
+"""The port of addresses without one, as in the original system."""
+_MAX_PATH_LENGTH = 107  # bytes in the path of a Unix socket on Linux
 
 _EXAMPLES = "tcp://127.0.0.1:8901, tcp://[::1]:8901, tls://grid.example:8901 or unix:///run/workloadmanager.sock"
 _HTTP_EXAMPLES = "127.0.0.1:8900, http://[::1]:8900 or https://grid.example:8900"
@@ -103,7 +103,7 @@ def is_loopback(host: str) -> bool:
 def _parts(form: re.Pattern[str], text: object, what: str, examples: str, path: str) -> re.Match[str]:
     """Split an address into its parts, or refuse it with examples."""
     if not isinstance(text, str):
-        raise InputError(f"give an address as a text such as {examples}, not {shown(text)}", path=path)
+        raise InputError(f"give an address as a string such as {examples}, not {shown(text)}", path=path)
     found = form.fullmatch(text)
     if found is None:
         raise InputError(f"{_shown(text)} is not an {what}: write {examples}", path=path)

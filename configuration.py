@@ -19,7 +19,7 @@ FORMATS = ("text", "json")
 LEVELS = ("debug", "info", "warning", "error")
 """The levels, each of which can be the lowest that is logged."""
 
-Texts: TypeAlias = str | tuple[str, ...]
+Strings: TypeAlias = str | tuple[str, ...]
 
 
 class Option(NamedTuple):
@@ -28,7 +28,7 @@ class Option(NamedTuple):
     table: str  # its table in the configuration file
     takes: str  # "flag", "text", "texts", "file" or "folders"; relative paths begin at the folder of the file
     help: str = ""  # for the command line; empty if only the file has this option
-    words: tuple[str, ...] = ()  # the possible texts, if there are few
+    words: tuple[str, ...] = ()  # the allowed values, if there are few
 
     @property
     def has_several(self) -> bool:
@@ -38,13 +38,14 @@ class Option(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configuration:
-    """The configuration of a service, not yet checked. Options of `Gedis` and `Http` keep their names, but ``http``."""
+    """The configuration of a service, not yet checked. Fields are named as in `Gedis` and `Http`, except ``http``."""
 
     listen: Annotated[
-        Texts, Option("serve", "texts", "Listen here, as tcp://127.0.0.1:8901, tls://[::]:8902 or unix:///run/wm.sock")
+        Strings,
+        Option("serve", "texts", "Listen here, as tcp://127.0.0.1:8901, tls://[::]:8902 or unix:///run/wm.sock"),
     ] = (ADDRESS,)
     http: Annotated[
-        Texts, Option("serve", "texts", "Serve HTTP here, as 127.0.0.1:8900 or https://grid.example:8900")
+        Strings, Option("serve", "texts", "Serve HTTP here, as 127.0.0.1:8900 or https://grid.example:8900")
     ] = ()
     packages: Annotated[tuple[Path, ...], Option("packages", "folders", "Also run the package in this folder")] = ()
     insecure: Annotated[
@@ -59,15 +60,15 @@ class Configuration:
     ] = None
     tls_key: Annotated[Path | None, Option("serve", "file", "The certificate's key, PEM")] = None
     metrics_listen: Annotated[
-        Texts, Option("serve", "texts", "Serve /metrics, /health and /ready here, as http://127.0.0.1:9901")
+        Strings, Option("serve", "texts", "Serve /metrics, /health and /ready here, as http://127.0.0.1:9901")
     ] = ()
     log_format: Annotated[str, Option("serve", "text", "The log's format: text or json", FORMATS)] = "text"
     log_level: Annotated[
         str, Option("serve", "text", "The lowest level that is logged: debug, info, warning or error", LEVELS)
     ] = "info"
-    hosts: Annotated[Texts, Option("web", "texts")] = ()
-    origins: Annotated[Texts, Option("web", "texts")] = ()
-    proxies: Annotated[Texts, Option("web", "texts")] = ()
+    hosts: Annotated[Strings, Option("web", "texts")] = ()
+    origins: Annotated[Strings, Option("web", "texts")] = ()
+    proxies: Annotated[Strings, Option("web", "texts")] = ()
     legacy: Annotated[bool, Option("web", "flag")] = False
     title: Annotated[str, Option("web", "text")] = "Workload manager"
     operator: Annotated[str, Option("web", "text")] = ""
@@ -79,28 +80,28 @@ class Configuration:
     limits: Mapping[str, Any] = field(default_factory=dict)  # the server's `Limits`, by name
     settings: Mapping[str, Any] = field(default_factory=dict)  # the operator's settings, as in package.toml
     notify: Mapping[str, Any] = field(default_factory=dict, repr=False)  # URLs of services that send notifications
-    # The place of each value in its file, by the name of its field, or as ``limits.<name>`` for the last three:
+    # The file and line of each value, by the name of its field, or as ``limits.<name>`` for the last three:
     places: Mapping[str, Problem] = field(default_factory=dict, repr=False)
 
     def with_options(self, options: Mapping[str, Any]) -> Configuration:
         """Return this configuration, changed by the options of the command line, by field name.
 
-        None, False and empty values are ignored, except an empty text. Settings are added to the existing ones.
+        None, False and empty values are ignored, except an empty string. Settings are added to the existing ones.
         """
         changes = {name: resolved(Path(), name, value) for name, value in options.items() if value or value == ""}
         settings = changes.pop("settings", {})
         if changes.get("insecure") or changes.get("closed"):
             changes = {"insecure": False, "closed": False, **changes}
         replaced = {*changes, *(f"settings.{name}" for name in settings)}
-        places = {name: place for name, place in self.places.items() if name not in replaced}
+        places = {name: origin for name, origin in self.places.items() if name not in replaced}
         return replace(self, **changes, settings={**self.settings, **settings}, places=places)
 
     def placed(self, problem: Problem) -> Problem:
-        """Return a mistake with the place of the value in the file or on the command line."""
+        """Return a problem with the origin of its value: a line of the file, or an option of the command line."""
         path = problem.path.replace("http.listen", "http").removeprefix("gedis.").removeprefix("http.")
         name, bracket, rest = path.partition("[")
-        if place := self.places.get(name):
-            return replace(place, message=problem.message, path=f"{place.path}{bracket}{rest}")
+        if origin := self.places.get(name):
+            return replace(origin, message=problem.message, path=f"{origin.path}{bracket}{rest}")
         if name == "store" or (name in OPTIONS and OPTIONS[name].help):
             name = f"--{name.replace('_', '-')}"
         return replace(problem, path=f"{name.replace('settings.', '--set ')}{bracket}{rest}")

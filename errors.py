@@ -8,13 +8,13 @@ __all__ = ["Conflict", "InputError", "Internal", "NotFound", "Overloaded", "Perm
 __all__ += ["SchemaError", "Unavailable", "WorkloadManagerError"]
 
 _MAX_PROBLEMS = 100
-_LONGEST = 600  # characters of a message, which can quote what was sent
+_MAX_MESSAGE_LENGTH = 600  # characters of a message, which can quote what was sent
 
 
 def printable(text: str) -> str:
-    """Return a text with escapes for all characters that cannot be printed, or sent as UTF-8.
+    """Escape all characters of a string that cannot be printed, or encoded as UTF-8.
 
-    The joiners inside of words stay, as Persian, Sinhala and emoji are spelled with them.
+    Zero-width joiners inside words stay, as Persian, Sinhala and emoji are spelled with them.
     """
     if text.isprintable():
         return text
@@ -25,7 +25,7 @@ def printable(text: str) -> str:
 
 
 def _joins_letters(text: str, at: int) -> bool:
-    """Tell whether a character is a zero-width joiner or non-joiner after a letter or a symbol that is not ASCII."""
+    """Return whether a character is a zero-width joiner or non-joiner after a letter or a symbol that is not ASCII."""
     return text[at] in "\u200c\u200d" and at > 0 and not text[at - 1].isascii() and text[at - 1].isprintable()
 
 
@@ -40,19 +40,19 @@ def in_words(error: BaseException) -> str:
 
 def _shortened(sentence: str) -> str:
     """Make a sentence printable, and leave out its middle if it is too long. Idempotent."""
-    shown, half = printable(sentence), _LONGEST // 2
-    return shown if len(shown) <= _LONGEST else f"{shown[: half - 2]} … {shown[1 - half :]}"
+    shown, half = printable(sentence), _MAX_MESSAGE_LENGTH // 2
+    return shown if len(shown) <= _MAX_MESSAGE_LENGTH else f"{shown[: half - 2]} … {shown[1 - half :]}"
 
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """One mistake in a message or a file."""
+    """One validation error in a message or a file."""
 
     message: str  # one sentence, without the path
     path: str = ""  # the field, as ``data_reservation.containers[0].node_id``; empty for the whole
     source: str = ""  # the file, by the name that the user gave; empty for a message
     line: int = 0  # the line in that file, counted from 1; 0 if there is none
-    next_step: str = ""  # as in an error, which has it if this is its only mistake
+    next_step: str = ""  # becomes the error's `next_step` if this is its only problem
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", _shortened(self.message))
@@ -101,7 +101,7 @@ class WorkloadManagerError(Exception):
 
     @property
     def problems(self) -> tuple[Problem, ...]:
-        """All mistakes: those in ``errors``, or else the error itself as the only one."""
+        """All problems: those in ``errors``, or else the error itself as the only one."""
         return self.errors or (Problem(self.message, self.path),)
 
     def as_dict(self) -> dict[str, Any]:
@@ -131,7 +131,7 @@ class InputError(WorkloadManagerError):
             (only,) = found
             message = f"{only.place}: {only.message}" if only.place else only.message
             return cls(message, path=only.path, call=call, errors=found, next_step=only.next_step)
-        kept = found[:_MAX_PROBLEMS]
+        kept = found[:_MAX_PROBLEMS]  # released programs match the two messages below
         if kept != found:
             kept += (Problem(f"these are the first {_MAX_PROBLEMS} of {len(found):,} mistakes"),)
         return cls(f"{len(found):,} mistakes: {'; '.join(map(str, kept))}", call=call, errors=kept)
@@ -178,14 +178,14 @@ class Unavailable(WorkloadManagerError):
 
 
 class Internal(WorkloadManagerError):
-    """A fault of this package; the log of the host has the details."""
+    """A bug in this package; the log of the host has the details."""
 
     kind = "internal"
     request = ""  # its name in the log
 
     @classmethod
     def logged(cls, request: str) -> Self:
-        """Return the error for a fault that is in the log under the name of a request."""
+        """Return the error for an exception that was logged with the id of a request."""
         where = f"the log of the host has the details, under request {request}"
         error = cls(f"a fault in the package, not in what was sent; {where}")
         error.request = request

@@ -48,7 +48,7 @@ def start(
             of a database. The default is in the user's data directory.
         phonebook: a host's own phonebook; the one in the store by default.
         directory: a host's own directory; the one in the store by default.
-        clock: returns the current time in seconds since 1970, and is always right; the system's by default.
+        clock: returns the current time in Unix time, and is always right; the system's by default.
         packages: folders of further packages. ``packages`` of the handle says whether each one runs. None suits a
             program that makes a few calls and ends: it loads no other package, starts each actor at its first call,
             and opens a store for reading if this user cannot write to it.
@@ -61,7 +61,7 @@ def start(
         settings: the operator's other settings, instead of those in package.toml (``docs/operating.md``).
 
     Raises:
-        InputError: an argument or a setting is invalid; all mistakes at once.
+        InputError: an argument or a setting is invalid; all errors at once.
         SchemaError: this package itself cannot be loaded.
         Conflict: the store is already open in this process, or an address is in use.
         Unavailable: the store cannot be opened, or an actor or a server does not start. Nothing keeps running.
@@ -113,7 +113,7 @@ class Packages:
 
         Raises:
             InputError: the path is invalid.
-            SchemaError: the folder has no manifest, or one with mistakes; all of them at once.
+            SchemaError: the folder has no manifest, or an invalid one; all errors at once.
             Conflict: another package has its name.
         """
         root = folder_at(path)

@@ -25,12 +25,12 @@ def new_private_file(path: Path) -> BinaryIO:
     return os.fdopen(os.open(path, _NEW, 0o600), "wb")
 
 
-def write_private_file(path: Path, text: bytes) -> None:
+def write_private_file(path: Path, data: bytes) -> None:
     """Write a new file and sync it to the disk. If that fails, remove it."""
     stream = new_private_file(path)
     try:
         with stream:
-            stream.write(text)
+            stream.write(data)
             stream.flush()
             os.fsync(stream.fileno())
     except BaseException:
@@ -38,11 +38,11 @@ def write_private_file(path: Path, text: bytes) -> None:
         raise
 
 
-def replace_private_file(path: Path, text: bytes) -> None:
+def replace_private_file(path: Path, data: bytes) -> None:
     """Replace a file, or a link, atomically: readers see the old or the new one, even after a crash."""
     temporary = path.with_name(f"{path.name}.new")
     temporary.unlink(missing_ok=True)  # left by a crash, or a link of another user
-    write_private_file(temporary, text)
+    write_private_file(temporary, data)
     try:
         temporary.replace(path)
     except BaseException:

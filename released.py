@@ -135,8 +135,8 @@ class _WithoutEffect(nullcontext[None]):
         super().__init__()
 
 
-def _facts(**fields: object) -> type:
-    """Return a class of facts with some fields."""
+def _record_class(**fields: object) -> type:
+    """Return a frozen dataclass with some fields."""
     return make_dataclass("Facts", fields.items(), frozen=True, slots=True)
 
 
@@ -146,8 +146,8 @@ Letter = old_class("Letter", "ask_into", _WithoutEffect)
 Stored = old_class("Stored", "the reservation that reservation_get returns", _WithoutEffect)
 Counts = old_class("Counts", _UNCOUNTED, _WithoutEffect)
 Together = old_class("Together", "nothing: answers are not collected any more", _WithoutEffect)
-Plain = old_class("Plain", "needs and placements_of", _facts(tids=frozenset, node_ids=tuple, placements=tuple))
-VolumeFact = old_class("VolumeFact", _OTHERS, _facts(customer_tid=int, node_id=str))
+Plain = old_class("Plain", "needs and placements_of", _record_class(tids=frozenset, node_ids=tuple, placements=tuple))
+VolumeFact = old_class("VolumeFact", _OTHERS, _record_class(customer_tid=int, node_id=str))
 
 
 def plainly_right(reservation: object, *, now: int, settings: object) -> None:  # noqa: ARG001

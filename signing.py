@@ -94,7 +94,7 @@ def sign(
 
     The form ``bound`` covers the purpose, and needs the threebot id of the signer. ``id-bound`` and ``plain`` do not,
     so each counts only once. A reservation without an id can only be signed ``plain``. To extend or decline a running
-    order, give the ``number`` of the request; to extend it, also the end that is asked for, in seconds since 1970.
+    reservation, give the ``number`` of the request; to extend it, also the new expiry, in Unix time.
     """
     if form != "plain" and reservation_id < 1:
         raise InputError(f"a signature in the form {form} needs the id of its reservation", path="reservation_id")

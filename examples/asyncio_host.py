@@ -14,7 +14,7 @@ import workloadmanager
 from workloadmanager.errors import NotFound
 from workloadmanager.threebot import WorkloadManager
 
-ORDERS = 200
+RESERVATIONS = 200
 
 
 class LoopMonitor:
@@ -43,8 +43,8 @@ async def order_volume(manager: WorkloadManager, size: int) -> int:
         "expiration_provisioning": "+1h",
         "expiration_reservation": "+30d",
     }
-    order = {"customer_tid": CUSTOMER.tid, "data_reservation": data}
-    reservation = await manager.acall("reservation_register", reservation=order)
+    wanted = {"customer_tid": CUSTOMER.tid, "data_reservation": data}
+    reservation = await manager.acall("reservation_register", reservation=wanted)
     return int(reservation.id)
 
 
@@ -57,7 +57,7 @@ async def main() -> None:
         monitor = LoopMonitor()
         monitoring = asyncio.create_task(monitor.run())
 
-        ids = await asyncio.gather(*(order_volume(manager, size) for size in range(1, ORDERS + 1)))
+        ids = await asyncio.gather(*(order_volume(manager, size) for size in range(1, RESERVATIONS + 1)))
         print(f"{len(ids)} orders registered at once, ids {min(ids)} to {max(ids)}")
 
         listed = await manager.acall("reservation_list", node_id=NODES[0].key.node_id, state="create")

@@ -2,7 +2,7 @@
 
     python examples/fake_node.py tcp://127.0.0.1:8901 --farm 1 --key node.key --journal node.journal
 
-It runs until Ctrl-C or SIGTERM. It gets orders after its farmer approved it: workloadmanager node approve NODE
+It runs until Ctrl-C or SIGTERM. It gets workloads after its farmer approved it: workloadmanager node approve NODE
 
 The key identifies the node. The key file is created if it is missing; without one, each run is a new node. With a
 journal, the node continues after a restart where it stopped.
@@ -24,7 +24,7 @@ from workloadmanager.client import Client, Workload
 from workloadmanager.errors import Unavailable, WorkloadManagerError
 
 CAPACITY = {"cru": 8, "mru": 32, "hru": 4000, "sru": 500}
-PATIENCE = 5.0
+RETRY_INTERVAL = 5.0
 UPTIME_INTERVAL = 600.0
 SECRET_FIELDS = ("password", "cluster_secret", "wireguard_private_key_encrypted")
 
@@ -57,7 +57,7 @@ class FakeNode:
                 self._report_uptime()
             except Unavailable as error:
                 say(f"waiting: {error}")
-                stop.wait(PATIENCE)
+                stop.wait(RETRY_INTERVAL)
             else:
                 say(f"node {node_id} is in farm {self._farm_id}")
                 return

@@ -33,7 +33,7 @@ def build_data(
     """Return the `data_reservation`: the workloads, and who has to sign.
 
     Arguments:
-        expiration_provisioning: when it expires unless it is signed and paid, in seconds since 1970, or relative to
+        expiration_provisioning: when it expires unless it is signed and paid, in Unix time, or relative to
             its registration, as ``+1h``.
         expiration_reservation: when its workloads are deleted, in the same forms.
         network: the name of its network; a node has one of this name for each customer.
@@ -176,7 +176,7 @@ def build_signed(now: int) -> dict[str, Any]:
     network of its own, so that several can run beside each other.
 
     Arguments:
-        now: seconds since 1970; the reservation expires an hour later unless it is signed and paid.
+        now: Unix time; the reservation expires an hour later unless it is signed and paid.
     """
     own = {"network": f"shop-{secrets.token_hex(4)}", "port": secrets.choice(range(2000, 7000, 2))}
     data = build_data(expiration_provisioning=now + HOUR, expiration_reservation=now + MONTH, **own)

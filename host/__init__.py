@@ -3,6 +3,7 @@
 Programs import its public names from `workloadmanager.threebot`.
 """
 
+from ._discovery import PackageRecord, PackageStatus, Records, Stage
 from ._handle import CONTENT_TYPE, WorkloadManager, call_method
 from ._health import (
     Check,
@@ -17,16 +18,7 @@ from ._health import (
     room_check,
     share_check,
 )
-from ._manifest import (
-    PackageRecord,
-    PackageStatus,
-    Records,
-    Stage,
-    folder_at,
-    folders_of,
-    is_package_name,
-    read_manifest,
-)
+from ._manifest import folder_at, folders_of, is_package_name, read_manifest
 from ._runtime import Calls, PackageContext, Runtime, ServerFigures
 from ._start import Periodic as Periodic  # for the server alone
 from ._start import default_path, read_fields, read_settings, start_host

@@ -10,8 +10,8 @@ from ..bcdb import Store
 from ..directory import Directory, Phonebook
 from ..errors import InputError
 from ..schema import Registry, near_miss
+from ._discovery import PackageRecord
 from ._health import Health, health_of
-from ._manifest import PackageRecord
 from ._runtime import Runtime
 from ._supervisor import ActorClass, ActorRef
 
@@ -101,7 +101,7 @@ class WorkloadManager:
         if not self.running:
             return "<WorkloadManager, stopped>"
         packages = [name for name, record in self.packages.items() if record.status == "running"]
-        return f"<WorkloadManager on {self._runtime.place}, {len(self.actors)} calls of {', '.join(packages)}>"
+        return f"<WorkloadManager on {self._runtime.location}, {len(self.actors)} calls of {', '.join(packages)}>"
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         """Return a call of another package as a method."""

@@ -21,14 +21,14 @@ from ._runtime import Runtime
 
 _NEARLY_FULL, _ALMOST_FULL = 0.8, 0.95
 """The shares of a limit from which a check warns, and from which the store's size is ``wrong``."""
-_FULL = 16 * 1024**2  # with fewer free bytes, a disk counts as full
+_MIN_FREE_BYTES = 16 * 1024**2  # with fewer free bytes, a disk counts as full
 _OVERDUE = 180  # seconds after which the sweep must have applied a deadline, even on a busy machine
 _BEHIND, _FAR_BEHIND = 5, 3600
 """Seconds that the clock can be behind the last registration before the check warns, and before it is ``wrong``."""
-_RENEWAL = 14 * 86400  # before the end of a certificate, from when the check warns; most are renewed a month before
-_OLD_BACKUP = 26 * 3600  # the age from which a backup is too old: a day, and two hours to make the next one
-_LAST_TIME = 253_402_300_799  # the end of the year 9999; a damaged store can have later times, which have no text
-_HUNG = 2.0  # seconds after which a writer that is busy with the same changes counts as hung
+_RENEWAL = 14 * 86400  # seconds before a certificate expires at which the check warns; renewals come earlier
+_MAX_BACKUP_AGE = 26 * 3600  # the age from which a backup is too old: a day, and two hours to make the next one
+_MAX_TIME = 253_402_300_799  # the end of the year 9999; a damaged store can have later times, which cannot be formatted
+_WRITER_TIMEOUT = 2.0  # seconds after which a writer that is busy with the same changes counts as hung
 _RECENTLY = 60.0  # for how many seconds the health reports a change that the disk refused
 
 
@@ -59,26 +59,26 @@ class Health:
     checks: tuple[Check, ...]
 
     @classmethod
-    def of(cls, facts: Mapping[str, Any]) -> Self:
+    def of(cls, data: Mapping[str, Any]) -> Self:
         """Return the health for the result of `as_dict`.
 
         Raises:
             ValueError: the data has another form.
         """
-        return msgspec.convert(facts, cls)
+        return msgspec.convert(data, cls)
 
     def as_dict(self) -> dict[str, Any]:
         """Return it as plain data."""
-        facts: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(self))
-        return facts
+        data: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(self))
+        return data
 
 
 def health_of(runtime: Runtime) -> Health:
     """Run all checks. This may block on the store."""
     found = (*_check_threads(runtime), *_check_storage(runtime), *_check_connections(runtime))
     failed = {check.name for check in found if check.state is State.wrong}
-    deadly = {"threads"} if runtime.has_database else {"threads", "writer"}  # no restart brings a database back
-    return Health(not failed & deadly, not failed, found)
+    fatal = {"threads"} if runtime.has_database else {"threads", "writer"}  # no restart brings a database back
+    return Health(not failed & fatal, not failed, found)
 
 
 def _check_threads(runtime: Runtime) -> Iterator[Check]:
@@ -90,11 +90,13 @@ def _check_threads(runtime: Runtime) -> Iterator[Check]:
     else:
         yield Check("threads", State.ok, "the threads run")
     if down := ", ".join(sorted(name.lstrip("_") for name in runtime.supervisor.down)):
-        sentence = f"crashed, and restarting after a pause: {down}"
+        sentence = f"crashed, and waiting for a restart: {down}"
         yield Check("actors", State.wrong, sentence, "look for the cause in the log")
-    elif full := ", ".join(sorted(name for name, waiting, most in runtime.inboxes() if waiting >= _NEARLY_FULL * most)):
-        following = "the disk is slower than the callers: make fewer calls"
-        yield Check("actors", State.warning, f"the inbox is nearly full: {full}", following)
+    elif full := ", ".join(
+        sorted(name for name, waiting, limit in runtime.inboxes() if waiting >= _NEARLY_FULL * limit)
+    ):
+        advice = "the disk is slower than the callers: make fewer calls"
+        yield Check("actors", State.warning, f"the inbox is nearly full: {full}", advice)
     else:
         yield Check("actors", State.ok, f"all {len(runtime.supervisor.started)} actors run")
 
@@ -106,18 +108,18 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         vitals = runtime.context.store.vitals(runtime.context.deadline_time())
         gap = clock_warning(runtime.context)
     except WorkloadManagerError as error:
-        following = "look at the log, and run workloadmanager doctor"
+        advice = "look at the log, and run workloadmanager doctor"
         if runtime.has_database:
-            following = "check that the database runs and can be reached from here; then waiting changes are stored"
-        yield Check("store", State.wrong, error.message, following)
+            advice = "check that the database runs and can be reached from here; then waiting changes are stored"
+        yield Check("store", State.wrong, error.message, advice)
     else:
         yield _check_store(vitals, has_database=runtime.has_database)
         since = vitals.writer.busy_since
         busy = time.monotonic() - since if since else 0.0
-        if busy > _HUNG:
+        if busy > _WRITER_TIMEOUT:
             sentence = f"the writer has been busy with the same changes for {busy:.0f} s"
-            following = "check the disk, and which process has the lock of the store"
-            yield Check("writer", State.wrong, sentence, following)
+            advice = "check the disk, and which process has the lock of the store"
+            yield Check("writer", State.wrong, sentence, advice)
         else:
             yield Check("writer", State.ok, "the writer answers")
         share = vitals.waiting / vitals.most_waiting
@@ -128,21 +130,21 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         else:
             yield Check("room", State.ok, "the store has no file that could become full")
         yield deadline_check("sweep", vitals.overdue, vitals.oldest_deadline, now)
-        if is_folder(runtime.place):
+        if is_folder(runtime.location):
             yield backup_check(vitals.last_backup, vitals.first_epoch, now, failed=vitals.backup_failed)
         if gap:
             yield Check("clock", State.warning, gap, "set the clock right; if it is: workloadmanager clock confirm")
         else:
             yield clock_check(vitals.last_epoch, now)
-    if is_folder(runtime.place):
-        yield _check_space(Path(runtime.place))
+    if is_folder(runtime.location):
+        yield _check_space(Path(runtime.location))
 
 
 def _check_store(vitals: Vitals, *, has_database: bool) -> Check:
     refused_at = 0.0 if has_database else vitals.writer.refused_at  # a database that answers accepts changes again
     if refused_at and time.monotonic() - refused_at < _RECENTLY:
-        following = "free some space, or repair the disk; the log has the error, and acknowledged changes are stored"
-        return Check("store", State.wrong, "the disk refused a change within the last minute", following)
+        advice = "free some space, or repair the disk; the log has the error, and acknowledged changes are stored"
+        return Check("store", State.wrong, "the disk refused a change within the last minute", advice)
     if not vitals.writes:
         return Check("store", State.wrong, "the store accepts no changes: it was closed", "restart it")
     return Check("store", State.ok, f"the store is open and has layout {vitals.layout}")
@@ -153,8 +155,8 @@ def _check_space(folder: Path) -> Check:
     try:
         free = shutil.disk_usage(folder).free
     except OSError:
-        following = "stop it, and find out where the folder is"
-        return Check("space", State.wrong, "the folder of the store is gone", following)
+        advice = "stop it, and find out where the folder is"
+        return Check("space", State.wrong, "the folder of the store is gone", advice)
     if not os.access(folder, os.W_OK) or not os.access(folder / "data.mdb", os.R_OK | os.W_OK):
         return Check("space", State.wrong, "the files of the store are not writable", "make the files writable again")
     return disk_check(free)
@@ -163,12 +165,12 @@ def _check_space(folder: Path) -> Check:
 def _check_connections(runtime: Runtime) -> Iterator[Check]:
     figures = runtime.server()
     if figures is not None:
-        sentence = f"{figures.connections:,} of at most {figures.most_connections:,} connections are open"
-        share = figures.connections / figures.most_connections
+        sentence = f"{figures.connections:,} of at most {figures.max_connections:,} connections are open"
+        share = figures.connections / figures.max_connections
         yield share_check("connections", sentence, share, "find out who connects, or raise maximum_connections")
         if figures.certificate_problem:
             sentence = f"the renewed TLS certificate is not used: {figures.certificate_problem}"
-            yield Check("certificate", State.warning, sentence, "put its files right; no restart is needed")
+            yield Check("certificate", State.warning, sentence, "fix its files; no restart is needed")
         elif figures.certificate_until:
             yield certificate_check(figures.certificate_until, runtime.context.clock())
 
@@ -177,7 +179,7 @@ def info_of(runtime: Runtime) -> dict[str, Mapping[str, object]]:
     """Return the sections of ``INFO``. It runs in the server's event loop, so figures that could block are left out."""
     sections: dict[str, Mapping[str, object]] = {}
     if (server := runtime.server()) is not None:
-        sections["clients"] = {"connected_clients": server.connections, "maxclients": server.most_connections}
+        sections["clients"] = {"connected_clients": server.connections, "maxclients": server.max_connections}
         sections["stats"] = {
             "total_connections_received": server.accepted,
             "rejected_connections": server.refused,
@@ -226,31 +228,31 @@ def _store_sections(runtime: Runtime) -> dict[str, Mapping[str, object]]:
     }
 
 
-def share_check(name: str, sentence: str, share: float, following: str, *, wrong_from: float = inf) -> Check:
-    """Return a check of something that has a limit, by the share that is in use."""
+def share_check(name: str, sentence: str, share: float, advice: str, *, wrong_from: float = inf) -> Check:
+    """Check a limited resource, given the fraction of it that is in use."""
     if share < _NEARLY_FULL:
         return Check(name, State.ok, sentence)
     state = State.wrong if share >= wrong_from else State.warning
-    return Check(name, state, f"{sentence}, {share:.0%}", following)
+    return Check(name, state, f"{sentence}, {share:.0%}", advice)
 
 
-def room_check(in_use: int, most: int) -> Check:
+def room_check(in_use: int, limit: int) -> Check:
     """Check how much of the store's maximum size is in use."""
-    sentence = f"the store uses {in_use:,} of at most {most:,} bytes"
-    following = "restart it with a larger map_size, before the store refuses changes"
-    return share_check("room", sentence, in_use / most, following, wrong_from=_ALMOST_FULL)
+    sentence = f"the store uses {in_use:,} of at most {limit:,} bytes"
+    advice = "restart it with a larger map_size, before the store refuses changes"
+    return share_check("room", sentence, in_use / limit, advice, wrong_from=_ALMOST_FULL)
 
 
 def disk_check(free: int) -> Check:
     """Check how many bytes are free on the disk of a store."""
-    if free < _FULL:
-        following = "free some space; stored data is safe, and no restart is needed"
-        return Check("space", State.wrong, f"the disk is full: {free:,} bytes are free", following)
+    if free < _MIN_FREE_BYTES:
+        advice = "free some space; stored data is safe, and no restart is needed"
+        return Check("space", State.wrong, f"the disk is full: {free:,} bytes are free", advice)
     return Check("space", State.ok, f"{free:,} bytes are free on the disk")
 
 
 def deadline_check(name: str, overdue: int, oldest: int, now: int) -> Check:
-    """Check that deadlines are applied, by how many have passed and the time of the first."""
+    """Check that deadlines are applied, given how many are overdue and the time of the oldest."""
     if not overdue or now - oldest <= _OVERDUE:
         return Check(name, State.ok, "deadlines are applied in time")
     first = f"the first {_duration(now - oldest)} ago, at {_timestamp(oldest)}"
@@ -259,14 +261,14 @@ def deadline_check(name: str, overdue: int, oldest: int, now: int) -> Check:
 
 
 def clock_check(last_epoch: int, now: int, *, wrong_from: int = _FAR_BEHIND) -> Check:
-    """Check the clock by the time of the last registration."""
+    """Check that the clock is not behind the last registration."""
     behind = last_epoch - now
     if behind <= _BEHIND:
         return Check("clock", State.ok, "the clock is not behind the last registration")
     last = f"the last registration, which was at {_timestamp(last_epoch)}"
     sentence = f"the clock is {_duration(behind)} behind {last}: it was set back, or is wrong"
-    following = "correct the clock; until then deadlines pass late, and registrations get the time of the last one"
-    return Check("clock", State.wrong if behind > wrong_from else State.warning, sentence, following)
+    advice = "correct the clock; until then deadlines pass late, and registrations get the time of the last one"
+    return Check("clock", State.wrong if behind > wrong_from else State.warning, sentence, advice)
 
 
 def certificate_check(until: int, now: int) -> Check:
@@ -287,9 +289,9 @@ def backup_check(last: int, first_epoch: int, now: int, *, failed: int = 0) -> C
     hours = (now - last) // 3600
     sentence = f"the last backup is {hours:,} hours old" if last else "no backup of this store was made"
     if failed:
-        following = "run workloadmanager bcdb backup, which says why"
-        return Check("backup", State.warning, f"a backup failed at {_timestamp(failed)}; {sentence}", following)
-    if now - (last or first_epoch or now) <= _OLD_BACKUP:
+        advice = "run workloadmanager bcdb backup, which says why"
+        return Check("backup", State.warning, f"a backup failed at {_timestamp(failed)}; {sentence}", advice)
+    if now - (last or first_epoch or now) <= _MAX_BACKUP_AGE:
         return Check("backup", State.ok, sentence)
     return Check("backup", State.warning, sentence, "make one: workloadmanager bcdb backup FOLDER")
 
@@ -299,4 +301,4 @@ def _duration(seconds: int) -> str:
 
 
 def _timestamp(epoch: int) -> str:
-    return moment(min(epoch, _LAST_TIME))
+    return moment(min(epoch, _MAX_TIME))

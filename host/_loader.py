@@ -19,7 +19,8 @@ import pykka
 from ..actors import CallActor, call_of
 from ..errors import Conflict, Problem, SchemaError, WorkloadManagerError, in_words
 from ..schema import Registry, near_miss
-from ._manifest import MANIFEST, Manifest, PackageStatus, Records, Stage, discover, own_manifest
+from ._discovery import PackageStatus, Records, Stage, discover
+from ._manifest import MANIFEST, Manifest, own_manifest
 from ._supervisor import ActorClass
 
 logger = logging.getLogger(__name__)
@@ -174,7 +175,7 @@ class Loader:
 
 def _missing_distributions(manifest: Manifest) -> Iterator[Problem]:
     for position, need in enumerate(manifest.python):
-        from importlib.metadata import PackageNotFoundError, version  # here for the same reason as in `_manifest`
+        from importlib.metadata import PackageNotFoundError, version  # slow to import
 
         try:
             if need.marker is not None and not need.marker.evaluate():
@@ -191,12 +192,12 @@ def _missing_distributions(manifest: Manifest) -> Iterator[Problem]:
 
 def _make_importable(manifest: Manifest) -> None:
     """Make a package importable if it is not installed, without changing `sys.path`."""
-    name, doorway = manifest.module, manifest.root / "__init__.py"
+    name, init_file = manifest.module, manifest.root / "__init__.py"
     if not name.startswith(_IMPORT_PREFIX):
         return
     importlib.invalidate_caches()  # the folder may be new
-    loader = SourceFileLoader(name, str(doorway)) if doorway.is_file() else None
-    spec = ModuleSpec(name, loader, origin=str(doorway), is_package=True)
+    loader = SourceFileLoader(name, str(init_file)) if init_file.is_file() else None
+    spec = ModuleSpec(name, loader, origin=str(init_file), is_package=True)
     spec.submodule_search_locations = [str(manifest.root)]
     sys.modules[name] = importlib.util.module_from_spec(spec)
     if loader is not None:
@@ -268,5 +269,5 @@ def _error_of(error: BaseException, root: Path) -> WorkloadManagerError:
         return error  # raised by the host
     if isinstance(error, SyntaxError) and error.filename:
         source, line = error.filename, error.lineno or 0
-    words = re.sub(rf"{_IMPORT_PREFIX}\w+\.", "", in_words(error))  # without the temporary import name
-    return SchemaError.of([Problem(f"the import fails: {words}", source=source, line=line)])
+    reason = re.sub(rf"{_IMPORT_PREFIX}\w+\.", "", in_words(error))  # without the temporary import name
+    return SchemaError.of([Problem(f"the import fails: {reason}", source=source, line=line)])

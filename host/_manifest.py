@@ -1,17 +1,15 @@
-"""Finds packages, by their entry points and by path, and reads their manifests."""
+"""Reads and validates ``package.toml``, the manifest of a package (``docs/packages.md``)."""
 
 from __future__ import annotations
 
-import importlib.util
 import keyword
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from enum import StrEnum
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from ..errors import Conflict, InputError, Problem, SchemaError, WorkloadManagerError, in_words
+from ..errors import InputError, Problem, SchemaError
 from ..schema import brief, shown
 from ._toml_file import TomlFile
 
@@ -19,7 +17,6 @@ if TYPE_CHECKING:
     from packaging.requirements import Requirement
 
 MANIFEST = "package.toml"
-_GROUP = "threebot.packages"  # the entry points of installed packages
 OWN = Path(__file__).resolve().parent.parent
 """The folder of this package itself."""
 
@@ -57,7 +54,7 @@ def read_manifest(root: Path) -> Manifest:
     """Read the manifest of the package in a folder. No path in it can lead out of the folder.
 
     Raises:
-        SchemaError: every mistake of the file, each with file, line and path.
+        SchemaError: every validation error, each with file, line and path.
     """
     file = root / MANIFEST
     if not file.exists():
@@ -76,7 +73,7 @@ def own_manifest() -> Manifest:
 
 
 class _ManifestFile(TomlFile):
-    """The file of a manifest. Each method returns a part of it, and records mistakes."""
+    """The file of a manifest. Each method returns a part of it, and records validation errors."""
 
     def manifest(self, root: Path) -> Manifest:
         is_own = root == OWN  # its requirements are installed, so they are not read
@@ -91,7 +88,7 @@ class _ManifestFile(TomlFile):
         name_rule = f"{_NAME_RULE}; not a keyword of Python, add, list, start or stop"
         manifest = Manifest(
             name=self._source(source, "name", is_package_name, name_rule),
-            threebot=self._source(source, "threebot", str.strip, "a text that is not empty"),
+            threebot=self._source(source, "threebot", str.strip, "a string that is not empty"),
             version=self._source(source, "version", str if is_own else _is_version, 'a version, as "1.0.0"'),
             description=self.text(source, "description", "source"),
             root=root,
@@ -105,17 +102,17 @@ class _ManifestFile(TomlFile):
         )
         for key, value in settings.items():
             if not isinstance(value, str | int | float | bool):
-                self.refuse("a setting is a text, a number, true or false", f"settings.{key}")
+                self.refuse("a setting is a string, a number, true or false", f"settings.{key}")
         SchemaError.raise_if_any(self.problems)
         return manifest
 
     def _source(self, source: Mapping[str, Any], key: str, fits: Callable[[str], object], rule: str) -> str:
-        """Return a required text of ``[source]`` that has to follow a rule."""
+        """Return a required string of ``[source]`` that has to follow a rule."""
         value = source.get(key)
         if isinstance(value, str) and fits(value):
             return value
-        mistake = f"{shown(value)} is invalid" if key in source else f"{key} is missing"
-        self.refuse(f"{mistake}: give {rule}", f"source.{key}")
+        reason = f"{shown(value)} is invalid" if key in source else f"{key} is missing"
+        self.refuse(f"{reason}: give {rule}", f"source.{key}")
         return ""
 
     def _collections(self) -> Iterator[str]:
@@ -162,7 +159,7 @@ class _ManifestFile(TomlFile):
     def _requirements(self, requires: Mapping[str, Any], key: str) -> Iterator[Requirement]:
         wanted = requires.get(key, [])
         if not isinstance(wanted, list):
-            self.refuse('this has to be a list of texts, as ["name >= 1.0"]', f"requires.{key}")
+            self.refuse('this has to be a list of strings, as ["name >= 1.0"]', f"requires.{key}")
             return
         for position, text in enumerate(wanted):
             requirement = _requirement(text)
@@ -193,100 +190,9 @@ def _requirement(text: object) -> Requirement | None:
     from packaging.requirements import InvalidRequirement, Requirement  # as above
 
     try:
-        return Requirement(text)  # type: ignore[arg-type]  # it raises `TypeError` if this is not a text
+        return Requirement(text)  # type: ignore[arg-type]  # it raises `TypeError` if this is not a string
     except (InvalidRequirement, TypeError, RecursionError):  # the last if it has too many parentheses
         return None
-
-
-class PackageStatus(StrEnum):
-    """Whether a package runs: ``found`` before the start, then ``running`` or ``failed``."""
-
-    FOUND = "found"
-    RUNNING = "running"
-    FAILED = "failed"
-
-
-class Stage(StrEnum):
-    """The stages of a package's start: ``manifest``, ``requirements``, ``models``, ``actors``, ``start``."""
-
-    MANIFEST = "manifest"
-    REQUIREMENTS = "requirements"
-    MODELS = "models"
-    ACTORS = "actors"
-    START = "start"
-
-
-class PackageRecord(NamedTuple):
-    """A package that was found, and its status."""
-
-    name: str  # the name of its folder if its manifest cannot be read, or its name is taken
-    root: Path  # its folder
-    status: PackageStatus
-    stage: Stage  # the last stage that it reached; if it failed, the one at which it did
-    reason: str = ""  # why it does not run, in one sentence
-    errors: tuple[Problem, ...] = ()  # every mistake that was found, each with its place
-    version: str = ""  # empty if its manifest cannot be read
-    calls: tuple[str, ...] = ()  # the names of the actors that it adds
-
-    def __repr__(self) -> str:
-        return f"<package {self}>"
-
-    def __str__(self) -> str:
-        title = f"{self.name} {self.version}".strip()
-        return f"{title}: {self.status}" + (f" ({self.stage}): {self.reason}" if self.reason else "")
-
-
-class Records(dict[str, PackageRecord]):
-    """The records by name. If two packages have the same name, the second is listed by its path."""
-
-    @classmethod
-    def of(cls, paths: Iterable[str | Path]) -> Self:
-        """Return the records of this package, of the installed ones and of those in some folders, before a start."""
-        records = cls()
-        records.found(own_manifest())
-        discover(paths, records)
-        return records
-
-    def __repr__(self) -> str:
-        return f"<packages: {'; '.join(map(str, self.values()))}>"
-
-    def keep(self, record: PackageRecord) -> None:
-        """Add a record. It replaces an earlier one of the same package."""
-        is_taken = record.name in self and self[record.name].root != record.root
-        self[str(record.root) if is_taken else record.name] = record
-
-    def found(self, manifest: Manifest) -> None:
-        """Record that a package was found, unless another one has its name."""
-        name, root = manifest.name, manifest.root
-        if name in self and self[name].root != root:
-            raise Conflict(f'the package in {self[name].root} already has the name "{name}"')
-        self[name] = PackageRecord(name, root, PackageStatus.FOUND, Stage.MANIFEST, version=manifest.version)
-
-    def runs(self, name: str, calls: Iterable[str]) -> None:
-        """Record that a package runs."""
-        self[name] = self[name]._replace(status=PackageStatus.RUNNING, stage=Stage.START, calls=tuple(calls))
-
-    def fail(self, name: str, root: Path, stage: Stage, error: WorkloadManagerError, version: str = "") -> None:
-        """Record that a package failed, with the error that stopped it."""
-        self.keep(PackageRecord(name, root, PackageStatus.FAILED, stage, str(error), error.problems, version))
-
-
-def discover(paths: Iterable[str | Path], records: Records) -> dict[str, Manifest]:
-    """Return the manifests of the other packages by name: the installed ones, sorted, then those in some folders.
-
-    Each package gets a record, even if its manifest cannot be read. No package is imported.
-    """
-    found: dict[str, Manifest] = {}
-    for root, module in [*_installed(records), *((Path(path), "") for path in paths)]:
-        try:
-            manifest = read_manifest(folder_at(root))._replace(module=module)
-            if manifest.root != OWN:
-                records.found(manifest)
-                found.setdefault(manifest.name, manifest)
-        except WorkloadManagerError as error:
-            place = root.absolute()
-            records.fail(place.name, place, Stage.MANIFEST, error)
-    return found
 
 
 def folders_of(packages: object) -> tuple[str | Path, ...]:
@@ -295,7 +201,7 @@ def folders_of(packages: object) -> tuple[str | Path, ...]:
         folders = tuple(packages)
         if all(isinstance(folder, str | Path) for folder in folders):
             return folders
-    raise InputError(f"give a list of folders, each a text or a Path, not {shown(packages)}", path="packages")
+    raise InputError(f"give a list of folders, each a string or a Path, not {shown(packages)}", path="packages")
 
 
 def folder_at(path: str | Path) -> Path:
@@ -304,22 +210,3 @@ def folder_at(path: str | Path) -> Path:
         return Path(path).expanduser().resolve()
     except (OSError, RuntimeError, ValueError) as error:
         raise InputError(f'"{brief(str(path))}" is not a valid path: {error}', path="path") from error
-
-
-def _installed(records: Records) -> Iterator[tuple[Path, str]]:
-    """Yield the folder and the import name of each installed package, without importing it."""
-    from importlib.metadata import entry_points  # here, because it is slow to import and only a start needs it
-
-    for name, value in sorted({(each.name, each.value) for each in entry_points(group=_GROUP)}):
-        problem = f'the entry point "{value}" is not an importable folder; reinstall the package'
-        module = value.partition(":")[0].strip()
-        try:
-            spec = importlib.util.find_spec(module)
-        except KeyboardInterrupt:
-            raise
-        except BaseException as error:  # noqa: BLE001 - a dotted name imports its parents, which can raise anything
-            spec, problem = None, f'the entry point "{value}" cannot be imported: {in_words(error)}'
-        if spec is not None and spec.submodule_search_locations:
-            yield Path(spec.submodule_search_locations[0]), module
-        else:
-            records.fail(name, Path(value), Stage.MANIFEST, SchemaError(problem))

@@ -18,10 +18,10 @@ from ._manifest import own_manifest
 from ._runtime import Runtime
 
 _MAX_NODES = 100
-"""The most nodes with metrics of their own."""
+"""The maximum number of nodes with metrics of their own."""
 _MAX_QUEUES, _MAX_ENTRIES = 10_000, 1_000
-"""The most queues, and the most entries of a queue, that are counted."""
-_SILENT = (60, 600, 3600)
+"""Counting stops at this many queues, and at this many entries of a queue."""
+_OFFLINE_THRESHOLDS = (60, 600, 3600)
 """Seconds without a poll; for each, a metric counts the nodes above it."""
 
 _started = time.time()
@@ -51,7 +51,7 @@ class _Snapshot(Collector):
         python, layout = platform.python_version(), str(self._vitals.layout)
         labels = {"version": own_manifest().version, "layout": layout, "python": python}
         yield _gauge("info", "Always 1; the labels say which version runs.", [(1, labels)])
-        yield _gauge("process_start_time_seconds", "When this package was loaded, in seconds since 1970.", _started)
+        yield _gauge("process_start_time_seconds", "When this package was loaded, in Unix time.", _started)
         yield _gauge("process_resident_memory_bytes", "The memory that the process has.", resident_bytes())
 
     def _reservations(self) -> Iterator[Metric]:
@@ -81,8 +81,11 @@ class _Snapshot(Collector):
         polls = self._runtime.context.meters.polls
         silences = polls.silences()
         yield _gauge("nodes_seen", "Nodes that polled this process within a day.", len(silences))
-        silent = [(sum(1 for each, _ in silences if each > most), {"seconds": str(most)}) for most in _SILENT]
-        yield _gauge("nodes_silent", "Nodes that did not poll for more than this many seconds.", silent)
+        offline = [
+            (sum(1 for each, _ in silences if each > threshold), {"seconds": str(threshold)})
+            for threshold in _OFFLINE_THRESHOLDS
+        ]
+        yield _gauge("nodes_silent", "Nodes that did not poll for more than this many seconds.", offline)
         longest = [(round(silence, 3), {"node": node_id}) for silence, node_id in nlargest(_MAX_NODES, silences)]
         help_text = f"Seconds since a node polled; only for the {_MAX_NODES} nodes with the oldest polls."
         yield _gauge("node_silence_seconds", help_text, longest)
@@ -132,7 +135,7 @@ class _Snapshot(Collector):
         if figures is None:
             return
         yield _gauge("gedis_connections", "Open connections.", figures.connections)
-        yield _gauge("gedis_connections_most", "The limit on open connections.", figures.most_connections)
+        yield _gauge("gedis_connections_most", "The limit on open connections.", figures.max_connections)
         yield _counter("gedis_connections", "Connections that were accepted.", figures.accepted)
         yield _counter("gedis_connections_refused", "Connections that were refused.", figures.refused)
         yield _counter("gedis_commands", "Commands that were read.", figures.commands)
@@ -140,7 +143,7 @@ class _Snapshot(Collector):
         yield _counter("gedis_sent_bytes", "Bytes of replies.", figures.sent)
         yield _gauge("gedis_unsent_bytes", "Bytes of replies that clients have not read yet.", figures.unsent)
         if figures.certificate_until:
-            help_text = "When the TLS certificate expires, in seconds since 1970."
+            help_text = "When the TLS certificate expires, in Unix time."
             yield _gauge("certificate_expires_seconds", help_text, figures.certificate_until)
 
 

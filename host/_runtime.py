@@ -45,7 +45,7 @@ class Stopper(ExitStack):
 class ServerFigures:
     """The counters of a server since its start."""
 
-    most_connections: int = 0  # the limit
+    max_connections: int = 0  # the limit
     runs: bool = False
     connections: int = 0  # open now
     accepted: int = 0  # connections
@@ -54,7 +54,7 @@ class ServerFigures:
     received: int = 0  # bytes
     sent: int = 0  # bytes
     unsent: int = 0  # bytes of replies that clients have not read yet
-    certificate_until: int = 0  # when the TLS certificate expires, in seconds since 1970; 0 without one
+    certificate_until: int = 0  # when the TLS certificate expires, in Unix time; 0 without one
     certificate_problem: str = ""  # why the renewed one cannot be used
 
 
@@ -150,7 +150,7 @@ class Calls:
 class Runtime:
     """The parts of a running workload manager."""
 
-    place: str  # the path or address of the store, without a password
+    location: str  # the path or address of the store, without a password
     context: Context  # shared by the actors
     supervisor: Supervisor
     calls: Calls
@@ -162,7 +162,7 @@ class Runtime:
     @property
     def has_database(self) -> bool:
         """Whether the store is in a database, which can be unreachable while everything here runs."""
-        return is_database(self.place)
+        return is_database(self.location)
 
     def inboxes(self) -> Iterator[tuple[str, int, int]]:
         """Yield each actor's name, how many messages wait for it, and the limit."""

@@ -28,7 +28,7 @@ from ._supervisor import Supervisor
 logger = logging.getLogger(__name__)
 
 _ARGUMENTS = ("path", "phonebook", "directory", "clock", "packages", "gedis", "http")
-_SMALLEST_MAP = 1024**2
+_MIN_MAP_SIZE = 1024**2
 
 T = TypeVar("T")
 
@@ -44,14 +44,14 @@ def start_host(
     clock: Callable[[], float] | None = None,
 ) -> WorkloadManager:
     """Start the store, the actors, the other packages and a server, or nothing. See `workloadmanager.start`."""
-    place, folders = _place(path), None if packages is None else folders_of(packages)
+    location, folders = _location(path), None if packages is None else folders_of(packages)
     extra_actors = {**(DIRECTORY_CALLS if directory is None else {}), **(PHONEBOOK_CALLS if phonebook is None else {})}
     now = partial(_whole_seconds, clock or time.time)
     loader = Loader(Registry(clock=now), extra_actors, dir(WorkloadManager))
     chosen, stopper = read_settings(settings, _ARGUMENTS), Stopper()
     try:
         stopper.callback(loader.unload)
-        store = open_store(place, map_size=chosen.map_size, allow_read_only=folders is None)
+        store = open_store(location, map_size=chosen.map_size, allow_read_only=folders is None)
         stopper.callback(store.close)
         if phonebook is None:
             phonebook = Phonebook(store, loader.registry)
@@ -65,7 +65,7 @@ def start_host(
         upgrade_reservations(context)
         calls = Calls(supervisor.actors, chosen.timeout, context.meters)
         stopper.callback(calls.close)
-        runtime = Runtime(without_password(place), context, supervisor, calls, loader, stopper)
+        runtime = Runtime(without_password(location), context, supervisor, calls, loader, stopper)
         _start_actors(loader.packages[0], supervisor, context, at_once=folders is not None)
         store.listen(partial(_log_states, context))
         context.feed.follow(store)
@@ -87,12 +87,12 @@ def default_path() -> Path:
     return platformdirs.user_data_path("workloadmanager") / "bcdb"
 
 
-def _place(path: str | Path | None) -> str:
+def _location(path: str | Path | None) -> str:
     """Return the path or address of the store for `open_store`; a leading ``~`` is the user's home."""
     if not isinstance(path, str | Path | None):
-        raise InputError(f"give the folder of the store as a text or a Path, not {shown(path)}", path="path")
-    place = str(default_path() if path is None else path)
-    return str(folder_at(place)) if place.startswith("~") else place
+        raise InputError(f"give the folder of the store as a string or a Path, not {shown(path)}", path="path")
+    location = str(default_path() if path is None else path)
+    return str(folder_at(location)) if location.startswith("~") else location
 
 
 def _whole_seconds(clock: Callable[[], float]) -> int:
@@ -105,8 +105,8 @@ def _log_states(context: Context, entries: Sequence[tuple[int, bytes]]) -> None:
         event: Any = context.documents.history.decode(entry)
         before, after = event.from_state or "new", event.to_state
         if before != after:
-            facts = {"call": event.call, "who": event.who}
-            logger.info("reservation %d: %s → %s", reservation_id, before, after, extra=facts)
+            extra = {"call": event.call, "who": event.who}
+            logger.info("reservation %d: %s → %s", reservation_id, before, after, extra=extra)
 
 
 def _start_package(runtime: Runtime, loaded: Loaded) -> None:
@@ -138,7 +138,7 @@ class Periodic(pykka.ThreadingActor):
             self._work()
         except WorkloadManagerError as error:
             if self._warnings.take() is not None:
-                logger.warning("%s, trying again: %s", self._failure, error)
+                logger.warning("%s, retrying: %s", self._failure, error)
 
 
 class Sweep(Periodic):
@@ -164,7 +164,7 @@ class HostSettings(NamedTuple):
 
 
 def read_settings(given: Mapping[str, object], others: Iterable[str] = ()) -> HostSettings:
-    """Return the operator's settings, with the manifest's defaults for the rest. Refuse all mistakes at once.
+    """Return the operator's settings, with the manifest's defaults for the rest. Refuse all errors at once.
 
     ``others`` are further names to suggest for an unknown setting.
     """
@@ -177,9 +177,9 @@ def read_settings(given: Mapping[str, object], others: Iterable[str] = ()) -> Ho
 def read_fields(
     kind: type[T], given: Mapping[str, Any], noun: str, others: Iterable[str] = (), more: Iterable[Problem] = ()
 ) -> T:
-    """Return a dataclass that checks its fields, some of which are given. Refuse all mistakes at once.
+    """Return a dataclass that checks its fields, some of which are given. Refuse all errors at once.
 
-    ``others`` are further names to suggest for an unknown one, and ``more`` further mistakes.
+    ``others`` are further names to suggest for an unknown one, and ``more`` further errors.
     """
     known = [*inspect.signature(kind).parameters]
     found = [
@@ -196,6 +196,6 @@ def read_fields(
 def _host_problems(timeout: Any, map_size: Any) -> Iterator[Problem]:  # noqa: ANN401 - checked here
     if not isinstance(timeout, int | float) or isinstance(timeout, bool) or not 0 < timeout <= threading.TIMEOUT_MAX:
         yield Problem(f"give the seconds to wait for an answer, more than 0, not {shown(timeout)}", "timeout")
-    if not isinstance(map_size, int) or isinstance(map_size, bool) or map_size < _SMALLEST_MAP:
-        message = f"give the maximum size of the store in bytes, {_SMALLEST_MAP} or more, not {shown(map_size)}"
+    if not isinstance(map_size, int) or isinstance(map_size, bool) or map_size < _MIN_MAP_SIZE:
+        message = f"give the maximum size of the store in bytes, {_MIN_MAP_SIZE} or more, not {shown(map_size)}"
         yield Problem(message, "map_size")

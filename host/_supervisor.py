@@ -1,4 +1,4 @@
-"""Starts actors, and restarts them after a crash, with growing pauses."""
+"""Starts actors, and restarts them after a crash, with exponential backoff."""
 
 import logging
 import threading
@@ -19,7 +19,7 @@ ActorClass: TypeAlias = type[pykka.ThreadingActor]
 ActorRef: TypeAlias = pykka.ActorRef[Any]
 
 _MAX_BACKOFF = 60.0
-_STABLE = 300.0  # an actor that ran for this many seconds is restarted after the shortest pause
+_STABLE = 300.0  # an actor that ran for this many seconds is restarted with the first backoff
 
 
 class _Guarded(pykka.ThreadingActor):
@@ -56,7 +56,7 @@ class _Slot:
     ticks: bool = False
     actor_ref: ActorRef | None = None  # None until the first use of an actor that starts later
     since: float = 0.0  # its last start, on the clock of `monotonic`
-    pause: float = 0.0  # seconds before its last restart
+    backoff: float = 0.0  # seconds before its last restart
     restarts: int = 0
     restart_at: float = 0.0  # the time of its next restart; 0 while it runs
 
@@ -95,13 +95,13 @@ class Supervisor:
         all_stopped: Callable[[], None] = lambda: None,  # called in the supervisor's thread
         *,
         interval: float = 0.5,  # seconds between checks
-        first_pause: float = 1.0,  # seconds before the first restart; doubles each time, up to a minute
-        patience: float = 10.0,  # seconds for an actor to start, and for all actors to stop
+        first_backoff: float = 1.0,  # seconds before the first restart; doubles each time, up to a minute
+        timeout: float = 10.0,  # seconds for an actor to start, and for all actors to stop
     ) -> None:
         self._slots: dict[str, _Slot] = {}
         self._starting = threading.Lock()
         self._all_stopped = all_stopped
-        self._interval, self._first_pause, self._patience = interval, first_pause, patience
+        self._interval, self._first_backoff, self._timeout = interval, first_backoff, timeout
         self._stopping = threading.Event()
         self.aliases: dict[str, str] = {}  # the names of actors by alias
         self.actors: Mapping[str, ActorRef] = _Actors(self._slots, self._find)
@@ -148,7 +148,7 @@ class Supervisor:
     def stop_actors(self, names: Iterable[str]) -> None:
         """Stop some actors for good, the last one first. Those that do not stop in time are logged and left running."""
         slots = [self._slots.pop(name) for name in names if name in self._slots]
-        end = monotonic() + self._patience
+        end = monotonic() + self._timeout
         for slot in reversed(slots):
             try:
                 if slot.actor_ref is not None:
@@ -182,7 +182,7 @@ class Supervisor:
         actor_ref: ActorRef | None = None
         try:
             actor_ref = cast("ActorClass", guarded).start(*slot.arguments)
-            started.result(self._patience)
+            started.result(self._timeout)
         except KeyboardInterrupt:
             raise
         except BaseException as error:
@@ -207,7 +207,7 @@ class Supervisor:
                         actor_ref.tell(None)
 
     def _restart(self, slot: _Slot) -> None:
-        """Schedule the restart of an actor that does not run, or restart it if its pause is over."""
+        """Schedule the restart of an actor that does not run, or restart it if its backoff is over."""
         if not slot.restart_at:
             self._schedule(slot, "does not run")
         if monotonic() < slot.restart_at:
@@ -223,7 +223,7 @@ class Supervisor:
 
     def _schedule(self, slot: _Slot, reason: str) -> None:
         now = monotonic()
-        is_first = not slot.pause or now - slot.since >= _STABLE
-        slot.pause = self._first_pause if is_first else min(slot.pause * 2, _MAX_BACKOFF)
-        slot.restart_at = now + slot.pause
-        logger.warning("the actor %s %s; restarting it in %g s", slot.name, reason, slot.pause)
+        is_first = not slot.backoff or now - slot.since >= _STABLE
+        slot.backoff = self._first_backoff if is_first else min(slot.backoff * 2, _MAX_BACKOFF)
+        slot.restart_at = now + slot.backoff
+        logger.warning("the actor %s %s; restarting it in %g s", slot.name, reason, slot.backoff)

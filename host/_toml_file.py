@@ -1,4 +1,4 @@
-"""Reads a TOML file, such as a manifest or a configuration, and collects its mistakes with their lines."""
+"""Reads a TOML file, such as a manifest or a configuration, and collects validation errors with their lines."""
 
 import os
 import re
@@ -11,18 +11,18 @@ from ..errors import InputError, Problem
 from ..schema import TomlText, near_miss, shown
 from ..text_files import text_of
 
-_LARGEST = 2**18
+_MAX_FILE_BYTES = 2**18
 
 Guard = Callable[[os.stat_result, Path], Problem | None]
 
 
 class TomlFile(TomlText):
-    """The tables of a TOML text, and the mistakes in them."""
+    """The tables of a TOML text, and their validation errors."""
 
     def __init__(self, text: str, source: str, *, quote: bool = True) -> None:
         super().__init__(text, source, quote=quote)
         self.problems: list[Problem] = []
-        self.tables_of: dict[str, str] = {}  # the table that each key belongs to, for keys that stand elsewhere
+        self.tables_of: dict[str, str] = {}  # the table that each key belongs to, to report misplaced keys
 
     @classmethod
     def read(cls, file: Path, title: str, *, guard: Guard | None = None, quote: bool = True) -> Self:
@@ -31,7 +31,7 @@ class TomlFile(TomlText):
         Arguments:
             file: its path.
             title: its content in one word, for errors.
-            guard: returns a mistake if the file is not acceptable by its `os.stat_result`.
+            guard: returns a problem if the file is not acceptable by its `os.stat_result`.
             quote: as in `TomlText`.
         """
         try:
@@ -41,20 +41,20 @@ class TomlFile(TomlText):
                 status = os.fstat(stream.fileno())
                 if guard is not None and (problem := guard(status, file)) is not None:
                     raise InputError.of([problem])
-                if status.st_size > _LARGEST:
-                    raise InputError.of([Problem(f"this is larger than {_LARGEST} bytes", source=str(file))])
+                if status.st_size > _MAX_FILE_BYTES:
+                    raise InputError.of([Problem(f"this is larger than {_MAX_FILE_BYTES} bytes", source=str(file))])
                 return cls(text_of(stream.read(), str(file)), str(file), quote=quote)
         except (OSError, ValueError) as error:  # `ValueError` if the path has a null character
             reason = error.strerror if isinstance(error, OSError) else error
             raise InputError.of([Problem(f"the {title} cannot be read: {reason}", source=str(file))]) from error
 
     def problem(self, message: str, path: str = "") -> Problem:
-        """Return a mistake at a path of this file, with its line if it is known."""
-        line = self.line(path) or self.line(re.sub(r"\[\d+\]$", "", path))  # an entry of a list has no place
+        """Return a problem at a path of this file, with its line if it is known."""
+        line = self.line(path) or self.line(re.sub(r"\[\d+\]$", "", path))  # an entry of a list has no line
         return Problem(message, path=path, source=self.source, line=line)
 
     def refuse(self, message: str, path: str = "") -> None:
-        """Record a mistake."""
+        """Record a validation error."""
         self.problems.append(self.problem(message, path))
 
     def table(self, name: str, known: Collection[str] = ()) -> dict[str, Any]:
@@ -75,9 +75,9 @@ class TomlFile(TomlText):
                 self.refuse(message, f"{path}.{key}" if path else key)
 
     def text(self, table: Mapping[str, Any], key: str, path: str) -> str:
-        """Return a text from a table; empty if it is missing."""
+        """Return a string from a table; empty if it is missing."""
         value = table.get(key, "")
         if isinstance(value, str):
             return value
-        self.refuse(f"must be a text, not {shown(value)}", f"{path}.{key}")
+        self.refuse(f"must be a string, not {shown(value)}", f"{path}.{key}")
         return ""

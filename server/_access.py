@@ -14,19 +14,19 @@ from ..errors import InputError, NotFound, Overloaded, PermissionDenied
 from ..rules import login_bytes, verifies
 from ..schema import NOT_SET, near_miss, shown
 
-SESSION_SECONDS = 12 * 3600
-"""The lifetime of a session token."""
+SESSION_LIFETIME = 12 * 3600
+"""The lifetime of a session token, in seconds."""
 
 _MAX_SESSIONS = 100_000  # each node that polls over HTTP has one
 _CHALLENGE_BYTES = 32
-_CHALLENGE_SECONDS = 60
-_MAX_WRONG = 5
-_WRONG_SECONDS = 60
+_CHALLENGE_LIFETIME = 60  # seconds
+_MAX_FAILED_LOGINS = 5
+_FAILURE_WINDOW = 60  # seconds
 _SIGNATURE = re.compile(r"[0-9a-fA-F]{128}")
 
 
 class Challenge(NamedTuple):
-    """A text that a client signs to log in. The code that stores it must accept only one answer."""
+    """A nonce that a client signs to log in. The code that stores it must accept only one answer."""
 
     role: str  # the requested role
     text: str  # 64 random hex digits
@@ -35,13 +35,13 @@ class Challenge(NamedTuple):
 
 
 class TooManyLogins(Overloaded):
-    """Too many wrong logins from one address."""
+    """Too many failed logins from one address."""
 
 
 class Access:
-    """Finds out who a client is. The actors decide what it may do.
+    """Authenticates clients. The actors authorize their calls.
 
-    Secrets and tokens are stored as digests with a random key, so the time of a lookup does not help to guess them.
+    Secrets and tokens are stored as keyed hashes, so lookups leak nothing to a timing attack.
     """
 
     def __init__(
@@ -61,8 +61,8 @@ class Access:
         self.has_secrets = bool(self._secrets)  # whether anybody can log in with a secret
         self._sessions = OrderedDict[bytes, tuple[Caller, float]]()
         self._challenges = OrderedDict[str, Challenge]()
-        self._wrong: Counter[str] = Counter()  # wrong logins in this minute, by the client's host
-        self._wrong_until = 0.0
+        self._failures: Counter[str] = Counter()  # failed logins in this window, by the client's host
+        self._window_end = 0.0
 
     def by_secret(self, secret: bytes, role: str = "", *, host: str = "") -> Caller:
         """Return the caller that a secret belongs to. A ``role`` that does not exist is ignored.
@@ -81,7 +81,7 @@ class Access:
         claimed = _role(role)
         caller = self._secrets.get(self._digest(secret))
         if caller is None or claimed not in (None, caller):
-            self._count_wrong(host)
+            self._count_failure(host)
             raise PermissionDenied(f"wrong secret of {claimed}" if claimed else "wrong secret")
         return caller
 
@@ -95,7 +95,7 @@ class Access:
             role = str(read_role(role))
         text = random.token_hex(_CHALLENGE_BYTES)
         signed = login_bytes(role, text, origin).decode()
-        challenge = Challenge(role, text, signed, self._monotonic() + _CHALLENGE_SECONDS)
+        challenge = Challenge(role, text, signed, self._monotonic() + _CHALLENGE_LIFETIME)
         if origin:
             remember(self._challenges, text, challenge)
         return challenge
@@ -108,19 +108,19 @@ class Access:
         try:
             caller: Caller = await self._ask(LOGIN, self.verifier(challenge, signature))
         except PermissionDenied:
-            self._count_wrong(host)
+            self._count_failure(host)
             raise
         return caller
 
     def verifier(self, challenge: Challenge | None, signature: str) -> Callable[[], Caller]:
-        """Return a function that verifies the signature and returns the caller, for `LOGIN`: it may block.
+        """Return a function that verifies the signature and returns the caller. It may block: send it to `LOGIN`.
 
         Raises:
             PermissionDenied: the challenge is missing or too old.
         """
         if challenge is None or self._monotonic() >= challenge.until:
             raise PermissionDenied(
-                f"there is no valid challenge: call auth.challenge, and answer within {_CHALLENGE_SECONDS} s",
+                f"there is no valid challenge: call auth.challenge, and answer within {_CHALLENGE_LIFETIME} s",
                 next_step="try again, and log in",
                 advice="call auth.challenge, and answer",
             )
@@ -136,7 +136,7 @@ class Access:
         return caller
 
     def _named(self, role: str) -> Caller | None:
-        """Return the caller for a role, whose owner can be named; None if nobody has the name."""
+        """Return the caller for a role with an id or a name, such as ``user:alice``; None for an unknown name."""
         (kind, _, owner), caller = role.partition(":"), _role(role)
         if caller and (caller.role is not Role.node or self._context.node_key_of(owner) is not None):
             return caller
@@ -163,8 +163,8 @@ class Access:
     def open_session(self, caller: Caller) -> str:
         """Open a session, and return its token."""
         token = random.token_urlsafe(32)
-        session = caller, self._monotonic() + SESSION_SECONDS
-        remember(self._sessions, self._digest(token.encode()), session, most=_MAX_SESSIONS)
+        session = caller, self._monotonic() + SESSION_LIFETIME
+        remember(self._sessions, self._digest(token.encode()), session, max_size=_MAX_SESSIONS)
         return token
 
     def by_token(self, token: str) -> Caller | None:
@@ -179,36 +179,36 @@ class Access:
     def _digest(self, secret: bytes) -> bytes:
         return hashlib.blake2b(secret, key=self._key).digest()
 
-    def _count_wrong(self, host: str) -> None:
-        """Count a wrong login; raise `TooManyLogins` after a few from one host in a minute."""
+    def _count_failure(self, host: str) -> None:
+        """Count a failed login; raise `TooManyLogins` after a few from one host in a minute."""
         if not host:
             return
-        if (now := self._monotonic()) >= self._wrong_until:
-            self._wrong.clear()
-            self._wrong_until = now + _WRONG_SECONDS
-        self._wrong[host] += 1
-        if self._wrong[host] > _MAX_WRONG:
-            raise TooManyLogins(f"more than {_MAX_WRONG} wrong logins came from your address; wait a minute")
+        if (now := self._monotonic()) >= self._window_end:
+            self._failures.clear()
+            self._window_end = now + _FAILURE_WINDOW
+        self._failures[host] += 1
+        if self._failures[host] > _MAX_FAILED_LOGINS:
+            raise TooManyLogins(f"more than {_MAX_FAILED_LOGINS} wrong logins came from your address; wait a minute")
 
 
-def remember(kept: OrderedDict[Any, Any], key: object, value: object, most: int = 10_000) -> None:
-    """Put an entry last. If there are too many then, drop the first: clients must not be able to fill the memory."""
-    kept[key] = value
-    kept.move_to_end(key)
-    if len(kept) > most:
-        kept.popitem(last=False)
+def remember(cache: OrderedDict[Any, Any], key: object, value: object, max_size: int = 10_000) -> None:
+    """Add an entry to an LRU cache. The cache is bounded, so that clients cannot fill the memory."""
+    cache[key] = value
+    cache.move_to_end(key)
+    if len(cache) > max_size:
+        cache.popitem(last=False)
 
 
 _TID = re.compile(r"[1-9][0-9]{0,9}")
 _NUMBER = re.compile(r"[-+]?[\d.]+")
-_SHORTEST, _FEWEST = 20, 8
-"""The least number of characters in a secret, and of different ones, so that nobody guesses it."""
+_MIN_SECRET_LENGTH, _MIN_DISTINCT = 20, 8
+"""The minimum numbers of characters, and of distinct characters, in a secret."""
 _SECRET = re.compile(r"[A-Za-z0-9._~-]+")
-_MAX_NAME_LENGTH = 300
+_MAX_ROLE_LENGTH = 300
 
 
 def read_role(text: object) -> Caller:
-    """Return the caller for the text of a role: ``operator``, ``node:<node id>`` or ``user:<threebot id>``.
+    """Parse a role, and return its caller: ``operator``, ``node:<node id>`` or ``user:<threebot id>``.
 
     Raises:
         InputError: it is none of the three.
@@ -219,7 +219,7 @@ def read_role(text: object) -> Caller:
 
 
 def _role(text: object) -> Caller | None:
-    """Return the caller for the text of a role, or None if it is none."""
+    """Parse a role. Return None if it is invalid."""
     name, _, owner = text.partition(":") if isinstance(text, str) else ("", "", "")
     if text == Role.operator:
         return Caller(Role.operator)
@@ -234,8 +234,8 @@ def _is_name(text: str) -> bool:
     return text.isprintable() and text == text.strip() and 1 <= len(text.encode()) <= MAX_NODE_ID_LENGTH
 
 
-def mistakes_in_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Iterator[tuple[str, str]]:
-    """Yield each mistake in a mapping of secrets, as the role and a message.
+def validate_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Iterator[tuple[str, str]]:
+    """Yield the role and an error message for each invalid secret.
 
     A secret has at least 20 characters, 8 of them different: letters, digits and ``. _ ~ -``, because it is part of
     addresses (``docs/operating.md``, "Secrets"). Each role needs its own. The names in ``others`` are suggested for
@@ -247,9 +247,9 @@ def mistakes_in_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Ite
             near = near_miss(role, (Role.operator, *others)) if isinstance(role, str) else ""
             yield role, f'a role is operator, "node:<node id>" or "user:<threebot id>"{near}'
         if not isinstance(secret, str):
-            yield role, "a secret is a text in quotes"
-        elif len(secret) < _SHORTEST or len(set(secret)) < _FEWEST:
-            needed = f"it needs {_SHORTEST} characters, {_FEWEST} of them different"
+            yield role, "a secret is a string in quotes"
+        elif len(secret) < _MIN_SECRET_LENGTH or len(set(secret)) < _MIN_DISTINCT:
+            needed = f"it needs {_MIN_SECRET_LENGTH} characters, {_MIN_DISTINCT} of them different"
             yield role, f"this secret is easy to guess; {needed}: `workloadmanager key secret` creates one"
         elif not _SECRET.fullmatch(secret):
             allowed = "letters, digits and . _ ~ -, because addresses include it: tcp://SECRET@host:8901"
@@ -261,8 +261,8 @@ def mistakes_in_secrets(secrets: object, *, others: tuple[str, ...] = ()) -> Ite
 
 
 def safe_name(role: object) -> str:
-    """Return a role for use in a message; empty if the text could be a secret in the wrong place."""
-    if not isinstance(role, str) or not role.isprintable() or len(role) > _MAX_NAME_LENGTH:
+    """Return a role for use in a message; empty if it could be a misplaced secret."""
+    if not isinstance(role, str) or not role.isprintable() or len(role) > _MAX_ROLE_LENGTH:
         return ""
     is_near = role.startswith((f"{Role.node}:", f"{Role.user}:")) or near_miss(role, (Role.operator,))
     return role if is_near else ""

@@ -1,4 +1,4 @@
-"""The services that send notifications, each with a URL for the library apprise (``docs/notifications.md``)."""
+"""Sends notifications with the library apprise, in which each service is a URL (``docs/notifications.md``)."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ from typing import TYPE_CHECKING
 from ..directory import ADDRESS, sends_mail, url_for
 from ..errors import InputError
 from ..schema import brief
-from ._logs import log_fault
+from ._logs import log_unexpected
 
 if TYPE_CHECKING:
     from apprise import NotifyBase
 
 _FORM = re.compile(r"\w+://([^/?]*@)?[^/?@{}]+([/?].*)?")
-"""The form of a URL in whose host there is no address of a user."""
+"""Matches URLs without a placeholder in the host: users must not choose where the server connects to."""
 _SAMPLES = ("alice@example.org", "15551234567")
-_STAND_IN = "recipient@stand-in.example"
+_PLACEHOLDER = "recipient@stand-in.example"
 _MAX_REASON_LENGTH = 200
 
 _reasons: ContextVar[list[str] | None] = ContextVar("reasons", default=None)
 
 
 def _catch(record: logging.LogRecord) -> bool:
-    """Keep what apprise logs in `_catching_log` out of the log. Elsewhere, the level of the root logger counts."""
+    """Log filter: capture apprise's records inside `_catching_log`. Outside, apply the root logger's level."""
     reasons = _reasons.get()
     if reasons is None:
         return logging.getLogger().isEnabledFor(record.levelno)
@@ -42,7 +42,7 @@ def _catch(record: logging.LogRecord) -> bool:
     return False
 
 
-# apprise returns no reason for a failure. It logs while it handles the error, some errors only for debugging.
+# apprise returns no reason for a failure. It only logs while it handles the exception, sometimes at DEBUG.
 logging.getLogger("apprise").addFilter(_catch)
 logging.getLogger("apprise").setLevel(logging.DEBUG)
 
@@ -59,7 +59,7 @@ def _catching_log() -> Iterator[list[str]]:
 
 
 def _reason_of(error: BaseException | None) -> str:
-    """Return the first cause of an error of the network, in words; empty for others, whose texts can have secrets."""
+    """Describe the root cause of a network error. Return "" for other errors, as they can contain secrets."""
     if isinstance(error, SMTPRecipientsRefused):
         error = SMTPResponseException(*next(iter(error.recipients.values())))
     match error:
@@ -71,14 +71,14 @@ def _reason_of(error: BaseException | None) -> str:
             return f"its certificate is not trusted: {error.verify_message}"
         case TimeoutError():
             return "it did not answer in time"
-        case OSError(strerror=str(words)):
-            return f"{words[:1].lower()}{words[1:]}"
+        case OSError(strerror=str(reason)):
+            return f"{reason[:1].lower()}{reason[1:]}"
     cause = _reason_of(error.__cause__ or error.__context__)
     return cause or (str(error) if isinstance(error, SMTPException) else "")
 
 
-def mistakes_in_services(services: object) -> Iterator[tuple[str, str]]:
-    """Yield what is wrong with the URLs of services, as the name and a message without secrets."""
+def validate_services(services: object) -> Iterator[tuple[str, str]]:
+    """Yield the name and an error message for each service with an invalid URL. Messages contain no secrets."""
     for name, url in services.items() if isinstance(services, Mapping) else ():
         text = str(url)
         if text.count(ADDRESS) != 1 or not _FORM.fullmatch(text):
@@ -93,20 +93,20 @@ def mistakes_in_services(services: object) -> Iterator[tuple[str, str]]:
 
 
 def _open(url: str, address: str, grid: str = "") -> NotifyBase | None:
-    """Return a service for an address, or None if it takes no such addresses, or apprise does not take the URL."""
+    """Return the apprise plugin that sends to an address; None if the address or the URL is invalid."""
     try:
         target = url_for(url, address) if address else url.replace(ADDRESS, "")
     except InputError:
         return None
     if not (address and sends_mail(url)):
         return _instantiate(target, grid)
-    # apprise takes what stands before an apostrophe for a name, and would write to another person.
-    service = _instantiate(url_for(url, _STAND_IN), grid)
+    # apprise parses what precedes an apostrophe as a display name, and would mail another person.
+    service = _instantiate(url_for(url, _PLACEHOLDER), grid)
     targets = getattr(service, "targets", None)
     if isinstance(targets, list):
-        for stand_in, real in ((_STAND_IN, address), ((False, _STAND_IN), (False, address))):
-            if stand_in in targets:
-                targets[targets.index(stand_in)] = real
+        for placeholder, real in ((_PLACEHOLDER, address), ((False, _PLACEHOLDER), (False, address))):
+            if placeholder in targets:
+                targets[targets.index(placeholder)] = real
                 return service
     return None if "'" in address else _instantiate(target, grid)
 
@@ -114,22 +114,22 @@ def _open(url: str, address: str, grid: str = "") -> NotifyBase | None:
 def _instantiate(url: str, grid: str) -> NotifyBase | None:
     from apprise import Apprise, AppriseAsset  # slow to import, and optional
 
-    with _catching_log():  # what it logs of a URL that it does not take can have the secrets in it
+    with _catching_log():  # it logs invalid URLs, which can contain secrets
         asset = AppriseAsset(app_id=grid, app_desc=grid)
         return Apprise.instantiate(f"{url}{'&' if '?' in url else '?'}format=text", asset=asset)
 
 
 def send(url: str, address: str, title: str, body: str, *, grid: str) -> str:
-    """Send a message to an address of a service. Return why the service did not take it; empty if it did.
+    """Send a message to an address of a service. Return the reason of a failure, or "" on success.
 
-    ``grid`` is the name of the sender. An empty address is that of the sender, if the service sends mail.
+    ``grid`` is the name of the sender. With an empty address, a mail service writes to the sender.
     """
     try:
         if (service := _open(url, address, grid)) is None:
             return "it takes no such address"
         with _catching_log() as reasons:
-            is_taken = service.notify(title=title, body=body, body_format="text")
+            is_accepted = service.notify(title=title, body=body, body_format="text")
     except Exception as error:  # noqa: BLE001 - of any of a hundred services
-        log_fault(error, "a service for notifications")
+        log_unexpected(error, "a service for notifications")
         return f"apprise raised {type(error).__name__}"
-    return "" if is_taken else brief(reasons[0], _MAX_REASON_LENGTH) if reasons else "it gave no reason"
+    return "" if is_accepted else brief(reasons[0], _MAX_REASON_LENGTH) if reasons else "it gave no reason"

@@ -1,4 +1,4 @@
-"""Reads and checks the configuration of the service, and its file of secrets."""
+"""Reads and validates the configuration file and the secrets file of the service."""
 
 from __future__ import annotations
 
@@ -25,16 +25,17 @@ from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest
 from ..private_files import is_open_to_others
 from ..released import with_released
 from ..schema import near_miss, shown
-from ._access import mistakes_in_secrets, read_role, safe_name
+from ._access import read_role, safe_name, validate_secrets
 from ._apprise import send
-from ._listen import Certificate, listen_tcp
+from ._certificate import Certificate
+from ._listen import listen_tcp
 from ._options import Gedis, Http, Limits, read_options
 
 T = TypeVar("T")
 
 _OPERATOR_KEYS, _NOTIFY = "operator_keys", "notify"
-_PATH = "give a path as a text that is not empty"
-_WANTED = {"flag": "must be true or false", "text": "must be a text", "texts": "must be a text"}
+_PATH = "give a path as a string that is not empty"
+_WANTED = {"flag": "must be true or false", "text": "must be a string", "texts": "must be a string"}
 
 
 def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
@@ -44,7 +45,7 @@ def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
         file: its path. Paths in the file are relative to its folder.
 
     Returns:
-        The configuration, and the mistakes so far, so that `check` can report all at once.
+        The configuration, and the validation errors so far, so that `check` can report all at once.
 
     Raises:
         InputError: the file is missing, or not valid TOML.
@@ -57,10 +58,12 @@ def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
     places: dict[str, Problem] = {}
 
     def keep(name: str, value: object, path: str) -> None:
-        if mistake := _mistake(OPTIONS.get(name), value):
-            toml.refuse(mistake[1], f"{path}{mistake[0]}")
+        if invalid := _validate(OPTIONS.get(name), value):
+            toml.refuse(invalid[1], f"{path}{invalid[0]}")
             return
-        found[name] = OneText([value]) if name == "listen" and isinstance(value, str) else resolved(folder, name, value)
+        found[name] = (
+            SingleAddress([value]) if name == "listen" and isinstance(value, str) else resolved(folder, name, value)
+        )
         places[name] = toml.problem("", path)
 
     if "store" in toml.tables:
@@ -78,21 +81,21 @@ def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
     return Configuration(**found, places=places), toml.problems
 
 
-class OneText(tuple[str, ...]):
-    """Addresses that were given as a single text, so that mistakes in it have no position."""
+class SingleAddress(tuple[str, ...]):
+    """An address that was given as a string instead of a list, so that the path of an error has no index."""
 
     __slots__ = ()
 
 
-def _mistake(option: Option | None, value: object) -> tuple[str, str] | None:
-    """Return the position and the message of a mistake in an option, or in the store: a wrong type or word."""
-    takes, words, has_several = (option.takes, option.words, option.has_several) if option else ("", (), False)
+def _validate(option: Option | None, value: object) -> tuple[str, str] | None:
+    """Check the type and the choices of an option, or of ``store``. Return the index and message of an error."""
+    takes, choices, has_several = (option.takes, option.words, option.has_several) if option else ("", (), False)
     if has_several and not isinstance(value, str | list):
-        return "", f"give a text, or a list of texts, not {shown(value)}"
-    wanted = f"must be one of {', '.join(words)}" if words else _WANTED.get(takes, _PATH)
+        return "", f"give a string, or a list of strings, not {shown(value)}"
+    wanted = f"must be one of {', '.join(choices)}" if choices else _WANTED.get(takes, _PATH)
     for position, each in enumerate(value if isinstance(value, list) and has_several else [value]):
-        if not isinstance(each, bool if takes == "flag" else str) or (words and each not in words):
-            near = near_miss(str(each), words)
+        if not isinstance(each, bool if takes == "flag" else str) or (choices and each not in choices):
+            near = near_miss(str(each), choices)
             return f"[{position}]" if has_several else "", f"{wanted}, not {shown(each)}{near}"
     return None
 
@@ -109,13 +112,13 @@ class Checked(NamedTuple):
 def _collect(
     configuration: Configuration, problems: list[Problem], path: str, read: Callable[..., T], *arguments: object
 ) -> T | None:
-    """Return what a function returns, or None after collecting its mistakes. ``{}`` stands for the path of each."""
+    """Call ``read``. If it raises, add its errors to ``problems`` and return None. ``{}`` in ``path`` is theirs."""
     try:
         return read(*arguments)
     except WorkloadManagerError as error:
         for each in error.problems:
-            placed = configuration.placed(Problem(each.message, path.format(each.path)))
-            problems.append(each if each.source else placed)
+            located = configuration.placed(Problem(each.message, path.format(each.path)))
+            problems.append(each if each.source else located)
         return None
 
 
@@ -126,10 +129,10 @@ def check(configuration: Configuration, found: list[Problem] | None = None) -> C
 
     Arguments:
         configuration: the configuration.
-        found: mistakes that are known already.
+        found: validation errors that are known already.
 
     Raises:
-        InputError: every mistake.
+        InputError: every validation error.
     """
     problems = list(found or ())
     collect = partial(_collect, configuration, problems)
@@ -144,8 +147,8 @@ def check(configuration: Configuration, found: list[Problem] | None = None) -> C
     if gedis and http:
         collect("{}", lambda: Certificate(read_options(gedis, http)[0]).warn(int(time.time())))
     for name, option in OPTIONS.items():
-        if option.words and (mistake := _mistake(option, getattr(configuration, name))):
-            problems.append(configuration.placed(Problem(mistake[1], name)))
+        if option.words and (invalid := _validate(option, getattr(configuration, name))):
+            problems.append(configuration.placed(Problem(invalid[1], name)))
     collect("settings.{}", read_settings, configuration.settings)
     for position, folder in enumerate(configuration.packages):
         collect(f"packages[{position}]", lambda path: read_manifest(folder_at(_path(path))), folder)
@@ -156,7 +159,7 @@ def check(configuration: Configuration, found: list[Problem] | None = None) -> C
 
 
 def send_trial(http: Http, service: str) -> None:
-    """Send a trial with a service, given as ``ntfy:bob``. Without an address, a service for mail writes to its sender.
+    """Send a test message to a target such as ``ntfy:bob``. Without an address, a mail service writes to its sender.
 
     Raises:
         NotFound: there is no such service.
@@ -170,20 +173,20 @@ def send_trial(http: Http, service: str) -> None:
     if address or not url.startswith("mailto"):
         address = address_for(url, address)
     text = f"Notifications arrive here: {http.url}"
-    if failure := send(url, address, f"Trial of {http.title}", text, grid=http.title):
+    if failure := send(url, address, f"Test message from {http.title}", text, grid=http.title):
         advice = "check its URL, and whether it can be reached from here"
         raise Unavailable(f"{name} did not take the message: {failure}; {advice}")
 
 
 def _options_for(configuration: Configuration, kind: type[Gedis | Http]) -> dict[str, Any]:
-    """Return the options of a class that a configuration has, too."""
+    """Return the values of a configuration that are also fields of ``kind``."""
     return {each.name: getattr(configuration, each.name) for each in fields(kind) if each.name in OPTIONS}
 
 
 def _with_secrets(url: object, secret: Mapping[str, str]) -> object:
-    """Return the URL of a service with the values of ``{NAME}``, from the file of secrets or the environment."""
+    """Substitute each ``{NAME}`` in the URL of a service, from the secrets file or the environment."""
     known = {**os.environ, **secret}
-    known.pop("address", None)  # which stands for that of a user
+    known.pop("address", None)  # {address} is the recipient
     return re.sub(r"\{(\w+)\}", lambda name: quote(known[name[1]], safe="") if name[1] in known else name[0], str(url))
 
 
@@ -194,7 +197,7 @@ def _path(value: object) -> Path:
 
 
 def _read_gedis(given: Configuration, secret: SecretsFile, limits: Limits) -> Gedis:
-    listen = given.listen[0] if isinstance(given.listen, OneText) else given.listen
+    listen = given.listen[0] if isinstance(given.listen, SingleAddress) else given.listen
     known = {"secrets": secret.secrets, "operator_keys": secret.operator_keys, "limits": limits, "listen": listen}
     gedis = Gedis(**{**_options_for(given, Gedis), **known})
     if not gedis.addresses:
@@ -223,13 +226,13 @@ def _check_address(address: Address) -> None:
             each.close()
 
 
-def _check_store(place: object) -> None:
+def _check_store(location: object) -> None:
     """Refuse a folder that cannot be opened or created, and a database without its library."""
-    if place is not None and not is_folder(_path(place)):
-        if place != ":memory:" and find_spec("psycopg_pool") is None:
+    if location is not None and not is_folder(_path(location)):
+        if location != ":memory:" and find_spec("psycopg_pool") is None:
             raise InputError("a store in a database needs more packages: pip install 'workloadmanager[postgres]'")
         return
-    folder = default_path() if place is None else folder_at(_path(place))
+    folder = default_path() if location is None else folder_at(_path(location))
     _check_folder(next(each for each in (folder, *folder.parents) if each.exists()), "a store")
 
 
@@ -244,7 +247,7 @@ def _check_folder(folder: Path, what: str) -> None:
 
 @dataclass(frozen=True, slots=True)
 class SecretsFile:
-    """The contents of a file of secrets.
+    """The contents of a secrets file.
 
     Attributes:
         secrets: the secret of each role: ``operator``, ``node:<node id>``, ``user:<threebot id>``.
@@ -263,7 +266,7 @@ def new_secret() -> str:
 
 
 def require_role(role: str) -> None:
-    """Refuse a text that is not a role.
+    """Refuse a string that is not a role.
 
     Raises:
         InputError: it is neither operator, nor node: with a node id, nor user: with a threebot id.
@@ -274,18 +277,18 @@ def require_role(role: str) -> None:
 
 
 def read_secrets(file: Path) -> SecretsFile:
-    """Read the file of secrets. Messages never include a secret.
+    """Read the secrets file. Messages never include a secret.
 
     Raises:
         InputError: the file is missing, others can read it, it is not valid TOML, or a role or a secret is invalid;
-            all mistakes at once.
+            all errors at once.
     """
     toml = TomlFile.read(_path(file), "secrets", guard=_refuse_readable, quote=False)
     found = {role: secret for role, secret in toml.tables.items() if role not in (_OPERATOR_KEYS, _NOTIFY)}
     notify = toml.table(_NOTIFY)
     for name in [name for name, secret in notify.items() if not isinstance(secret, str)]:
-        toml.refuse("a secret is a text in quotes", f"{_NOTIFY}.{name}")
-    for role, message in mistakes_in_secrets(found, others=(_OPERATOR_KEYS,)):
+        toml.refuse("a secret is a string in quotes", f"{_NOTIFY}.{name}")
+    for role, message in validate_secrets(found, others=(_OPERATOR_KEYS,)):
         toml.problems.append(replace(toml.problem(message, role), path=safe_name(role)))
     try:
         keys = Gedis(operator_keys=toml.tables.get(_OPERATOR_KEYS, ())).operator_keys

@@ -1,4 +1,4 @@
-"""What the store keeps about messages: what each person knows, and how many messages an address may still get."""
+"""The stored state of notifications: what each user has been sent, and the rate limits of addresses."""
 
 from collections.abc import Iterable
 from hashlib import sha256
@@ -11,24 +11,27 @@ from ..bcdb import Key, Reader, Transaction
 from ..directory import Wishes, normal_form
 from ..words import DAY, HOUR
 
-SENT, _ADDRESSES = "notification_sent", "notification_address"  # collections
+_DELIVERIES, _ADDRESSES = "notification_sent", "notification_address"  # collections
 
 Topic: TypeAlias = tuple[int, str]
-"""A reservation and a task of somebody. A node has 0; its id follows the task, as the number of a request can."""
+"""What a task is about, as ``(7, "pay")``: a reservation id, or 0 for a node, and the task.
+
+The task can have a suffix: the node id, or the number of an extension request or a revision.
+"""
 
 
 class News(NamedTuple):
-    """What happened to a reservation, for its customer."""
+    """An event in a reservation that its customer is notified of."""
 
     reservation_id: int
-    kind: str  # a key of `ASKED_FOR_BY`
+    kind: str  # a key of `CATEGORIES`
     who: str = ""  # who did it, as the history has it; for news of a revision, its number
 
 
-class Pace(NamedTuple):
-    """A rate limit. Each message uses up some time; its state is the time up to which they are used up."""
+class MessageRate(NamedTuple):
+    """A token bucket (GCRA). Its state, ``used``, is the Unix time at which the bucket is full again."""
 
-    interval: int  # seconds that each message uses up
+    interval: int  # seconds in which one token is refilled
     burst: int  # how many can be sent at once
 
     def allows(self, used: int, now: int) -> bool:
@@ -40,69 +43,74 @@ class Pace(NamedTuple):
         return max(used, now) + self.interval
 
 
-PERSON = Pace(HOUR // 10, 10)
-_ADDRESS = Pace(7 * DAY, 3)  # for an address that has not agreed, whoever chose it
-_ALL_ADDRESSES = Pace(30, 120)  # for all of those together
+USER_RATE = MessageRate(HOUR // 10, 10)
+_ADDRESS_RATE = MessageRate(7 * DAY, 3)  # for one unconfirmed address, whichever users entered it
+_UNCONFIRMED_RATE = MessageRate(30, 120)  # for all unconfirmed addresses together
 
 
-class Sent(msgspec.Struct, frozen=True, array_like=True):
-    """What a person knows."""
+class DeliveryState(msgspec.Struct, frozen=True, array_like=True):
+    """The delivery state of one user: topics already sent, rate limit, and retries. Stored by field position."""
 
     topics: frozenset[Topic] = frozenset()
-    until: int = 0  # a server is sending now, and no other does before that time
+    claimed_until: int = 0  # a lease: one server is sending, and others wait until then
     failures: int = 0  # since the last message
-    paced: int = 0  # the state of `PERSON`
-    retry: int = 0  # when a service that failed is tried again
-    tried: int = 0  # the `digest` of the address that failed; another one is tried at once
-    news: tuple[News, ...] = ()  # what is still to be told, oldest first
+    rate_state: int = 0  # the state of `USER_RATE`
+    retry_at: int = 0  # when to retry after a failure
+    failed_address: int = 0  # its `address_checksum`; another address is tried without backoff
+    news: tuple[News, ...] = ()  # not sent yet, oldest first
 
-    def allows_message(self, wish: Wishes, now: int) -> bool:
-        """Return whether the next message can be sent: no failure, other server or run of messages holds it up."""
-        is_rested = self.retry <= now or self.tried != digest(wish)
-        return is_rested and self.until <= now and PERSON.allows(self.paced, now)
-
-
-def digest(wish: Wishes) -> int:
-    """Return a number that tells addresses apart."""
-    return crc32(f"{wish.service} {wish.address}".encode())
+    def allows_message(self, prefs: Wishes, now: int) -> bool:
+        """Return whether backoff, lease and rate limit allow the next message."""
+        may_retry = self.retry_at <= now or self.failed_address != address_checksum(prefs)
+        return may_retry and self.claimed_until <= now and USER_RATE.allows(self.rate_state, now)
 
 
-def read_sent(reader: Reader, tids: Iterable[int]) -> dict[int, Sent]:
-    """Return what people know."""
-    found = reader.get_documents(SENT, tids)
-    return {tid: msgspec.msgpack.decode(found[tid], type=Sent) if tid in found else Sent() for tid in tids}
+def address_checksum(prefs: Wishes) -> int:
+    """Return the CRC-32 of a user's service and address."""
+    return crc32(f"{prefs.service} {prefs.address}".encode())
 
 
-def put_sent(transaction: Transaction, tid: int, sent: Sent) -> None:
-    """Store what somebody knows."""
-    transaction.put_document(SENT, tid, msgspec.msgpack.encode(sent))
+def read_deliveries(reader: Reader, tids: Iterable[int]) -> dict[int, DeliveryState]:
+    """Return the delivery states of some users."""
+    found = reader.get_documents(_DELIVERIES, tids)
+    return {
+        tid: msgspec.msgpack.decode(found[tid], type=DeliveryState) if tid in found else DeliveryState() for tid in tids
+    }
 
 
-def _limits(reader: Reader, address: str) -> list[tuple[Key, Pace, int]]:
-    """Return the limits for an address that has not agreed, each with its key and state. No address is stored."""
-    paces: dict[Key, Pace] = {sha256(normal_form(address).encode()).hexdigest(): _ADDRESS, 0: _ALL_ADDRESSES}
-    found = reader.get_documents(_ADDRESSES, paces)
-    return [(key, pace, int(found.get(key, 0))) for key, pace in paces.items()]
+def put_delivery(transaction: Transaction, tid: int, delivery: DeliveryState) -> None:
+    """Store the delivery state of a user."""
+    transaction.put_document(_DELIVERIES, tid, msgspec.msgpack.encode(delivery))
+
+
+def _limits(reader: Reader, address: str) -> list[tuple[Key, MessageRate, int]]:
+    """Return key, rate and state of each limit on an unconfirmed address. Only a hash of the address is stored."""
+    rates: dict[Key, MessageRate] = {
+        sha256(normal_form(address).encode()).hexdigest(): _ADDRESS_RATE,
+        0: _UNCONFIRMED_RATE,
+    }
+    found = reader.get_documents(_ADDRESSES, rates)
+    return [(key, rate, int(found.get(key, 0))) for key, rate in rates.items()]
 
 
 def has_allowance(reader: Reader, address: str, now: int) -> bool:
-    """Return whether an address that has not agreed can get another message."""
-    return all(pace.allows(used, now) for _, pace, used in _limits(reader, address))
+    """Return whether an unconfirmed address can get another message."""
+    return all(rate.allows(used, now) for _, rate, used in _limits(reader, address))
 
 
 def use_allowance(transaction: Transaction, address: str, now: int) -> None:
-    """Count a message to an address that has not agreed."""
-    for key, pace, used in _limits(transaction, address):
-        transaction.put_document(_ADDRESSES, key, b"%d" % pace.after(used, now))
+    """Count a message to an unconfirmed address."""
+    for key, rate, used in _limits(transaction, address):
+        transaction.put_document(_ADDRESSES, key, b"%d" % rate.after(used, now))
 
 
 def return_allowance(transaction: Transaction, address: str) -> None:
-    """Take back `use_allowance`, for a message that did not go out."""
-    for key, pace, used in _limits(transaction, address):
-        transaction.put_document(_ADDRESSES, key, b"%d" % (used - pace.interval))
+    """Undo `use_allowance` for a message that was not sent."""
+    for key, rate, used in _limits(transaction, address):
+        transaction.put_document(_ADDRESSES, key, b"%d" % (used - rate.interval))
 
 
-def forget_addresses(transaction: Transaction, now: int) -> None:
-    """Delete the limits that no longer limit anything."""
+def prune_rate_limits(transaction: Transaction, now: int) -> None:
+    """Delete the buckets that are full again."""
     for key in [key for key, used in transaction.documents(_ADDRESSES) if int(used) <= now]:
         transaction.delete_document(_ADDRESSES, key)

@@ -67,7 +67,7 @@ class JsonLines(TextLines):
         return json.dumps({**_extra_fields(record), **document}, ensure_ascii=False, default=str)
 
 
-class Lines(logging.Handler):
+class NonBlockingHandler(logging.Handler):
     """Writes lines to an open file, and drops those that it cannot write: nobody reads the pipe, or the disk is full.
 
     The next line that can be written comes after a warning with the number of dropped lines.
@@ -87,8 +87,8 @@ class Lines(logging.Handler):
             lines = [self.format(record)]
             if self.dropped:
                 message = f"{self.dropped} log lines were dropped before this one, as they could not be written"
-                facts = {"name": __name__, "levelno": logging.WARNING, "levelname": "WARNING", "msg": message}
-                lines.insert(0, self.format(logging.makeLogRecord(facts)))
+                extra = {"name": __name__, "levelno": logging.WARNING, "levelname": "WARNING", "msg": message}
+                lines.insert(0, self.format(logging.makeLogRecord(extra)))
         except Exception:  # noqa: BLE001 - a faulty record must not stop the code that logs it
             self.handleError(record)
             return
@@ -119,8 +119,8 @@ def logging_to(stream: TextIO | None = None, *, form: str = "text", level: str =
     Arguments:
         stream: the stream; by default stderr, which drops lines that it cannot write.
         form: ``text`` or ``json``.
-        level: the lowest level of this package's records: ``debug``, ``info``, ``warning`` or ``error``. Any other text
-            means ``info``.
+        level: the lowest level of this package's records: ``debug``, ``info``, ``warning`` or ``error``. Any other
+            value means ``info``.
     """
     known = level if level in LEVELS else "info"
     levels = {
@@ -150,11 +150,11 @@ def logging_to(stream: TextIO | None = None, *, form: str = "text", level: str =
             logging.getLogger(name).setLevel(earlier)
 
 
-def log_fault(error: BaseException, what: str, **facts: object) -> Internal:
-    """Log an unexpected error without its text, which can include a secret, and return the error for the client."""
+def log_unexpected(error: BaseException, what: str, **extra: object) -> Internal:
+    """Log an unexpected error without its message, which can include a secret, and return the error for the client."""
     request, frames = origin_name(next_origin()), "".join(traceback.format_tb(error.__traceback__)).rstrip()
-    facts |= {"request": request}
-    logger.error("%s failed with %s\n%s", what, type(error).__name__, frames, extra=facts)
+    extra |= {"request": request}
+    logger.error("%s failed with %s\n%s", what, type(error).__name__, frames, extra=extra)
     return Internal.logged(request)
 
 
@@ -165,7 +165,7 @@ def _handler(stream: TextIO | None) -> logging.Handler:
     if sys.stderr is None:
         return logging.NullHandler()
     try:
-        return Lines(sys.stderr.fileno())
+        return NonBlockingHandler(sys.stderr.fileno())
     except OSError:  # stderr was replaced by an object without a file descriptor
         return logging.StreamHandler(sys.stderr)
 

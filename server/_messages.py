@@ -1,4 +1,4 @@
-"""The texts of notifications."""
+"""The texts of notifications. They use the dashboard's words: order, machine, version."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
@@ -26,8 +26,7 @@ from ..schema import brief
 from ..web import FREE_TASK_WORDS, TASK_WORDS, WENT_BACK, task_path
 from ..words import count, date
 from ._delivery import News
-from ._news import DECLINED, DELETED, EXPIRED, LOST, NOT_EXTENDED, RUNS
-from ._revision_news import CHANGED, NOT_CHANGED, ON_CREDIT
+from ._news import CHANGED, DECLINED, DELETED, EXPIRED, LOST, NOT_CHANGED, NOT_EXTENDED, ON_CREDIT, RUNS
 
 _MAX_PARTS = 50
 _MAX_STEPS = 10  # of the plan of a revision
@@ -40,31 +39,31 @@ _NEWS = {
     LOST: "One of its machines is lost, with the data on it",
     DECLINED: "The farmer declined it",
     EXPIRED: "It was not signed and {paid} in time",
-    NOT_EXTENDED: "The later end was declined",
+    NOT_EXTENDED: "The extension was declined",
     CHANGED: "Version {revision} runs",
     NOT_CHANGED: "Version {revision} was declined",
-    ON_CREDIT: "Pay for the room that version {revision} added",
+    ON_CREDIT: "Pay for the resources that version {revision} added",
 }
 
 
 class Part(NamedTuple):
-    """One thing in a message."""
+    """One item of a message: a task or an event."""
 
     title: str
     facts: Sequence[str]  # lines without any text that a user wrote
     path: str  # of its page in the dashboard
     details: Sequence[str] = ()  # lines with names, accounts or reasons
     waits: bool = True  # whether the reader has to act
-    command: str = ""  # that the last of the details introduces, without the address of the server
+    command: str = ""  # follows the details; the address of the server is appended
 
 
 def task_part(context: Context, case: Case, task: Task) -> Part:
     """Return what a person has to do about a reservation."""
     number, purpose, tid = case.reservation.id, PURPOSE_OF.get(task.does), int(task.who)
-    words = (FREE_TASK_WORDS if task.is_free else TASK_WORDS)[task.does][1]
+    label = (FREE_TASK_WORDS if task.is_free else TASK_WORDS)[task.does][1]
     facts, details = [f"Deadline: {date(task.until)}"] * bool(task.until), list[str]()
     if task.does == "look" and not case.failed():
-        words, facts = WENT_BACK, ["Its new version failed. Data does not go back."]
+        label, facts = WENT_BACK, ["Its new version failed. Data does not go back."]
     if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
         details += _plan(case, case.proposal)
     if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):
@@ -77,7 +76,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
         details += _refunds(context, case, tid if task.does == "refund" else 0)
     if task.does in ("sign_extend", "sign_extend_paid"):
         details.append(f"New end: {date(case.terms.requests[-1].until)}")
-    title = f"Order {number}: {words.format(customer='the customer', farmers='the farmers')}"
+    title = f"Order {number}: {label.format(customer='the customer', farmers='the farmers')}"
     part = Part(title, facts, task_path(case, purpose, tid) if purpose else f"/reservations/{number}", details)
     if task.does == "end" and case.reservation.data_reservation.containers:
         how = "Its data is deleted at its end. To copy a folder of a service to your computer, with your key file:"
@@ -87,7 +86,7 @@ def task_part(context: Context, case: Case, task: Task) -> Part:
 
 
 def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
-    """Yield what a revision does, in short. It names variables and files, and never has their values."""
+    """Yield a summary of a revision's plan. It names variables and files, but never their values."""
     plan = plan_of(case, proposal)
     yield f"Version {proposal.number}:"
     yield from (f"- {brief(str(each), 1000)}" for each in plan[:_MAX_STEPS])
@@ -99,7 +98,7 @@ def _plan(case: Case, proposal: Proposal) -> Iterator[str]:
 
 
 def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
-    """Yield the lines that say how to make some payments."""
+    """Yield payment instructions: amount, account and reference."""
     for each in payments:
         yield f"Amount: {_amount(each, each.amount)}, to {brief(context.name_of(each.farmer_tid))}"
         yield f"Account: {brief(each.account, 1000) or 'the farm names none'}"
@@ -107,7 +106,7 @@ def _payments(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
 
 
 def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
-    """Yield the lines that say what a farmer has to return; with 0, what all farmers have to."""
+    """Yield the lines about the refunds that a farmer owes; for 0, those of all farmers."""
     reasons = {(each.farmer_tid, each.number, each.revision): each.reason for each in refunds_of(case)}
     for each in _owed(case, payments_for(context, case)):
         if farmer_tid in (0, each.farmer_tid):
@@ -118,7 +117,7 @@ def _refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
 
 
 def _owed(case: Case, payments: Iterable[Payment]) -> list[Payment]:
-    """Return the payments of which something has to be returned."""
+    """Return the payments with a refund due."""
     keys = {(each.farmer_tid, each.number, each.revision) for each in refunds_of(case)}
     owed = [each for each in payments if (each.farmer_tid, each.number, each.revision) in keys]
     return [each for each in owed if Decimal(each.owed or 1)]
@@ -135,7 +134,7 @@ def node_part(context: Context, task: NodeTask) -> Part:
     if task.does == APPROVE:
         return Part(f"Machine {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
     facts = [f"Last poll: {date(task.seen)}", f"It should run {count(len(task.reservations), 'order')}."]
-    return Part(f"Machine {name}: It is silent", facts, path)
+    return Part(f"Machine {name}: It is offline", facts, path)
 
 
 def news_part(context: Context, case: Case, news: News) -> Part:
@@ -178,7 +177,7 @@ def revision_part(context: Context, case: Case, news: News) -> Part | None:
 
 
 def _credit(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
-    """Yield the lines that say how to make those of some payments that are on credit."""
+    """Yield payment instructions for the payments that are on credit."""
     if credit := [each for each in payments if each.state is PaymentState.credit and Decimal(each.amount or 1)]:
         yield "The farmer trusts you, and has not confirmed this payment yet:"
         yield from _payments(context, credit)
@@ -211,15 +210,15 @@ def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     return parts[0].title if len(parts) == 1 else several, "\n\n".join(texts)
 
 
-def request_of(parts: Sequence[Part], url: str, grid: str, tid: int, wish: Wishes) -> tuple[str, str]:
-    """Return a message that asks an address to agree, after the facts of some parts.
+def confirmation_request(parts: Sequence[Part], url: str, grid: str, tid: int, prefs: Wishes) -> tuple[str, str]:
+    """Return a message with the facts of some parts, and a link to confirm the address.
 
-    It has no text that a user wrote, so nobody can send words of their own to a stranger.
+    It contains no user input, so it cannot be abused to send spam.
     """
     request = (
         f"User {tid} of {grid} asked for messages at this address. If that is you, confirm it:\n"
-        f"{url.rstrip('/')}/notifications/confirm?tid={tid}&token={wish.token}\n\n"
-        f"Or in a terminal: workloadmanager user confirm {tid} {wish.token}\n\n"
+        f"{url.rstrip('/')}/notifications/confirm?tid={tid}&token={prefs.token}\n\n"
+        f"Or in a terminal: workloadmanager user confirm {tid} {prefs.token}\n\n"
         "If that is not you, ignore this message."
     )
     if not parts:

@@ -1,4 +1,4 @@
-"""Finds in the histories of reservations what their customers have to hear of, whichever process wrote them."""
+"""Scans the histories of reservations for events that their customers are notified of, whichever process wrote them."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -9,28 +9,31 @@ from msgspec.structs import replace
 from ..actors import Context
 from ..bcdb import Filter, Reader, Record, Transaction
 from ..directory import Wishes
-from ..rules import SIGNING, NextAction, statuses_of
+from ..rules import SIGNING, Case, NextAction, changes_of, outcome_of, statuses_of
+from ..web import revisions_in
 from ..words import HOUR
-from ._delivery import News, put_sent, read_sent
-from ._revision_news import REVISION_NEWS, revision_news
+from ._delivery import News, put_delivery, read_deliveries
 
 RUNS, DELETED, LOST, DECLINED = "runs", "deleted", "lost", "declined"
 EXPIRED, NOT_EXTENDED = "expired", "not_extended"
-ASKED_FOR_BY = {
+CHANGED, NOT_CHANGED, ON_CREDIT = REVISION_NEWS = "changed", "not_changed", "on_credit"
+CATEGORIES = {
     RUNS: {"waits"},
     DELETED: {"fails", "ends"},
     LOST: {"fails", "ends"},
     DECLINED: {"fails"},
     EXPIRED: {"fails"},
     NOT_EXTENDED: {"fails"},
-    **REVISION_NEWS,
+    CHANGED: {"waits"},
+    NOT_CHANGED: {"fails"},
+    ON_CREDIT: {"waits"},
 }
-"""The kinds of news, and the words in the wishes of users that ask for each."""
+"""The kinds of news, and the categories in a user's preferences (``about``) that include each."""
 ENDED_BY_OTHERS = (DELETED, LOST, DECLINED)
 
-_NOTED = "notification_noted"  # the collection with the places in each history that became news, by reservation id
+_COLLECTED = "notification_noted"  # by reservation id, the indexes of the history entries that became news
 _CURSOR = 0  # the key of the `_Cursor` in it
-_RUNNING = -1  # stands for the place of `RUNS`, which is told once
+_RUNNING = -1  # the pseudo-index of `RUNS`, which is sent once
 _MAX_NEWS = 1000  # that wait for one person
 _BEFORE_END = {"", *(state.name for state in (*SIGNING, NextAction.deploy))}
 
@@ -42,59 +45,59 @@ class _Cursor(msgspec.Struct, frozen=True, array_like=True):
     commit: int | None = None  # for `Reader.changed_since`
 
 
-def note_news(context: Context, wishes: Mapping[int, Wishes]) -> None:
-    """Add what happened since the last call of any server to the news that wait for each person."""
+def collect_news(context: Context, preferences: Mapping[int, Wishes]) -> None:
+    """Queue the news for each user, from the commits since any server last called this."""
     now = context.clock()
     with context.store.read() as reader:
-        stored = reader.document(_NOTED, _CURSOR)
+        stored = reader.document(_COLLECTED, _CURSOR)
         cursor = _Cursor(now) if stored is None else msgspec.msgpack.decode(stored, type=_Cursor)
         commit, ids = reader.changed_since(cursor.commit)
         if commit == cursor.commit:
             return
         if ids is None:
-            ids = frozenset(each for tid in wishes for each in reader.find_ids(Filter(customer_tid=tid)))
+            ids = frozenset(each for tid in preferences for each in reader.find_ids(Filter(customer_tid=tid)))
         found = []
         for record in reader.get_each(sorted(ids)):
-            if wish := wishes.get(record.customer_tid):
-                since = wish.since or cursor.begun
+            if prefs := preferences.get(record.customer_tid):
+                since = prefs.since or cursor.begun
                 since = since if since <= now else now - HOUR  # the clock was ahead then
                 news = dict(_news_of(context, reader, record, since))
-                wanted = {place: each for place, each in news.items() if ASKED_FOR_BY[each.kind] & {*wish.about}}
+                wanted = {index: each for index, each in news.items() if CATEGORIES[each.kind] & {*prefs.about}}
                 found += [(record.customer_tid, record.id, wanted)] if wanted else []
 
     def change(transaction: Transaction) -> None:
         for each in found:
             _add(transaction, *each)
-        transaction.put_document(_NOTED, _CURSOR, msgspec.msgpack.encode(replace(cursor, commit=commit)))
+        transaction.put_document(_COLLECTED, _CURSOR, msgspec.msgpack.encode(replace(cursor, commit=commit)))
 
     context.store.write(change)
 
 
 def _add(transaction: Transaction, tid: int, reservation_id: int, news: Mapping[int, News]) -> None:
-    """Let the news of a reservation, by their places in its history, wait for somebody. Each is added only once."""
-    stored = transaction.document(_NOTED, reservation_id)
-    noted = set() if stored is None else msgspec.msgpack.decode(stored, type=set[int])
-    if new := [each for place, each in news.items() if place not in noted]:
-        sent = read_sent(transaction, [tid])[tid]
-        put_sent(transaction, tid, replace(sent, news=(*sent.news, *new)[-_MAX_NEWS:]))
-        transaction.put_document(_NOTED, reservation_id, msgspec.msgpack.encode(sorted(noted | news.keys())))
+    """Queue a reservation's news, given by history index, for a user. Idempotent."""
+    stored = transaction.document(_COLLECTED, reservation_id)
+    collected = set() if stored is None else msgspec.msgpack.decode(stored, type=set[int])
+    if new := [each for index, each in news.items() if index not in collected]:
+        delivery = read_deliveries(transaction, [tid])[tid]
+        put_delivery(transaction, tid, replace(delivery, news=(*delivery.news, *new)[-_MAX_NEWS:]))
+        transaction.put_document(_COLLECTED, reservation_id, msgspec.msgpack.encode(sorted(collected | news.keys())))
 
 
 def _news_of(context: Context, reader: Reader, record: Record, since: int) -> Iterator[tuple[int, News]]:
-    """Yield what happened to a reservation from a time on, each with its place in the history."""
+    """Yield the news of a reservation since a time, each with its index in the history."""
     entries = [context.documents.history.decode(each) for each in reader.history(record.id)]
     if _began_to_run(context, record, entries, since):
         yield _RUNNING, News(record.id, RUNS)
     case = context.documents.readable(record) if any(each.call == "reservation_change" for each in entries) else None
-    revised = dict(revision_news(case, entries, since)) if case else {}
+    revised = dict(_revision_news(case, entries, since)) if case else {}
     yield from revised.items()
-    for place, entry in enumerate(entries):
-        if entry.epoch >= since and place not in revised and (kind := _kind_of(entry, record.customer_tid)):
-            yield place, News(record.id, kind, entry.who)
+    for index, entry in enumerate(entries):
+        if entry.epoch >= since and index not in revised and (kind := _kind_of(entry, record.customer_tid)):
+            yield index, News(record.id, kind, entry.who)
 
 
 def _began_to_run(context: Context, record: Record, entries: Sequence[Any], since: int) -> bool:
-    """Return whether all workloads of a reservation run, and one of them was reported from a time on."""
+    """Return whether all workloads of a reservation run, and one of them was reported since a time."""
     is_reported = any(each.call == "set_workload_result" and each.epoch >= since for each in entries)
     case = context.documents.readable(record) if is_reported and record.state == NextAction.deploy else None
     return case is not None and all(each.status == "ok" for each in statuses_of(case))
@@ -115,3 +118,20 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
         case _ if not entry.who and entry.to_state == NextAction.invalid.name:
             return EXPIRED
     return ""
+
+
+def _revision_news(case: Case, entries: Sequence[Any], since: int) -> Iterator[tuple[int, News]]:
+    """Yield the news of revisions, as `_news_of` does. A revision that needs no signer and is free makes none."""
+    reservation_id, changes, signed = case.reservation.id, changes_of(case), list[int]()
+    growths = {each.revision: each for each in changes.growths}
+    for index, (entry, number) in enumerate(zip(entries, revisions_in(case, entries), strict=True)):
+        if entry.call == "sign_decline" and number and entry.epoch >= since:
+            yield index, News(reservation_id, NOT_CHANGED, str(number))
+        elif entry.call == "reservation_change" and (growth := growths.get(number)):
+            if growth.since >= max(since, 1) and any(each.tid not in growth.free for each in growth.accepted):
+                yield index, News(reservation_id, ON_CREDIT, str(number))
+        elif entry.call in ("sign_change", "sign_change_paid") and number == case.revision:
+            is_credit = number in growths and entry.who in [str(each.tid) for each in growths[number].accepted]
+            signed += [index] * (entry.call == "sign_change" or not is_credit)
+    if signed and changes.since >= since and outcome_of(case) == "ok":
+        yield signed[0], News(reservation_id, CHANGED, str(case.revision))

@@ -1,4 +1,4 @@
-"""Tells people what waits for them, runs, fails or ends (``docs/notifications.md``)."""
+"""Notifies users of their tasks, and of what runs, fails or ends (``docs/notifications.md``)."""
 
 import logging
 from collections import defaultdict
@@ -20,67 +20,75 @@ from ..web import TASK_WORDS
 from ..words import DAY
 from ._apprise import send
 from ._delivery import (
-    PERSON,
+    USER_RATE,
+    DeliveryState,
     News,
-    Sent,
     Topic,
-    digest,
-    forget_addresses,
+    address_checksum,
     has_allowance,
-    put_sent,
-    read_sent,
+    prune_rate_limits,
+    put_delivery,
+    read_deliveries,
     return_allowance,
     use_allowance,
 )
-from ._messages import OF_REVISION, Part, message_of, news_part, node_part, request_of, revision_part, task_part
-from ._news import ENDED_BY_OTHERS, RUNS, note_news
+from ._messages import (
+    OF_REVISION,
+    Part,
+    confirmation_request,
+    message_of,
+    news_part,
+    node_part,
+    revision_part,
+    task_part,
+)
+from ._news import ENDED_BY_OTHERS, REVISION_NEWS, RUNS, collect_news
 from ._options import Http
-from ._revision_news import REVISION_NEWS
 
 logger = logging.getLogger(__name__)
 
-_INTERVAL = 5  # seconds between looks at what waits
-_CLAIM = 300  # seconds in which no other server sends to the same person; longer than a message takes
-_RETRY, _MAX_DOUBLED = 60, 6  # seconds after the first failure, and how often they double
-_FEW = 5  # more things at once come in one message
-_LAST = 2  # seconds for the messages that are being sent when the server stops
+_INTERVAL = 5  # seconds between checks
+_CLAIM_TIMEOUT = 300  # seconds of the lease on a user's messages; longer than sending takes
+_FIRST_BACKOFF, _MAX_DOUBLINGS = 60, 6  # exponential backoff, in seconds
+_MAX_SEPARATE = 5  # more items than this are combined in one message
+_STOP_TIMEOUT = 2  # seconds for the messages that are being sent when the server stops
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
-_KIND_OF = {"look": "fails", OFFLINE: "fails", "end": "ends"}
-"""What the wishes of users call the tasks; all others wait for the user."""
+_CATEGORY_OF = {"look": "fails", OFFLINE: "fails", "end": "ends"}
+"""The category of each task in a user's preferences; the default is ``waits``."""
 
 
 class _Due(NamedTuple):
-    """Where somebody may have to be told something."""
+    """What has changed for a user, and may need a message."""
 
     reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for the nodes
     nodes: Mapping[Topic, NodeTask]  # what the person has to do about nodes
 
 
-def _wants(wish: Wishes, does: str) -> bool:
-    """Return whether somebody wants to be told of a task."""
-    return _KIND_OF.get(does, "waits") in wish.about
+def _wants(prefs: Wishes, does: str) -> bool:
+    """Return whether a user's preferences include a task."""
+    return _CATEGORY_OF.get(does, "waits") in prefs.about
 
 
 def _topic(reservation_id: int, does: str, case: Case | None) -> Topic:
-    """Return the topic of a task. A revision or a request for a later end that replaces another one is a new topic."""
+    """Return the topic of a task. A revision or an extension request that replaces another one is a new topic."""
     if case and case.proposal and (does in OF_REVISION or (does == "pay" and case.growth)):
         return reservation_id, f"{does} revision {case.proposal.number}"
     requests = len(case.terms.requests) if case else 0
     return reservation_id, f"{does} {requests}" if requests > 1 and does in (*_ANSWERS, "pay") else does
 
 
-def _topics_of(context: Context, wishes: Mapping[int, Wishes]) -> dict[int, set[Topic]]:
-    """Return what each person with a confirmed address wants to know of the current tasks."""
+def _topics_of(context: Context, preferences: Mapping[int, Wishes]) -> dict[int, set[Topic]]:
+    """Return the topics of the current tasks, for each user with a confirmed address who subscribed to them."""
     with current_tasks(context) as tasks:
         found = {
             tid: {
                 (row.reservation_id, does)
-                for does in filter(partial(_wants, wish), TASK_WORDS)
+                for does in filter(partial(_wants, prefs), TASK_WORDS)
                 for row in tasks.by_actor.get((str(tid), does), ())
             }
-            for tid, wish in wishes.items()
-            if wish.confirmed
+            for tid, prefs in preferences.items()
+            if prefs.confirmed
         }
         answers = [rows for (_, does), rows in tasks.by_actor.items() if does in (*_ANSWERS, *OF_REVISION)]
         asked = {row.reservation_id for rows in answers for row in rows}
@@ -90,13 +98,13 @@ def _topics_of(context: Context, wishes: Mapping[int, Wishes]) -> dict[int, set[
     return {tid: {_topic(*each, cases.get(each[0])) for each in topics} for tid, topics in found.items()}
 
 
-def _endings(told: Sent) -> list[News]:
-    """Return the news that even an address gets that has not agreed."""
-    return [each for each in told.news if each.kind in ENDED_BY_OTHERS]
+def _endings(delivery: DeliveryState) -> list[News]:
+    """Return the news that are sent even to an unconfirmed address."""
+    return [each for each in delivery.news if each.kind in ENDED_BY_OTHERS]
 
 
 class Notifier(pykka.ThreadingActor):
-    """Compares what waits and what happened with what people know, and tells them the rest.
+    """Compares the current tasks and news with each user's `DeliveryState`, and sends what is new.
 
     Each service has a thread of its own, so that one that does not answer delays no other.
 
@@ -109,119 +117,129 @@ class Notifier(pykka.ThreadingActor):
         self.threads: dict[str, Thread] = {}
         self._context, self._http = context, http
         self._node_tasks = NodeTasks(context)
-        self._began = context.deadline_time()
-        self._looked, self._tidied = float("-inf"), 0
+        self._started_at = context.deadline_time()
+        self._checked_at, self._pruned_at = float("-inf"), 0
         self._warnings = RateLimit(60)
 
     def on_receive(self, _message: object) -> None:
-        """Look, unless the last time was just now. The message is ignored."""
-        if monotonic() - self._looked < _INTERVAL:
+        """Check for notifications, at most once per interval. The message is ignored."""
+        if monotonic() - self._checked_at < _INTERVAL:
             return
-        self._looked = monotonic()
+        self._checked_at = monotonic()
         try:
-            self.look()
+            self.check()
         except WorkloadManagerError as error:
             self._warn(error)
 
     def on_stop(self) -> None:
-        """Let the services finish their messages, so that these do not come again after a restart."""
-        end = monotonic() + _LAST
+        """Wait for messages in flight, so that they are not sent again after a restart."""
+        end = monotonic() + _STOP_TIMEOUT
         for thread in self.threads.values():
             thread.join(max(end - monotonic(), 0))
 
-    def look(self) -> None:
-        """Find out who has to be told something, and start the services that are not busy."""
+    def check(self) -> None:
+        """Find the users who are due a message, and start a thread for each service that is idle."""
         context, now = self._context, self._context.deadline_time()
         with context.store.read() as reader:
-            wishes = wishes_in(reader)
-        if not wishes:
+            preferences = wishes_in(reader)
+        if not preferences:
             return
-        if abs(now - self._tidied) >= DAY:
-            context.store.write(lambda transaction: forget_addresses(transaction, now))
-            self._tidied = now
+        if abs(now - self._pruned_at) >= DAY:
+            context.store.write(lambda transaction: prune_rate_limits(transaction, now))
+            self._pruned_at = now
         waiting = defaultdict[str, dict[int, _Due]](dict)
-        for tid, due in self._find_due(wishes, now).items():
-            waiting[wishes[tid].service][tid] = due
+        for tid, due in self._find_due(preferences, now).items():
+            waiting[preferences[tid].service][tid] = due
         for service in waiting.keys() & context.services.keys():
             if service not in self.threads or not self.threads[service].is_alive():
-                arguments = waiting[service], wishes
-                self.threads[service] = Thread(target=self._tell_all, args=arguments, name="Notify", daemon=True)
+                arguments = waiting[service], preferences
+                self.threads[service] = Thread(target=self._notify_all, args=arguments, name="Notify", daemon=True)
                 self.threads[service].start()
 
-    def _find_due(self, wishes: Mapping[int, Wishes], now: int) -> dict[int, _Due]:
+    def _find_due(self, preferences: Mapping[int, Wishes], now: int) -> dict[int, _Due]:
         """Return the people who can get a message now, and for whom something has changed."""
-        topics = _topics_of(self._context, wishes)  # first, as it applies the deadlines that have passed
-        note_news(self._context, wishes)
+        topics = _topics_of(self._context, preferences)  # first, as it applies the deadlines that have passed
+        collect_news(self._context, preferences)
         with self._context.store.read() as reader:
-            sent = {
-                tid: each for tid, each in read_sent(reader, wishes).items() if each.allows_message(wishes[tid], now)
+            states = {
+                tid: each
+                for tid, each in read_deliveries(reader, preferences).items()
+                if each.allows_message(preferences[tid], now)
             }
-            asked = [tid for tid in sent.keys() - topics.keys() if not wishes[tid].asked or _endings(sent[tid])]
-            found = {tid: _Due((), {}) for tid in sorted(asked) if has_allowance(reader, wishes[tid].address, now)}
+            asked = [
+                tid for tid in states.keys() - topics.keys() if not preferences[tid].asked or _endings(states[tid])
+            ]
+            found = {tid: _Due((), {}) for tid in sorted(asked) if has_allowance(reader, preferences[tid].address, now)}
         node_tasks = self._node_tasks.by_farmer()
-        for tid in sorted(sent.keys() & topics.keys()):
-            nodes = self._node_topics(node_tasks.get(tid, ()), wishes[tid], sent[tid], now)
-            changed = {number for number, _ in (topics[tid] | nodes.keys()) ^ sent[tid].topics}
-            if changed or sent[tid].news:
+        for tid in sorted(states.keys() & topics.keys()):
+            nodes = self._node_topics(node_tasks.get(tid, ()), preferences[tid], states[tid], now)
+            changed = {number for number, _ in (topics[tid] | nodes.keys()) ^ states[tid].topics}
+            if changed or states[tid].news:
                 found[tid] = _Due(changed, nodes)
         return found
 
-    def _node_topics(self, tasks: Iterable[NodeTask], wish: Wishes, told: Sent, now: int) -> dict[Topic, NodeTask]:
-        """Return what a farmer should know of her nodes. After a start, they first get the time to poll again."""
-        is_early = 0 <= now - self._began < POLL_SILENCE
-        topics = {(0, f"{task.does} {task.node_id}"): task for task in tasks if _wants(wish, task.does)}
+    def _node_topics(
+        self, tasks: Iterable[NodeTask], prefs: Wishes, delivery: DeliveryState, now: int
+    ) -> dict[Topic, NodeTask]:
+        """Return a farmer's tasks about nodes. Just after a start, no node is newly offline: it may not have polled."""
+        is_early = 0 <= now - self._started_at < POLL_SILENCE
+        topics = {(0, f"{task.does} {task.node_id}"): task for task in tasks if _wants(prefs, task.does)}
         return {
             topic: task
             for topic, task in topics.items()
-            if not (is_early and task.does == OFFLINE) or topic in told.topics
+            if not (is_early and task.does == OFFLINE) or topic in delivery.topics
         }
 
-    def _tell_all(self, waiting: Mapping[int, _Due], wishes: Mapping[int, Wishes]) -> None:
+    def _notify_all(self, waiting: Mapping[int, _Due], preferences: Mapping[int, Wishes]) -> None:
         """Send the messages of one service."""
         try:
             for tid, due in waiting.items():
-                if not wishes[tid].confirmed and not self.actor_stopped.is_set():
-                    self._ask(tid, wishes[tid])
-                while wishes[tid].confirmed and not self.actor_stopped.is_set() and self._tell(tid, wishes[tid], due):
+                if not preferences[tid].confirmed and not self.actor_stopped.is_set():
+                    self._request_confirmation(tid, preferences[tid])
+                while (
+                    preferences[tid].confirmed
+                    and not self.actor_stopped.is_set()
+                    and self._notify(tid, preferences[tid], due)
+                ):
                     pass
         except WorkloadManagerError as error:
             self._warn(error)
 
-    def _ask(self, tid: int, wish: Wishes) -> None:
-        """Ask an address to agree, and tell it which reservations somebody else has ended."""
+    def _request_confirmation(self, tid: int, prefs: Wishes) -> None:
+        """Send the confirmation link, with the reservations that somebody else has ended."""
         with self._context.store.read() as reader:
-            told = read_sent(reader, [tid])[tid]
-        news = _endings(told)
-        if news or not wish.asked:
-            parts = [part for each in news if (part := self._word(each))]
-            message = request_of(parts, self._http.url, self._http.title, tid, wish)
-            self._deliver(tid, wish, told, message, told.topics, news)
+            delivery = read_deliveries(reader, [tid])[tid]
+        news = _endings(delivery)
+        if news or not prefs.asked:
+            parts = [part for each in news if (part := self._render(each))]
+            message = confirmation_request(parts, self._http.url, self._http.title, tid, prefs)
+            self._deliver(tid, prefs, delivery, message, delivery.topics, news)
 
-    def _tell(self, tid: int, wish: Wishes, due: _Due) -> bool:
-        """Send the next message to somebody, and return whether there are more.
+    def _notify(self, tid: int, prefs: Wishes, due: _Due) -> bool:
+        """Send the next message to a user, and return whether there are more.
 
         It reads the reservations again, as they can change while a service is slow.
         """
         with self._context.store.read() as reader:
-            told = read_sent(reader, [tid])[tid]
-        current = self._current(tid, wish, due)
-        known = frozenset(each for each in told.topics if each[0] not in due.reservation_ids or each in current)
-        worded = {each: self._word(each) for each in told.news}
-        stale = [each for each, part in worded.items() if part is None]
-        # News say what is paid back, which is then no message of its own.
-        ended = [each for each in told.news if each.kind not in (RUNS, *REVISION_NEWS)]
+            delivery = read_deliveries(reader, [tid])[tid]
+        current = self._current(tid, prefs, due)
+        known = frozenset(each for each in delivery.topics if each[0] not in due.reservation_ids or each in current)
+        rendered = {each: self._render(each) for each in delivery.news}
+        stale = [each for each, part in rendered.items() if part is None]
+        # These news include the refund, so its task needs no message of its own.
+        ended = [each for each in delivery.news if each.kind not in (RUNS, *REVISION_NEWS)]
         known |= current.keys() & {(each.reservation_id, "payment_returned") for each in ended}
-        things: list[tuple[Topic | News, Part]] = [(each, part) for each, part in worded.items() if part]
-        things += [(topic, current[topic]) for topic in sorted(current.keys() - known)]
-        chosen = dict(things if len(things) > _FEW else things[:1])
-        if not (chosen or stale) and known == told.topics:
+        items: list[tuple[Topic | News, Part]] = [(each, part) for each, part in rendered.items() if part]
+        items += [(topic, current[topic]) for topic in sorted(current.keys() - known)]
+        chosen = dict(items if len(items) > _MAX_SEPARATE else items[:1])
+        if not (chosen or stale) and known == delivery.topics:
             return False
         message = message_of([*chosen.values()], self._http.url) if chosen else None
-        topics, news = known | (current.keys() & chosen.keys()), [*stale, *(worded.keys() & chosen.keys())]
-        return self._deliver(tid, wish, told, message, topics, news) and len(things) > len(chosen)
+        topics, news = known | (current.keys() & chosen.keys()), [*stale, *(rendered.keys() & chosen.keys())]
+        return self._deliver(tid, prefs, delivery, message, topics, news) and len(items) > len(chosen)
 
-    def _current(self, tid: int, wish: Wishes, due: _Due) -> dict[Topic, Part]:
-        """Return the tasks that somebody should know of."""
+    def _current(self, tid: int, prefs: Wishes, due: _Due) -> dict[Topic, Part]:
+        """Return the current tasks that a user subscribed to."""
         context, now = self._context, self._context.deadline_time()
         current = {topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids}
         with context.store.read() as reader:
@@ -229,11 +247,11 @@ class Notifier(pykka.ThreadingActor):
         for case in filter(None, map(context.documents.readable, records)):
             tasks = tasks_of(case, now=now)
             for task in (*tasks, *paying_tasks(tasks, case.reservation.customer_tid)):
-                if task.who == str(tid) and task.does in TASK_WORDS and _wants(wish, task.does):
+                if task.who == str(tid) and task.does in TASK_WORDS and _wants(prefs, task.does):
                     current[_topic(case.reservation.id, task.does, case)] = task_part(context, case, task)
         return current
 
-    def _word(self, news: News) -> Part | None:
+    def _render(self, news: News) -> Part | None:
         """Return the text of some news; None if it is no longer true."""
         with self._context.store.read() as reader:
             record = reader.get(news.reservation_id)
@@ -245,54 +263,64 @@ class Notifier(pykka.ThreadingActor):
     def _deliver(
         self,
         tid: int,
-        wish: Wishes,
-        told: Sent,
+        prefs: Wishes,
+        delivery: DeliveryState,
         message: tuple[str, str] | None,
         topics: frozenset[Topic],
         news: Collection[News],
     ) -> bool:
-        """Send a message, if there is one, and store that somebody knows these topics and news. Return whether it did.
+        """Send a message, if there is one, and record these topics and news as delivered. Return whether it worked.
 
-        ``told`` is what the message was made from: if another server has changed it since, nothing is sent.
+        The message was made from ``delivery``. If another server has changed that state since, nothing is sent.
         """
         context, now = self._context, self._context.deadline_time()
 
         def claim(transaction: Transaction) -> bool:
-            if not _may_send(transaction, tid, wish, told, now):
+            if not _may_send(transaction, tid, prefs, delivery, now):
                 return False
-            if not wish.confirmed:
-                use_allowance(transaction, wish.address, now)
-            put_sent(transaction, tid, replace(told, until=now + _CLAIM))
+            if not prefs.confirmed:
+                use_allowance(transaction, prefs.address, now)
+            put_delivery(transaction, tid, replace(delivery, claimed_until=now + _CLAIM_TIMEOUT))
             return True
 
         if not context.store.write(claim):
             return False
-        failure = send(context.services[wish.service], wish.address, *message, grid=self._http.title) if message else ""
-        pause = _RETRY * 2 ** min(told.failures, _MAX_DOUBLED)
+        failure = (
+            send(context.services[prefs.service], prefs.address, *message, grid=self._http.title) if message else ""
+        )
+        backoff = _FIRST_BACKOFF * 2 ** min(delivery.failures, _MAX_DOUBLINGS)
 
         def finish(transaction: Transaction) -> None:
-            sent = read_sent(transaction, [tid])[tid]  # it may have more news by now
-            if sent.until != now + _CLAIM:  # this took so long that another server took over
+            latest = read_deliveries(transaction, [tid])[tid]  # it may have more news by now
+            if latest.claimed_until != now + _CLAIM_TIMEOUT:  # this took so long that another server took over
                 return
             if failure:
-                sent = replace(sent, until=0, retry=now + pause, failures=told.failures + 1, tried=digest(wish))
+                latest = replace(
+                    latest,
+                    claimed_until=0,
+                    retry_at=now + backoff,
+                    failures=delivery.failures + 1,
+                    failed_address=address_checksum(prefs),
+                )
             else:
-                paced = PERSON.after(told.paced, now) if message else told.paced
-                sent = Sent(topics, paced=paced, news=tuple(each for each in sent.news if each not in news))
-            put_sent(transaction, tid, sent)
-            if not wish.confirmed:
-                self._note_request(transaction, tid, wish, is_sent=not failure)
+                rate_state = USER_RATE.after(delivery.rate_state, now) if message else delivery.rate_state
+                latest = DeliveryState(
+                    topics, rate_state=rate_state, news=tuple(each for each in latest.news if each not in news)
+                )
+            put_delivery(transaction, tid, latest)
+            if not prefs.confirmed:
+                self._record_request(transaction, tid, prefs, is_sent=not failure)
 
         context.store.write(finish)
         if failure:
-            self._warn(f"{wish.service} did not take a message to user {tid} ({failure}); the next try is in {pause} s")
+            self._warn(f"{prefs.service} did not take a message to user {tid} ({failure}); retrying in {backoff} s")
         return not failure
 
-    def _note_request(self, transaction: Transaction, tid: int, wish: Wishes, *, is_sent: bool) -> None:
-        """Store that an address has its link, or that the message does not count against its limit."""
+    def _record_request(self, transaction: Transaction, tid: int, prefs: Wishes, *, is_sent: bool) -> None:
+        """Record that the confirmation link was sent. If it was not, refund the address's rate limit."""
         if not is_sent:
-            return_allowance(transaction, wish.address)
-        elif (stored := WISHES.get(transaction, tid)).token == wish.token:
+            return_allowance(transaction, prefs.address)
+        elif (stored := WISHES.get(transaction, tid)).token == prefs.token:
             WISHES.put(transaction, tid, replace(stored, asked=self._context.clock()))
 
     def _warn(self, reason: object) -> None:
@@ -301,8 +329,8 @@ class Notifier(pykka.ThreadingActor):
             logger.warning("notifications wait: %s", reason)
 
 
-def _may_send(reader: Reader, tid: int, wish: Wishes, told: Sent, now: int) -> bool:
-    """Return whether somebody still has these wishes and this knowledge, and no limit forbids a message."""
-    is_unchanged = WISHES.get(reader, tid) == wish and read_sent(reader, [tid])[tid] == told
-    is_allowed = wish.confirmed or has_allowance(reader, wish.address, now)
-    return is_unchanged and is_allowed and told.allows_message(wish, now)
+def _may_send(reader: Reader, tid: int, prefs: Wishes, delivery: DeliveryState, now: int) -> bool:
+    """Return whether a user's preferences and delivery state are unchanged, and the limits allow a message."""
+    is_unchanged = WISHES.get(reader, tid) == prefs and read_deliveries(reader, [tid])[tid] == delivery
+    is_allowed = prefs.confirmed or has_allowance(reader, prefs.address, now)
+    return is_unchanged and is_allowed and delivery.allows_message(prefs, now)

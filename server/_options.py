@@ -16,18 +16,18 @@ from ..address import Address, parse_address, parse_http_address
 from ..configuration import ADDRESS
 from ..errors import InputError, Problem
 from ..schema import shown
-from ._access import mistakes_in_secrets, safe_name
-from ._apprise import mistakes_in_services
+from ._access import safe_name, validate_secrets
+from ._apprise import validate_services
 
-PAGES = "/metrics"
+METRICS_PATH = "/metrics"
 """The path of addresses that serve only metrics and health."""
 
-_LEAST = {"maximum_request_bytes": 1024, "maximum_arguments": 2}  # a call is a name and a payload
+_MINIMUMS = {"maximum_request_bytes": 1024, "maximum_arguments": 2}  # a call is a name and a payload
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """The limits of a connection (``docs/gedis.md``, "Limits").
+    """The limits of a connection (``docs/operating.md``, "Limits").
 
     Attributes:
         maximum_request_bytes: bytes of one command, with its headers.
@@ -46,7 +46,7 @@ class Limits:
         drain_seconds: seconds after which a connection is closed whose client reads no replies.
 
     Raises:
-        InputError: a limit is not a whole number, or too small for any call; all mistakes at once.
+        InputError: a limit is not a whole number, or too small for any call; all errors at once.
     """
 
     maximum_request_bytes: int = 4 * 1024**2
@@ -65,9 +65,9 @@ class Limits:
     def __post_init__(self) -> None:
         problems = []
         for each in fields(self):
-            value, least = getattr(self, each.name), _LEAST.get(each.name, 1)
-            if not isinstance(value, int) or isinstance(value, bool) or value < least:
-                problems.append(Problem(f"must be a whole number from {least}, not {shown(value)}", path=each.name))
+            value, minimum = getattr(self, each.name), _MINIMUMS.get(each.name, 1)
+            if not isinstance(value, int) or isinstance(value, bool) or value < minimum:
+                problems.append(Problem(f"must be a whole number from {minimum}, not {shown(value)}", path=each.name))
         InputError.raise_if_any(problems)
 
 
@@ -82,13 +82,13 @@ class Gedis:
             and loopback addresses.
         closed: whether they are guests at no address.
         secrets: the secret of each role: ``operator``, ``node:<node id>``, ``user:<threebot id>``. Never in ``repr``.
-        operator_keys: the ed25519 public keys, as hex text of 64 digits, with which a client logs in as operator.
+        operator_keys: the ed25519 public keys, each as 64 hex digits, with which a client logs in as operator.
         tls_certificate: the file with the certificate chain, for ``tls://`` and ``https://``.
         tls_key: the file with the certificate's key; by default it is in the same file.
         limits: the limits of a connection.
 
     Raises:
-        InputError: an option is invalid; all mistakes at once, each with a path that begins with ``gedis``.
+        InputError: an option is invalid; all errors at once, each with a path that begins with ``gedis``.
     """
 
     listen: str | Iterable[str] = (ADDRESS,)
@@ -106,10 +106,10 @@ class Gedis:
         addresses = reader.parse_addresses("listen", parse_address)
         reader.parse("operator_keys", _matching(r"[0-9a-f]{64}", "is not a public key of 64 hex digits"))
         reader.check("must be true or false", bool, "insecure", "closed")
-        reader.check("give the file as a text or a Path", (str, os.PathLike, NoneType), "tls_certificate", "tls_key")
+        reader.check("give the file as a string or a Path", (str, os.PathLike, NoneType), "tls_certificate", "tls_key")
         reader.check("give limits as a Limits", Limits, "limits")
         reader.check("give a mapping from roles to secrets", Mapping, "secrets")
-        for role, message in mistakes_in_secrets(self.secrets):
+        for role, message in validate_secrets(self.secrets):
             reader.refuse(message, f"secrets.{safe_name(role)}".removesuffix("."))
         if self.insecure is True and self.closed is True:
             reader.refuse("insecure and closed exclude each other: give one of them", "insecure")
@@ -148,17 +148,17 @@ class Http:
         metrics_listen: the addresses that serve only ``/metrics``, ``/health`` and ``/ready``.
         hosts: further names that clients use for this machine at its loopback addresses, as ``grid.example``.
         origins: web sites whose pages can read with a secret or a token, as ``https://shop.example``.
-        proxies: the IP addresses or networks of proxies whose ``X-Forwarded-…`` headers count.
+        proxies: the IP addresses or CIDR ranges of proxies whose ``X-Forwarded-…`` headers count.
         legacy: whether the paths of the successor system are served too.
         title: the name of the grid, which the dashboard shows.
         operator: who runs the grid, as plain text for the dashboard.
         contact: how to reach them, as plain text, such as a mail address.
-        url: where people find the dashboard, as ``https://grid.example/grid``. Another web server may pass on its path.
+        url: where people find the dashboard, as ``https://grid.example/grid``. A reverse proxy can add a path.
         notify: the services that send notifications by name, each with its URL (``docs/notifications.md``). Never in
             ``repr``.
 
     Raises:
-        InputError: an option is invalid; all mistakes at once, each with a path that begins with ``http``.
+        InputError: an option is invalid; all errors at once, each with a path that begins with ``http``.
     """
 
     listen: str | Iterable[str] = ()
@@ -177,33 +177,33 @@ class Http:
     def __post_init__(self) -> None:
         reader = _OptionReader(self, "http")
         addresses = reader.parse_addresses("listen", parse_http_address)
-        pages = reader.parse_addresses("metrics_listen", parse_http_address)
+        metrics = reader.parse_addresses("metrics_listen", parse_http_address)
         reader.parse("hosts", _read_host)
         reader.parse("origins", _matching(r"https?://[^/@?#\s]+", "is not an origin such as https://shop.example"))
         reader.parse("proxies", _read_network)
         reader.check("must be true or false", bool, "legacy")
-        reader.check("must be a text", str, "title", "operator", "contact", "url")
+        reader.check("must be a string", str, "title", "operator", "contact", "url")
         found = _URL.fullmatch(str(self.url))
         if self.url and not found:
             reader.refuse(f"must be an address such as https://grid.example, not {shown(self.url)}", "url")
         reader.check("give a mapping from names to URLs", Mapping, "notify")
-        for name, message in mistakes_in_services(self.notify):
+        for name, message in validate_services(self.notify):
             reader.refuse(message, f"notify.{name}")
         if self.notify and not self.url:
             reader.refuse("notifications link to the dashboard: set url in [web], as https://grid.example", "url")
-        reader.finish(addresses + tuple(replace(address, path=PAGES) for address in pages))
+        reader.finish(addresses + tuple(replace(address, path=METRICS_PATH) for address in metrics))
         if found:
             object.__setattr__(self, "hosts", tuple(dict.fromkeys((*self.hosts, _read_host(found["host"])))))
 
     @property
     def root_path(self) -> str:
-        """The path in `url`, below which another web server passes requests on; empty for none."""
+        """The path in `url`, below which a reverse proxy serves this server; empty for none."""
         found = _URL.fullmatch(self.url)
         return found["path"] if found else ""
 
 
 class _OptionReader:
-    """Checks the options of a dataclass, and collects all mistakes."""
+    """Checks the options of a dataclass, and collects all validation errors."""
 
     def __init__(self, options: object, name: str) -> None:
         self._options = options
@@ -211,34 +211,34 @@ class _OptionReader:
         self._problems: list[Problem] = []
 
     def refuse(self, message: str, path: str) -> None:
-        """Record a mistake."""
+        """Record a validation error."""
         self._problems.append(Problem(message, f"{self._name}.{path}"))
 
-    def check(self, words: str, wanted: type | tuple[type, ...], *names: str) -> None:
+    def check(self, message: str, wanted: type | tuple[type, ...], *names: str) -> None:
         """Refuse the options that have another type."""
         for name in names:
             if not isinstance(value := getattr(self._options, name), wanted):
-                self.refuse(f"{words}, not {shown(value)}", name)
+                self.refuse(f"{message}, not {shown(value)}", name)
 
     def parse(self, name: str, read: Callable[[str], str]) -> None:
-        """Parse an option that is one text or several, and make it a tuple."""
+        """Parse an option that is one string or several, and make it a tuple."""
         given = getattr(self._options, name)
         texts = (given,) if isinstance(given, str) else given
         if not isinstance(texts, Iterable) or isinstance(texts, bytes | Mapping):
-            self.refuse(f"give a text, or a list of texts, not {shown(given)}", name)
+            self.refuse(f"give a string, or a list of strings, not {shown(given)}", name)
             return
         found = []
         for position, text in enumerate(texts):
             try:
                 if not isinstance(text, str):
-                    raise InputError(f"must be a text, not {shown(text)}")
+                    raise InputError(f"must be a string, not {shown(text)}")
                 found.append(read(text))
             except InputError as error:
                 self.refuse(error.message, name if isinstance(given, str) else f"{name}[{position}]")
         object.__setattr__(self._options, name, tuple(found))
 
     def parse_addresses(self, name: str, parse: Callable[[str], Address]) -> tuple[Address, ...]:
-        """Parse the addresses of an option, and refuse duplicates. The option keeps their texts."""
+        """Parse the addresses of an option, and refuse duplicates. The option keeps their strings."""
         found: list[Address] = []
 
         def read(text: str) -> str:
@@ -254,13 +254,13 @@ class _OptionReader:
         return tuple(found)
 
     def finish(self, addresses: tuple[Address, ...]) -> None:
-        """Raise an error with every mistake, or set the addresses."""
+        """Raise an error with every validation error, or set the addresses."""
         InputError.raise_if_any(self._problems)
         object.__setattr__(self._options, "addresses", addresses)
 
 
 def _matching(pattern: str, message: str) -> Callable[[str], str]:
-    """Return a parser for texts that match a pattern in any letter case. It makes them lower case."""
+    """Return a parser for strings that match a pattern in any letter case. It makes them lower case."""
 
     def read(text: str) -> str:
         if not re.fullmatch(pattern, text, re.IGNORECASE):

@@ -25,9 +25,10 @@ from ..address import ENCRYPTED, HTTP, Address
 from ..errors import Overloaded, Unavailable, in_words
 from ..host import Periodic, Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Login, Watch
-from ._listen import Certificate, Listener, listen
+from ._certificate import Certificate
+from ._listen import Listener, listen
 from ._options import Gedis, Http
-from ._state import STOP_SECONDS, THREAD, Names, ServerState
+from ._state import STOP_TIMEOUT, THREAD, Names, ServerState
 from .gedis import Connection, Connections, error_line
 
 if TYPE_CHECKING:
@@ -37,7 +38,8 @@ logger = logging.getLogger(__name__)
 
 _OWN_FILES = 128  # open files besides the connections: the store, the log, listening sockets, rejected connections
 _LOG_INTERVAL = 60.0  # seconds between log lines for the same problem
-_PAUSE = 1.0  # seconds between checks of the timeouts, and before accept() is tried again
+_SWEEP_INTERVAL = 1.0  # seconds between checks of the timeouts
+_ACCEPT_RETRY_INTERVAL = 1.0  # seconds
 _MAX_HALF_CLOSED = 64  # rejected connections that stay half open, so that their clients can read the error
 _HTTP_503 = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 2\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
@@ -49,13 +51,13 @@ class Server:
 
     loop: asyncio.AbstractEventLoop
 
-    def __init__(self, front: ServerState, *, pause: float = _PAUSE) -> None:
-        self.front = front
-        self.gedis = Connections(front)  # those of the Redis protocol
+    def __init__(self, state: ServerState, *, sweep_interval: float = _SWEEP_INTERVAL) -> None:
+        self.state = state
+        self.gedis = Connections(state)  # those of the Redis protocol
         self.web: Web | None = None  # handles HTTP; set before the start if there are addresses for it
-        self._pause = pause
-        self._most = front.limits.maximum_connections  # lower if the process cannot open as many files
-        self._certificate = Certificate(front.gedis)
+        self._sweep_interval = sweep_interval
+        self._max_connections = state.limits.maximum_connections  # lower if the process cannot open as many files
+        self._certificate = Certificate(state.gedis)
         self._listeners: list[Listener] = []
         self._connecting: dict[asyncio.Task[None], asyncio.Protocol] = {}  # being set up, as by a TLS handshake
         self._half_closed: deque[socket.socket] = deque()  # the latest rejected connections
@@ -66,28 +68,28 @@ class Server:
     @property
     def addresses(self) -> tuple[str, ...]:
         """The addresses that it listens on, with their ports; empty if it does not run."""
-        return tuple(map(str, self.front.bound))
+        return tuple(map(str, self.state.bound))
 
     def start(self) -> None:
         """Listen on every address, and return when all are served. Raises the errors of `listen`, and `Unavailable`."""
-        self._listeners = listen((*self.front.gedis.addresses, *self.front.http.addresses))
-        self.front.bound = tuple(listener.address for listener in self._listeners)
+        self._listeners = listen((*self.state.gedis.addresses, *self.state.http.addresses))
+        self.state.bound = tuple(listener.address for listener in self._listeners)
         _running.add(self)
-        self._most = _room_for(self._most)
+        self._max_connections = _raise_file_limit(self._max_connections)
         self._thread.start()
         if failure := self._ready.exception():
             self._thread.join()
             raise Unavailable(f"the server does not start: {in_words(failure)}") from failure
-        for each in self.front.bound:
-            logger.info("listening on %s; clients that are not logged in are %ss", each, self.front.anonymous(each))
+        for each in self.state.bound:
+            logger.info("listening on %s; clients that are not logged in are %ss", each, self.state.anonymous(each))
 
     def stop(self) -> None:
         """Accept no more connections, finish commands in progress within ten seconds, close, and end the thread."""
         if self._ready.done() and self._thread.is_alive():
             with contextlib.suppress(RuntimeError):  # the loop has crashed, which was logged
-                self.loop.call_soon_threadsafe(self.front.stopping.set)
+                self.loop.call_soon_threadsafe(self.state.stopping.set)
             if threading.current_thread() is not self._thread:
-                self._thread.join(STOP_SECONDS + 5)
+                self._thread.join(STOP_TIMEOUT + 5)
                 if self._thread.is_alive():
                     logger.error("the server is busy and did not stop; its thread ends with the process")
         self._close_listeners()
@@ -95,8 +97,8 @@ class Server:
     def figures(self) -> ServerFigures:
         """Return the counters since the start. Can be called from any thread."""
         return replace(
-            self.front.figures,
-            most_connections=self._most,
+            self.state.figures,
+            max_connections=self._max_connections,
             runs=self._thread.is_alive(),
             connections=len(self.gedis.open),
             certificate_until=self._certificate.until,
@@ -112,7 +114,7 @@ class Server:
         connections = (*self.gedis.open, *(self.web.connections() if self.web else ()))
         sockets = [each.transport.get_extra_info("socket") for each in connections]
         sockets += [listener.socket for listener in self._listeners]
-        self._listeners, self.front.bound = [], ()
+        self._listeners, self.state.bound = [], ()
         with Path(os.devnull).open("r+b", buffering=0) as null:
             for each in sockets:
                 if (number := each.fileno()) >= 0:  # -1 if it is closed
@@ -134,14 +136,14 @@ class Server:
 
     async def _serve(self) -> None:
         self.loop = asyncio.get_running_loop()
-        self.loop.set_exception_handler(_log_fault)
+        self.loop.set_exception_handler(_log_loop_error)
         accepting = [self.loop.create_task(self._accept(listener)) for listener in self._listeners]
         sweep = self.loop.create_task(self._sweep())
-        web = self.loop.create_task(self.web.serve() if self.web else self.front.stopping.wait())
-        web.add_done_callback(lambda _: self.front.stopping.set())  # both protocols end together
+        web = self.loop.create_task(self.web.serve() if self.web else self.state.stopping.wait())
+        web.add_done_callback(lambda _: self.state.stopping.set())  # both protocols end together
         self._ready.set_result(None)
         try:
-            await self.front.stopping.wait()
+            await self.state.stopping.wait()
         finally:
             for task in (*accepting, *self._connecting):
                 task.cancel()
@@ -157,7 +159,7 @@ class Server:
                 client.close()
 
     async def _accept(self, listener: Listener) -> None:
-        """Accept connections. If that fails, as with too many open files, try again after a pause."""
+        """Accept connections. If that fails, as with too many open files, retry after a second."""
         listener.socket.settimeout(0)
         while True:
             try:
@@ -165,7 +167,7 @@ class Server:
             except OSError as error:
                 if self._accept_errors.take() is not None:
                     logger.error("cannot accept connections: %s", in_words(error))
-                await asyncio.sleep(_PAUSE)
+                await asyncio.sleep(_ACCEPT_RETRY_INTERVAL)
                 continue
             if self._is_full():
                 self._reject(client, listener.address)
@@ -178,18 +180,18 @@ class Server:
 
     def _is_full(self) -> bool:
         """Return whether the limit of connections is reached. One can be open before its task has ended."""
-        if len(self._connecting) + len(self.gedis.open) + (self.web.count() if self.web else 0) < self._most:
+        if len(self._connecting) + len(self.gedis.open) + (self.web.count() if self.web else 0) < self._max_connections:
             return False
         groups = (self._connecting.values(), self.gedis.open, self.web.connections() if self.web else ())
-        return len(set[object]().union(*groups)) >= self._most
+        return len(set[object]().union(*groups)) >= self._max_connections
 
     def _reject(self, client: socket.socket, address: Address) -> None:
         """Reject a connection above the limit, with an error unless TLS would be needed for it."""
-        self.front.figures.refused += 1
-        most = self._most
+        self.state.figures.refused += 1
+        limit = self._max_connections
         if (others := self._rejections.take()) is not None:
-            logger.warning("rejected %d connections: the limit is %d", others + 1, most)
-        error = Overloaded(f"the server has reached its limit of {most} connections; try again later")
+            logger.warning("rejected %d connections: the limit is %d", others + 1, limit)
+        error = Overloaded(f"the server has reached its limit of {limit} connections; try again later")
         with contextlib.suppress(OSError):  # the client has disconnected
             if address.scheme not in ENCRYPTED:
                 client.send(_HTTP_503 if address.scheme in HTTP else error_line(error))
@@ -211,7 +213,7 @@ class Server:
                 lambda: protocol,
                 client,
                 ssl=self._certificate.context if is_encrypted else None,
-                ssl_handshake_timeout=self.front.limits.request_seconds if is_encrypted else None,
+                ssl_handshake_timeout=self.state.limits.request_seconds if is_encrypted else None,
             )
         except OSError as error:  # the client has disconnected, or the TLS handshake failed
             logger.info("cannot set up a connection on %s: %s", address, in_words(error))
@@ -219,23 +221,23 @@ class Server:
     async def _sweep(self) -> None:
         """Check the timeouts of all connections at intervals."""
         while True:
-            await asyncio.sleep(self._pause)
-            self.gedis.sweep(self.front.monotonic())
+            await asyncio.sleep(self._sweep_interval)
+            self.gedis.sweep(self.state.monotonic())
             if self.web is not None:
-                self.web.sweep(self.front.monotonic())
+                self.web.sweep(self.state.monotonic())
             self._certificate.refresh()
-            self._certificate.warn(self.front.context.clock())
+            self._certificate.warn(self.state.context.clock())
 
     def _close_listeners(self) -> None:
         listeners, self._listeners = self._listeners, []
-        self.front.bound = ()
+        self.state.bound = ()
         for listener in listeners:
             listener.close()
         _running.discard(self)
 
 
-def _room_for(connections: int) -> int:
-    """Raise the limit on open files to what the connections need. Return how many of them the system allows."""
+def _raise_file_limit(connections: int) -> int:
+    """Raise ``RLIMIT_NOFILE`` to what the connections need. Return how many connections fit."""
     needed, (soft, hard) = connections + _OWN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft == resource.RLIM_INFINITY or soft >= needed:
         return connections
@@ -249,7 +251,7 @@ def _room_for(connections: int) -> int:
     return min(connections, max(soft - _OWN_FILES, soft // 2))
 
 
-def _log_fault(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+def _log_loop_error(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
     logger.error("error in the event loop: %s", context.get("message"), exc_info=context.get("exception"))
 
 
@@ -261,12 +263,12 @@ def _release_sockets() -> None:
 os.register_at_fork(after_in_child=_release_sockets)
 
 
-def start_server(options: tuple[Gedis, Http], patience: float, runtime: Runtime) -> None:
-    """Start a server with its actors. Wait up to ``patience`` seconds for the dashboard to read the reservations."""
+def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: Runtime) -> None:
+    """Start a server with its actors. Wait up to ``catch_up_timeout`` seconds for the dashboard to load its data."""
     (gedis, http), manager = options, WorkloadManager(runtime)
     own, *others = runtime.loader.packages
     packages = [(f"{each.manifest.threebot}.{each.manifest.name}", each.actors) for each in others]
-    front = ServerState(
+    state = ServerState(
         calls=runtime.calls,
         names=Names(own.actors, packages),
         context=runtime.context,
@@ -277,14 +279,14 @@ def start_server(options: tuple[Gedis, Http], patience: float, runtime: Runtime)
         gedis=gedis,
         http=http,
     )
-    server = Server(front)
+    server = Server(state)
     runtime.server, runtime.addresses = server.figures, lambda: server.addresses
     runtime.supervisor.start(LOGIN, Login)
     runtime.supervisor.start(WATCH, Watch)
     if http.addresses:
         from .http import Web  # loads the libraries for HTTP
 
-        server.web = Web(front)
+        server.web = Web(state)
     if http.notify:
         from ._notifier import Notifier
 
@@ -299,4 +301,4 @@ def start_server(options: tuple[Gedis, Http], patience: float, runtime: Runtime)
         actor_ref = runtime.supervisor.start("_catch_up", Periodic, runtime.context, catch_up, failure, ticks=True)
         compile_templates()
         with contextlib.suppress(pykka.Timeout):
-            actor_ref.ask(None, timeout=patience)
+            actor_ref.ask(None, timeout=catch_up_timeout)

@@ -16,7 +16,7 @@ from ..bcdb import without_password
 from ..errors import Unavailable
 from ..host import Runtime, WorkloadManager, default_path, start_host
 from ._configuration import Checked
-from ._options import PAGES, read_options
+from ._options import METRICS_PATH, read_options
 
 logger = logging.getLogger(__name__)
 
@@ -30,7 +30,7 @@ _SWITCH_INTERVAL = 1e-4
 releases the GIL at every read and write, and has to get it back."""
 _COLLECTION_THRESHOLD = 50_000
 """New objects before the garbage collector runs. Most objects of a request are freed without it."""
-_FIRST_READING = 60  # seconds that the service waits for its dashboard before it is ready; systemd allows 90
+_CATCH_UP_TIMEOUT = 60  # seconds that the service waits for its dashboard before it is ready; systemd allows 90
 
 
 class Ready:
@@ -46,9 +46,9 @@ class Ready:
         self.store = without_password(default_path() if place is None else place)
         self.has_operator = "operator" in checked.gedis.secrets or bool(checked.gedis.operator_keys)
         web = [address for address in manager.addresses if address.startswith("http")]
-        self.metrics = tuple(each.removesuffix(PAGES) for each in web if each.endswith(PAGES))
+        self.metrics = tuple(each.removesuffix(METRICS_PATH) for each in web if each.endswith(METRICS_PATH))
         gedis = [parse_address(address) for address in manager.addresses if address not in web]
-        http = [parse_http_address(address) for address in web if not address.endswith(PAGES)]
+        http = [parse_http_address(address) for address in web if not address.endswith(METRICS_PATH)]
         self.addresses, self.http = (
             tuple((address, checked.gedis.is_open(address)) for address in found) for found in (gedis, http)
         )
@@ -61,7 +61,7 @@ class Ready:
         for each in self.legacy:
             yield each, _LEGACY, True
         for each in self.metrics:
-            yield f"{each}{PAGES}", _METRICS, not parse_http_address(each).is_local
+            yield f"{each}{METRICS_PATH}", _METRICS, not parse_http_address(each).is_local
 
 
 def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
@@ -82,7 +82,7 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
     with ExitStack() as stack:
         requests = _stop_requests(stack)
         _tune(stack)
-        starter = server_starter(gedis, checked.http, _FIRST_READING)
+        starter = server_starter(gedis, checked.http, _CATCH_UP_TIMEOUT)
         manager = start_host(
             configuration.store, configuration.settings, packages=configuration.packages, start_server=starter
         )
@@ -103,12 +103,12 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
     logger.info("stopped; everything that was answered is stored")
 
 
-def server_starter(gedis: object, http: object, patience: float = 0) -> Callable[[Runtime], None]:
+def server_starter(gedis: object, http: object, catch_up_timeout: float = 0) -> Callable[[Runtime], None]:
     """Check the options of a server, and return a function that starts it for a workload manager."""
     options = read_options(gedis, http)  # says what to install, before the import fails
     from ._server import start_server
 
-    return partial(start_server, options, patience)
+    return partial(start_server, options, catch_up_timeout)
 
 
 def _report(ready: Ready) -> None:

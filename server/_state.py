@@ -21,8 +21,8 @@ from ._options import Gedis, Http, Limits
 
 THREAD = "Gedis"
 """The name of the thread with the event loop."""
-STOP_SECONDS = 10
-"""The time that commands and requests in progress have to finish when the server stops."""
+STOP_TIMEOUT = 10
+"""Seconds for the commands and requests in progress to finish when the server stops."""
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
 MAX_NAME_LENGTH = 255
@@ -117,12 +117,12 @@ class ServerState:
     stopping: asyncio.Event = field(default_factory=asyncio.Event)  # set when the server stops; ends streams
     figures: ServerFigures = field(default_factory=ServerFigures)
     polls: OrderedDict[str, OrderedDict[str, int]] = field(default_factory=OrderedDict)  # times, by host and node
-    deletions: OrderedDict[tuple[str, str], int] = field(default_factory=OrderedDict)  # when old nodes were first told
+    deletions: OrderedDict[tuple[str, str], int] = field(default_factory=OrderedDict)  # when first sent to an old node
     waiting: dict[int, WaitingRequest] = field(default_factory=dict)  # polls over HTTP that wait, by number
     descriptions: dict[tuple[str, object], bytes] = field(default_factory=dict)  # cached replies of system.api_meta
     access: Access = field(init=False)
     limits: Limits = field(init=False)
-    started: int = field(init=False)  # in seconds since 1970
+    started: int = field(init=False)  # in Unix time
 
     def __post_init__(self) -> None:
         gedis = self.gedis
@@ -138,8 +138,8 @@ class ServerState:
         return self.health().as_dict() | ({"checks": []} if caller.role is Role.stranger else {})
 
     def one_page(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Return the arguments of a list with at most the server's limit, also if theirs is missing or 0."""
-        limit, most = arguments.get("limit"), self.limits.maximum_page
+        """Cap the ``limit`` in the arguments of a list at ``maximum_page``, also if it is missing or 0."""
+        limit, maximum = arguments.get("limit"), self.limits.maximum_page
         number = int(limit) if isinstance(limit, str) and _DIGITS.fullmatch(limit) else limit
-        is_too_large = number in (None, "") or (type(number) is int and (number == 0 or number > most))
-        return {**arguments, "limit": most} if is_too_large else arguments
+        is_too_large = number in (None, "") or (type(number) is int and (number == 0 or number > maximum))
+        return {**arguments, "limit": maximum} if is_too_large else arguments

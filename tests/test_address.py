@@ -71,7 +71,7 @@ def test_a_secret_may_stand_before_the_host_and_is_never_shown(text, role, secre
         ("unix:///", "is not the path of a socket"),
         ("unix:///run/wm\0sock", "is not the path of a socket"),
         (f"unix:///{'a' * 120}", "at most 107 bytes"),
-        (8901, "give an address as a text"),
+        (8901, "give an address as a string"),
     ],
 )
 def test_what_is_no_address_is_refused_with_an_example(text, words):

@@ -1,4 +1,4 @@
-"""Finds what answers a command, and answers the commands of Redis, which its libraries and tools expect."""
+"""Dispatches commands, and implements the Redis commands that client libraries and tools expect."""
 
 import logging
 from collections.abc import Callable, Mapping
@@ -9,6 +9,7 @@ from ...actors import Role
 from ...bcdb import next_origin, origin_name
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from ...schema import brief
+from ...words import DAY
 from .._state import MAX_NAME_LENGTH, Route
 from ._own_calls import OWN_CALLS
 from ._resp import OK, PONG, Format, Reply, bulk, reply, verbatim
@@ -18,11 +19,10 @@ logger = logging.getLogger(__name__)
 
 _MAX_CLIENT_NAME_LENGTH = 255
 _MAX_ECHO_LENGTH = 64 * 1024
-_DAY = 86400
 _IGNORED = frozenset({b"setinfo", b"no-evict", b"no-touch"})  # after CLIENT; they have no effect here
 
 _CONFIGURE = b"config_"
-"""The prefix of the original framework's commands that set the formats of a connection."""
+"""The prefix of the original system's commands that set the formats of a connection."""
 
 _NO_TRANSACTION = (
     "transactions are not supported, and nothing between MULTI and EXEC is executed; "
@@ -40,8 +40,8 @@ class Refused(Exception):
 
 def handle(session: Session, command: list[bytes]) -> Pending:
     """Answer a command, or prepare the message for its actor. Errors are answers too: nothing is raised."""
-    session.front.figures.commands += 1
-    route = session.front.names.find(command[0])
+    session.state.figures.commands += 1
+    route = session.state.names.find(command[0])
     try:
         answer = session.prepare(route, command) if route and not session.in_transaction else _answer(session, command)
     except Exception as error:  # noqa: BLE001 - a client can send anything
@@ -61,7 +61,7 @@ def _answer(session: Session, command: list[bytes]) -> bytes | Pending:
         return answer(session, command[1:])
     if name.startswith(_CONFIGURE):
         return _configure(session, command)
-    raise session.front.names.unknown(command[0], COMMANDS)
+    raise session.state.names.unknown(command[0], COMMANDS)
 
 
 def _refusal(session: Session, error: Exception, name: bytes, route: Route | None) -> bytes:
@@ -73,72 +73,72 @@ def _refusal(session: Session, error: Exception, name: bytes, route: Route | Non
         code = "NOAUTH"
     if isinstance(error, WorkloadManagerError):
         counted = call if route or name in COMMANDS else "unknown"
-        session.front.context.meters.of(counted).refuse(error.kind)
+        session.state.context.meters.of(counted).refuse(error.kind)
         if logger.isEnabledFor(logging.DEBUG):
-            facts = {"connection": session.number, "caller": str(session.caller), "kind": error.kind}
-            logger.debug("%s was refused", counted, extra={"request": origin_name(next_origin()), **facts})
+            fields = {"connection": session.number, "caller": str(session.caller), "kind": error.kind}
+            logger.debug("%s was refused", counted, extra={"request": origin_name(next_origin()), **fields})
     return session.error_reply(error, call, code)
 
 
-def _ping(session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "PING", 0, 1)
-    return _echo(session, words) if words else PONG
+def _ping(session: Session, argv: list[bytes]) -> bytes:
+    _check_count(argv, "PING", 0, 1)
+    return _echo(session, argv) if argv else PONG
 
 
-def _echo(_session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "ECHO", 1, 1)
-    if len(words[0]) > _MAX_ECHO_LENGTH:
+def _echo(_session: Session, argv: list[bytes]) -> bytes:
+    _check_count(argv, "ECHO", 1, 1)
+    if len(argv[0]) > _MAX_ECHO_LENGTH:
         raise InputError(f"ECHO takes at most {_MAX_ECHO_LENGTH} bytes")
-    return bulk(words[0])
+    return bulk(argv[0])
 
 
-def _auth(session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "AUTH", 1, 2)
-    _log_in(session, words)
+def _auth(session: Session, argv: list[bytes]) -> bytes:
+    _check_count(argv, "AUTH", 1, 2)
+    _log_in(session, argv)
     return OK
 
 
-def _log_in(session: Session, words: list[bytes]) -> None:
+def _log_in(session: Session, argv: list[bytes]) -> None:
     """Give the connection the role of a secret. If the name before the secret is a role, it must be the same one."""
-    access = session.front.access
+    access = session.state.access
     if not access.has_secrets and session.anonymous.role is Role.guest:
         return  # nodes of 2019 send AUTH if their address has a user, and give up if it is refused
-    role = words[0].decode(errors="surrogateescape") if len(words) > 1 else ""
+    role = argv[0].decode(errors="surrogateescape") if len(argv) > 1 else ""
     try:
-        session.caller = access.by_secret(words[-1], role)
+        session.caller = access.by_secret(argv[-1], role)
     except PermissionDenied as error:
         if access.has_secrets:
             session.count_failed_login()
-        state = "not logged in" if session.caller == session.anonymous else f"still logged in as {session.caller}"
-        error.message += f"; you are {state}"
+        status = "not logged in" if session.caller == session.anonymous else f"still logged in as {session.caller}"
+        error.message += f"; you are {status}"
         raise Refused("WRONGPASS", error) from error
 
 
-def _hello(session: Session, words: list[bytes]) -> bytes:
+def _hello(session: Session, argv: list[bytes]) -> bytes:
     protocol, login, name = session.protocol, list[bytes](), session.name
-    if words and words[0] not in (b"2", b"3"):
+    if argv and argv[0] not in (b"2", b"3"):
         raise Refused("NOPROTO", InputError("the server speaks version 2 and 3 of the Redis protocol"))
-    if words:
-        protocol = int(words.pop(0))
-    while words:
-        match words[0].lower(), words[1:]:
+    if argv:
+        protocol = int(argv.pop(0))
+    while argv:
+        match argv[0].lower(), argv[1:]:
             case b"auth", [user, secret, *rest]:
                 login = [user, secret]
             case b"setname", [given, *rest]:
                 name = _client_name(given)
             case _:
                 raise InputError("HELLO takes a version, then AUTH with a name and a secret, and SETNAME with a name")
-        words = rest
+        argv = rest
     if login:
         _log_in(session, login)
     session.name, session.protocol = name, protocol
-    facts: dict[str, Reply] = {"server": "workloadmanager", "version": session.front.version, "proto": protocol}
-    return reply({**facts, "id": session.number, "mode": "standalone", "role": "master", "modules": []}, protocol)
+    fields: dict[str, Reply] = {"server": "workloadmanager", "version": session.state.version, "proto": protocol}
+    return reply({**fields, "id": session.number, "mode": "standalone", "role": "master", "modules": []}, protocol)
 
 
-def _client(session: Session, words: list[bytes]) -> bytes:
-    match [word.lower() for word in words[:1]], words[1:]:
-        case [word], _ if word in _IGNORED:
+def _client(session: Session, argv: list[bytes]) -> bytes:
+    match [argument.lower() for argument in argv[:1]], argv[1:]:
+        case [argument], _ if argument in _IGNORED:
             return OK
         case [b"setname"], [name]:
             session.name = _client_name(name)
@@ -148,43 +148,43 @@ def _client(session: Session, words: list[bytes]) -> bytes:
         case [b"id"], []:
             return reply(session.number, session.protocol)
         case [b"info" | b"list"], _:
-            age = max(session.front.context.clock() - session.since, 0)
+            age = max(session.state.context.clock() - session.since, 0)
             who = f"id={session.number} addr={session.host} name={session.name} age={age}"
             return verbatim(f"{who} user={session.caller} resp={session.protocol}\n", session.protocol)
     raise InputError("CLIENT takes SETNAME with a name, GETNAME, ID, INFO, LIST and SETINFO here")
 
 
-def _command(session: Session, words: list[bytes]) -> bytes:
+def _command(session: Session, argv: list[bytes]) -> bytes:
     """Describe no commands; ``system.api_meta`` describes the calls."""
-    answers: dict[bytes, Reply] = {b"count": 0, b"docs": {}, b"info": [None] * len(words[1:])}
-    return reply(answers.get(b"".join(words[:1]).lower(), []), session.protocol)
+    answers: dict[bytes, Reply] = {b"count": 0, b"docs": {}, b"info": [None] * len(argv[1:])}
+    return reply(answers.get(b"".join(argv[:1]).lower(), []), session.protocol)
 
 
-def _config(session: Session, words: list[bytes]) -> bytes:
-    if words and words[0].lower() == b"get":
-        names = (brief(word.decode("ascii", "replace")) for word in words[1:])
+def _config(session: Session, argv: list[bytes]) -> bytes:
+    if argv and argv[0].lower() == b"get":
+        names = (brief(argument.decode("ascii", "replace")) for argument in argv[1:])
         return reply(dict.fromkeys(names, ""), session.protocol)  # tools expect a value for each name
     raise InputError("CONFIG takes only GET, and returns no values; the server is configured when it is started")
 
 
-def _info(session: Session, words: list[bytes]) -> bytes:
+def _info(session: Session, argv: list[bytes]) -> bytes:
     """Return sections of ``name:value`` lines, all or those named; strangers see the first one only."""
-    front = session.front
-    now = front.context.clock()
-    uptime = max(now - front.started, 0)
+    state = session.state
+    now = state.context.clock()
+    uptime = max(now - state.started, 0)
     sections: dict[str, Mapping[str, object]] = {
         "server": {
-            "workloadmanager_version": front.version,
-            "redis_version": front.version,  # tools read the version of a Redis server
+            "workloadmanager_version": state.version,
+            "redis_version": state.version,  # tools read the version of a Redis server
             "redis_mode": "standalone",
             "server_time_usec": now * 1_000_000,
             "uptime_in_seconds": uptime,
-            "uptime_in_days": uptime // _DAY,
+            "uptime_in_days": uptime // DAY,
         }
     }
     if session.caller.role is not Role.stranger:
-        sections |= front.info()
-    names = {word.decode("ascii", "replace").lower() for word in words}
+        sections |= state.info()
+    names = {argument.decode("ascii", "replace").lower() for argument in argv}
     if not names or names & {"all", "default", "everything"}:
         names = set(sections)
     text = "\r\n".join(
@@ -195,9 +195,9 @@ def _info(session: Session, words: list[bytes]) -> bytes:
     return verbatim(text, session.protocol)
 
 
-def _select(_session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "SELECT", 1, 1)
-    if words[0] != b"0":
+def _select(_session: Session, argv: list[bytes]) -> bytes:
+    _check_count(argv, "SELECT", 1, 1)
+    if argv[0] != b"0":
         raise InputError("there is only one database: SELECT 0")
     return OK
 
@@ -207,8 +207,8 @@ def _quit(session: Session, _words: list[bytes]) -> bytes:
     return OK
 
 
-def _reset(session: Session, words: list[bytes]) -> bytes:
-    _check_count(words, "RESET", 0, 0)
+def _reset(session: Session, argv: list[bytes]) -> bytes:
+    _check_count(argv, "RESET", 0, 0)
     session.reset()
     return b"+RESET\r\n"
 
@@ -233,19 +233,19 @@ def _configure(session: Session, command: list[bytes]) -> bytes:
     return OK
 
 
-def _client_name(word: bytes) -> str:
+def _client_name(argument: bytes) -> str:
     """Return the name that a client gives its connection, or refuse it if it is not one printable word."""
-    name = word.decode("ascii", "replace")
+    name = argument.decode("ascii", "replace")
     if len(name) > _MAX_CLIENT_NAME_LENGTH or not (name.isascii() and name.isprintable()) or " " in name:
         raise InputError(f"the name of a client is one word in ASCII of at most {_MAX_CLIENT_NAME_LENGTH} characters")
     return name
 
 
-def _check_count(words: list[bytes], name: str, least: int, most: int) -> None:
+def _check_count(argv: list[bytes], name: str, minimum: int, maximum: int) -> None:
     """Refuse a command with the wrong number of arguments."""
-    if not least <= len(words) <= most:
-        wanted = f"{least} to {most}" if least != most else str(most)
-        raise InputError(f"{name} takes {wanted} argument{'' if wanted == '1' else 's'}, not {len(words)}")
+    if not minimum <= len(argv) <= maximum:
+        wanted = f"{minimum} to {maximum}" if minimum != maximum else str(maximum)
+        raise InputError(f"{name} takes {wanted} argument{'' if wanted == '1' else 's'}, not {len(argv)}")
 
 
 COMMANDS: Mapping[bytes, Callable[[Session, list[bytes]], bytes | Pending]] = {

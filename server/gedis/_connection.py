@@ -13,7 +13,7 @@ from typing import cast
 from ...actors import Role, WaitingRequest
 from ...address import Address
 from ...errors import InputError, Overloaded, WorkloadManagerError
-from .._state import STOP_SECONDS, ServerState
+from .._state import STOP_TIMEOUT, ServerState
 from ._commands import handle
 from ._resp import error_line, next_command
 from ._session import Pending, Session
@@ -23,16 +23,16 @@ logger = logging.getLogger(__name__)
 _SMALL = 64 * 1024  # bytes that a connection can always hold; only larger amounts are counted
 _FIRST_BATCH = 8
 """How many commands of one call are pending at once before the size of the replies is known."""
-_FULL_SWEEP = 30  # every so many sweeps look at all connections
-_LINGER = 1.0  # seconds for the client to close first after the last reply, which it could lose otherwise
-_STRANGER_IDLE_SECONDS = 60  # after this, a stranger loses its connection to others
+_FULL_SWEEP = 30  # every so many sweeps check all connections
+_LINGER_TIMEOUT = 1.0  # seconds for the client to close first; a TCP reset could discard the last reply
+_STRANGER_IDLE_TIMEOUT = 60  # seconds; idle strangers must not use up the connections
 
 
 class Connections:
     """The open connections of a server, and the memory that they hold together."""
 
-    def __init__(self, front: ServerState) -> None:
-        self.front = front
+    def __init__(self, state: ServerState) -> None:
+        self.state = state
         self.open: set[Connection] = set()
         self.polling: set[Connection] = set()  # those whose poll waits for work: most sweeps skip them
         self._sweeps = count()
@@ -43,7 +43,7 @@ class Connections:
     @property
     def is_full(self) -> bool:
         """Whether all connections together hold more bytes than the limit."""
-        return self.held > self.front.limits.maximum_total_waiting_bytes
+        return self.held > self.state.limits.maximum_total_waiting_bytes
 
     def hold(self, connection: Connection, size: int, *, is_stuck: bool = False) -> bool:
         """Record how many bytes a connection holds, 0 if few, and return whether it may read more.
@@ -71,17 +71,17 @@ class Connections:
                 unsent += connection.sweep(now)
             except Exception:
                 logger.exception("cannot check the timeouts of a connection")
-        self.front.figures.unsent = unsent
+        self.state.figures.unsent = unsent
 
     async def close(self) -> None:
         """Let each connection finish the commands in progress; abort those that are too slow."""
         for connection in list(self.open):
             connection.finish()
-        until = perf_counter() + STOP_SECONDS
+        until = perf_counter() + STOP_TIMEOUT
         while self.open and perf_counter() < until:
             await asyncio.sleep(0.01)
         if left := list(self.open):
-            logger.warning("aborting %d connections that did not end within %g s", len(left), STOP_SECONDS)
+            logger.warning("aborting %d connections that did not end within %g s", len(left), STOP_TIMEOUT)
             for connection in left:
                 connection.transport.abort()
             await asyncio.sleep(0)
@@ -100,8 +100,8 @@ class Connection(asyncio.Protocol):
 
     def __init__(self, connections: Connections, address: Address, loop: asyncio.AbstractEventLoop) -> None:
         self._all = connections
-        self._front = connections.front
-        self._limits = connections.front.limits
+        self._state = connections.state
+        self._limits = connections.state.limits
         self._loop = loop
         self._address = address  # that the client connected to
         self._peer = ""
@@ -109,7 +109,7 @@ class Connection(asyncio.Protocol):
         self._pending: deque[Pending] = deque()  # commands without a reply, all of one call
         self._command = b""  # the name of that call
         self._waiting: WaitingRequest | None = None  # the last of these commands, if it is a poll that can wait
-        self._most_pending = 0
+        self._max_pending = 0
         self._pending_bytes = 0
         self._written = 0  # the bytes of all replies
         self._has_eof = False  # the client sends nothing more
@@ -121,13 +121,13 @@ class Connection(asyncio.Protocol):
         self.transport = cast("asyncio.Transport", transport)
         self.transport.set_write_buffer_limits(high=self._limits.maximum_unsent_bytes)
         host, self._peer = _peer_of(transport)
-        self._session = Session(self._front, host, self._front.anonymous(self._address))
+        self._session = Session(self._state, host, self._state.anonymous(self._address))
         self._all.open.add(self)
         logger.debug("%s connected to %s", self._peer, self._address)
 
     def data_received(self, data: bytes) -> None:
         """Start the complete commands."""
-        self._front.figures.received += len(data)
+        self._state.figures.received += len(data)
         if not self._session.is_closing:
             self._buffer += data
             self.process_commands()
@@ -184,20 +184,20 @@ class Connection(asyncio.Protocol):
     resume_writing = process_commands  # the client has read most of its replies
 
     def _end_wait(self) -> None:
-        """Have a poll that waits for work answered now."""
+        """End a long poll, so that it is answered now."""
         if self._waiting is not None:
             self._waiting.end()
 
     def _is_stuck(self) -> bool:
         """Return whether the client has to read replies first."""
-        most = _SMALL if self._all.is_full else self._limits.maximum_unsent_bytes
-        return self.transport.get_write_buffer_size() > most
+        limit = _SMALL if self._all.is_full else self._limits.maximum_unsent_bytes
+        return self.transport.get_write_buffer_size() > limit
 
     def _can_start(self, command: list[bytes], size: int) -> bool:
         return not self._pending or (
             command[0] == self._command
             and self._waiting is None
-            and len(self._pending) < min(self._most_pending, self._limits.maximum_outstanding)
+            and len(self._pending) < min(self._max_pending, self._limits.maximum_outstanding)
             and self._pending_bytes + size <= self._limits.maximum_waiting_bytes
         )
 
@@ -208,7 +208,7 @@ class Connection(asyncio.Protocol):
         if not self._pending:
             self._command = command[0]
             # The server's own calls run one by one: a login changes the replies to the commands after it.
-            self._most_pending = _FIRST_BATCH if pending.actor == pending.call else 1
+            self._max_pending = _FIRST_BATCH if pending.actor == pending.call else 1
         self._pending_bytes += size
         self._pending.append(pending)
         self._waiting = pending.message if isinstance(pending.message, WaitingRequest) else None
@@ -216,7 +216,7 @@ class Connection(asyncio.Protocol):
             self._send()
             return
         try:
-            self._front.calls.ask_into(pending.actor, pending.message, pending)
+            self._state.calls.ask_into(pending.actor, pending.message, pending)
         except WorkloadManagerError:
             pending.set_exception()
 
@@ -225,7 +225,7 @@ class Connection(asyncio.Protocol):
         if pending.reply or not self._pending:
             return
         pending.reply = self._session.reply(pending, value, error)
-        self._most_pending = 1 + self._limits.maximum_unsent_bytes // len(pending.reply)  # the next may be as large
+        self._max_pending = 1 + self._limits.maximum_unsent_bytes // len(pending.reply)  # the next may be as large
         self._send()
         self.process_commands()
 
@@ -235,7 +235,7 @@ class Connection(asyncio.Protocol):
             self._all.polling.discard(self)
             self._pending_bytes -= self._pending.popleft().size
             self._written += len(reply)
-            self._front.figures.sent += len(reply)
+            self._state.figures.sent += len(reply)
             self.transport.write(reply)
 
     def _refuse(self, error: WorkloadManagerError) -> None:
@@ -274,10 +274,10 @@ class Connection(asyncio.Protocol):
         if self._pending and self._pending[0].since > perf_counter() and not self.transport.get_write_buffer_size():
             self._all.polling.add(self)
             return 0
-        oldest = perf_counter() - self._front.calls.timeout
+        oldest = perf_counter() - self._state.calls.timeout
         for pending in [each for each in self._pending if not each.reply and each.since <= oldest]:
             logger.warning("%s did not answer in time; its later answer is dropped", pending.actor)
-            self._on_answer(pending, None, self._front.calls.timeout_error(pending.actor))
+            self._on_answer(pending, None, self._state.calls.timeout_error(pending.actor))
         unsent = self.transport.get_write_buffer_size()
         # While the client has replies to read, only reading counts as progress, not sending more.
         phase = (self._session.is_closing, bool(self._pending), bool(self._buffer))
@@ -293,25 +293,25 @@ class Connection(asyncio.Protocol):
         """Close the connection if it made no progress for too long."""
         limits = self._limits
         if unsent:
-            longest = limits.drain_seconds
-            if seconds >= longest:
-                logger.warning("aborting the connection of %s, which read no replies for %d s", self._peer, longest)
+            timeout = limits.drain_seconds
+            if seconds >= timeout:
+                logger.warning("aborting the connection of %s, which read no replies for %d s", self._peer, timeout)
                 self.transport.abort()
         elif self._session.is_closing:
-            if seconds >= _LINGER:
+            if seconds >= _LINGER_TIMEOUT:
                 self.transport.abort()
         elif self._buffer:
-            longest = limits.request_seconds
-            if seconds >= longest and self.transport.is_reading():
-                self._refuse(InputError(f"the rest of a command did not arrive within {longest} s"))
-            elif seconds >= longest:
-                message = f"no buffer space was free for a large command within {longest} s; try again later"
+            timeout = limits.request_seconds
+            if seconds >= timeout and self.transport.is_reading():
+                self._refuse(InputError(f"the rest of a command did not arrive within {timeout} s"))
+            elif seconds >= timeout:
+                message = f"no buffer space was free for a large command within {timeout} s; try again later"
                 self._refuse(Overloaded(message))
         else:
             is_stranger = self._session.caller.role is Role.stranger
-            longest = min(limits.idle_seconds, _STRANGER_IDLE_SECONDS) if is_stranger else limits.idle_seconds
-            if seconds >= longest:
-                logger.info("closing the connection of %s, which was idle for %d s", self._peer, longest)
+            timeout = min(limits.idle_seconds, _STRANGER_IDLE_TIMEOUT) if is_stranger else limits.idle_seconds
+            if seconds >= timeout:
+                logger.info("closing the connection of %s, which was idle for %d s", self._peer, timeout)
                 self._end()
 
 

@@ -1,6 +1,6 @@
 """The calls that the server answers itself: the description of all calls, health, metrics and logins.
 
-Each call is a function that declares it as an actor does: with keyword-only parameters, all of them texts, and a
+Each call is a function that declares it as an actor does: with keyword-only parameters, all of them strings, and a
 docstring with an ``in`` and an ``out`` block.
 """
 
@@ -33,9 +33,9 @@ def _own(name: str) -> Callable[[Answer], None]:
     def declare(function: Answer) -> None:
         call = read_call(name, function.__doc__, function, access=Access.anybody)
 
-        def answer(session: Session, words: list[bytes]) -> bytes | Pending:
-            payload = read_payload([name.encode(), *words], session.content, session.response)
-            found = function(session, payload.encode, **texts_of(payload.small(), call.required, call.optional))
+        def answer(session: Session, argv: list[bytes]) -> bytes | Pending:
+            payload = read_payload([name.encode(), *argv], session.content, session.response)
+            found = function(session, payload.encode, **string_arguments(payload.small(), call.required, call.optional))
             return msgspec.structs.replace(found, call=name) if isinstance(found, Pending) else found
 
         _ROUTES.append(Route(name, call, OWN_NAMESPACE, (name,)))
@@ -44,11 +44,13 @@ def _own(name: str) -> Callable[[Answer], None]:
     return declare
 
 
-def texts_of(arguments: Mapping[str, Any], required: tuple[str, ...], optional: tuple[str, ...] = ()) -> dict[str, str]:
-    """Return arguments that must all be texts. Those that are left out are empty.
+def string_arguments(
+    arguments: Mapping[str, Any], required: tuple[str, ...], optional: tuple[str, ...] = ()
+) -> dict[str, str]:
+    """Return arguments that must all be strings. Those that are left out are empty.
 
     Raises:
-        InputError: an argument is unknown, not a text, or missing; all mistakes at once.
+        InputError: an argument is unknown, not a string, or missing; all errors at once.
     """
     names = (*required, *optional)
     problems = [
@@ -84,9 +86,9 @@ def _api_meta(session: Session, encode: Encode, *, package: str = "") -> bytes:
     schemas = (dict) # the schemas that they refer to, by url: help, whether they have an id, and fields
     ```
     """
-    name, cache = package.lower().rpartition(".")[2], session.front.descriptions
+    name, cache = package.lower().rpartition(".")[2], session.state.descriptions
     if (name, encode) not in cache:
-        cache[name, encode] = encode(describe(session.front, name))
+        cache[name, encode] = encode(describe(session.state, name))
     return cache[name, encode]
 
 
@@ -105,7 +107,7 @@ def _health(session: Session, encode: Encode) -> Pending:
     checks = (Ldict)  # name, state (ok, warning or wrong), sentence, and next: what to do
     ```
     """
-    return Pending(actor=WATCH, message=partial(session.front.health_for, session.caller), encode=encode)
+    return Pending(actor=WATCH, message=partial(session.state.health_for, session.caller), encode=encode)
 
 
 @_own("system.metrics")
@@ -127,7 +129,7 @@ def _metrics(session: Session, encode: Encode) -> Pending:
             next_step="--role operator --login KEY, or with a secret in WORKLOADMANAGER_SECRET",
             advice="AUTH and a secret",
         )
-    return Pending(actor=WATCH, message=session.front.metrics, encode=lambda text: encode({"text": text}))
+    return Pending(actor=WATCH, message=session.state.metrics, encode=lambda text: encode({"text": text}))
 
 
 @_own("auth.challenge")
@@ -147,7 +149,7 @@ def _challenge(session: Session, encode: Encode, *, role: str) -> bytes:
     role = (S)        # the role in the text to sign
     ```
     """
-    challenge = session.challenge = session.front.access.challenge(role)
+    challenge = session.challenge = session.state.access.challenge(role)
     return encode({"challenge": challenge.text, "role": challenge.role})
 
 
@@ -166,7 +168,7 @@ def _answer(session: Session, encode: Encode, *, signature: str) -> Pending:
     ```
     """
     challenge, session.challenge = session.challenge, None
-    verify = session.front.access.verifier(challenge, signature)
+    verify = session.state.access.verifier(challenge, signature)
 
     def enter(caller: Caller) -> bytes:
         session.caller = caller
@@ -204,14 +206,14 @@ _PYTHON = {
 """Python types by the letters of the schema language; all others are ``str``."""
 
 
-def describe(front: ServerState, package: str = "") -> dict[str, Any]:
+def describe(state: ServerState, package: str = "") -> dict[str, Any]:
     """Describe the calls of a package, or of all, and the schemas that they use. The server's own calls come last.
 
     Raises:
         NotFound: no package of this name has calls.
     """
-    registry = front.context.registry
-    routes = [*front.names.routes.values(), *_ROUTES]
+    registry = state.context.registry
+    routes = [*state.names.routes.values(), *_ROUTES]
     packages = sorted({route.package for route in routes})
     if package and package not in packages:
         raise NotFound(f'no package "{brief(package)}" has calls{near_miss(package, packages)}', path="package")
@@ -225,7 +227,7 @@ def describe(front: ServerState, package: str = "") -> dict[str, Any]:
             used[schema.url] = schema
             waiting += [registry.get(each.reference) for each in schema.properties if each.reference]
     return {
-        "version": front.version,
+        "version": state.version,
         "packages": packages,
         "calls": [_call(route, *schemas[route.name]) for route in routes],
         "schemas": {url: _schema(used[url]) for url in sorted(used) if not url.startswith(_INLINE)},
@@ -252,14 +254,14 @@ def _schema(schema: Schema) -> dict[str, Any]:
 
 
 def _property(each: Property) -> dict[str, Any]:
-    """Describe a property. Facts that it does not have are left out."""
-    facts: dict[str, Any] = {"name": each.name, "type": f"({each.kind.name})", "python": _python(each.kind.name)}
+    """Describe a property. Empty attributes are left out."""
+    described: dict[str, Any] = {"name": each.name, "type": f"({each.kind.name})", "python": _python(each.kind.name)}
     more = {"schema": each.reference, "choices": list(each.choices), "help": each.help}
-    facts |= {name: value for name, value in more.items() if value}
+    described |= {name: value for name, value in more.items() if value}
     if not each.kind.draws and each.default is not None:
         unset = each.default == _NOT_SET.get(each.kind.name)
-        facts["default"] = None if unset else msgspec.to_builtins(each.default)
-    return facts
+        described["default"] = None if unset else msgspec.to_builtins(each.default)
+    return described
 
 
 def _python(letters: str) -> str:

@@ -74,7 +74,7 @@ def _incomplete(data: bytearray, begin: int, message: str) -> tuple[list[bytes],
 OK = b"+OK\r\n"
 PONG = b"+PONG\r\n"
 
-_LEVEL = 40  # the level of an error in the log records that the original framework sent as its errors
+_LEVEL = 40  # the level of an error in the log records that the original system sent as its errors
 
 Reply = str | int | None | list["Reply"] | Mapping[str, "Reply"]
 """A reply of a session command."""
@@ -112,11 +112,11 @@ def error_line(error: WorkloadManagerError, call: str = "", code: str = "ERR") -
     call = error.call or call
     problems = [Problem(each.message, each.path) for each in error.errors]  # no sources: they are files of the host
     message = "; ".join(map(str, problems)) if any(each.source for each in error.errors) else str(error)
-    facts = {"message": message, "level": _LEVEL, "context": call, "cat": error.kind, "kind": error.kind}
+    fields = {"message": message, "level": _LEVEL, "context": call, "cat": error.kind, "kind": error.kind}
     more = {"path": error.path, "call": call, "errors": [each.as_dict() for each in problems]}
     more |= {"next_step": error.next_step, "advice": error.advice}
-    facts |= {name: value for name, value in more.items() if value}
-    return f"-{code} {json.dumps(facts, separators=(',', ':'))}\r\n".encode("ascii")
+    fields |= {name: value for name, value in more.items() if value}
+    return f"-{code} {json.dumps(fields, separators=(',', ':'))}\r\n".encode("ascii")
 
 
 Encode = Callable[[Any], bytes]
@@ -150,7 +150,7 @@ class Payload(msgspec.Struct, frozen=True):
         return self.arguments
 
     def with_text(self, outer: str, inner: str, kept: type | UnionType) -> Mapping[str, Any]:
-        """Return the arguments, with the exact text that was sent in a field of one, unless it has a type ``kept``."""
+        """Return the arguments, with the field ``outer.inner`` as raw JSON text unless its type is ``kept``."""
 
         def read() -> dict[str, Any]:
             arguments, argument = dict(self.arguments), self.arguments.get(outer)
@@ -193,8 +193,8 @@ def read_payload(command: list[bytes], content: Format, response: Format) -> Pay
 
 def _example(command: list[bytes]) -> str:
     """Return the correct form of a command whose arguments were given one by one."""
-    name, *words = (word.decode(errors="replace") for word in command)
-    pairs = zip(words[::2], words[1::2], strict=False)
+    name, *argv = (argument.decode(errors="replace") for argument in command)
+    pairs = zip(argv[::2], argv[1::2], strict=False)
     arguments = {
         key: int(value) if value.isdecimal() and len(value) < _MAX_NUMBER_LENGTH else value for key, value in pairs
     }
@@ -206,12 +206,12 @@ def _read_header(header: bytes, content: Format, response: Format) -> tuple[Form
     if len(header) > _MAX_HEADER_LENGTH:
         raise InputError(f"the header after the arguments has at most {_MAX_HEADER_LENGTH} bytes", path="header")
     try:
-        facts = _decoded(header, Format.json)
+        fields = _decoded(header, Format.json)
     except InputError as error:
         raise InputError(f"the header after the arguments is invalid: {error.message}", path="header") from error
 
     def chosen(name: str, default: Format) -> Format:
-        value = facts.get(name) or default
+        value = fields.get(name) or default
         if not isinstance(value, str) or value.lower() not in list(Format):
             raise InputError(f"must be auto, json or msgpack, not {shown(value)}", path=f"header.{name}")
         return Format(value.lower())

@@ -18,22 +18,22 @@ from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, check
 from ...directory import MAX_NODE_ID_LENGTH
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
-from .._logs import log_fault
+from .._logs import log_unexpected
 from .._state import PAGED, Route, ServerState
 from ._resp import Encode, Format, error_line, json_reply, read_payload
 
 logger = logging.getLogger(__name__)
 
-_MAX_FAILURES = 5
+_MAX_FAILED_LOGINS = 5
 _MAX_NODES = 64  # nodes of one host or connection; with more, the sender of a report is unknown
-_POLL_SECONDS = 3600  # how long the poll of a host counts
+_POLL_MAX_AGE = 3600  # seconds for which a poll identifies the node at a host
 _TIME_TO_DELETE = 86400  # seconds
 _FIRST_POLL = b"default.workload_manager.workloads_list"
 """The poll of nodes of November 2019. Later ones have other names for it."""
 
 
 class Pending(msgspec.Struct, eq=False):
-    """A command without a reply yet. If it needs an actor, that sets the answer here, from its own thread."""
+    """A command without a reply yet. An actor sets its answer here, from its own thread."""
 
     reply: bytes = b""  # empty until there is an answer
     actor: str = ""  # the name of the actor in the process
@@ -56,12 +56,12 @@ class Pending(msgspec.Struct, eq=False):
 class Session:
     """The state of one connection."""
 
-    def __init__(self, front: ServerState, host: str, anonymous: Caller) -> None:
-        self.front = front
+    def __init__(self, state: ServerState, host: str, anonymous: Caller) -> None:
+        self.state = state
         self.host = host
         self.anonymous = anonymous
-        self.number = front.figures.accepted = front.figures.accepted + 1
-        self.since = front.context.clock()
+        self.number = state.figures.accepted = state.figures.accepted + 1
+        self.since = state.context.clock()
         self.is_closing = False  # the connection closes after the last reply
         self._failures = 0
         self.reset()
@@ -80,7 +80,7 @@ class Session:
         """Count a failed login, and close the connection after a few."""
         self._failures += 1
         logger.info("a login from %s failed", self.host)
-        if self._failures >= _MAX_FAILURES:
+        if self._failures >= _MAX_FAILED_LOGINS:
             logger.warning("closing a connection from %s after %d failed logins", self.host, self._failures)
             self.is_closing = True
 
@@ -90,7 +90,7 @@ class Session:
         payload = read_payload(command, self.content, self.response)
         arguments, caller, encode, page_bytes = payload.arguments, self.caller, payload.encode, 0
         if route.name in PAGED:
-            arguments, page_bytes = self.front.one_page(payload.small()), self.front.limits.maximum_page_bytes
+            arguments, page_bytes = self.state.one_page(payload.small()), self.state.limits.maximum_page_bytes
         elif route.name == "set_workload_result":  # signatures cover every byte of these texts
             arguments = payload.with_text("result", "data_json", kept=str)
         elif route.name == "reservation_register":
@@ -104,8 +104,8 @@ class Session:
         wait = seconds_to_wait(route.name, arguments)
         request = (WaitingRequest if wait else Request)(arguments, caller, page_bytes=page_bytes)
         if logger.isEnabledFor(logging.DEBUG):
-            facts = {"request": request.name, "connection": self.number, "caller": str(caller)}
-            logger.debug("calling %s", route.call.name, extra=facts)
+            extra = {"request": request.name, "connection": self.number, "caller": str(caller)}
+            logger.debug("calling %s", route.call.name, extra=extra)
         return Pending(b"", route.name, request, encode, route.name, since=request.since + wait)
 
     def reply(self, pending: Pending, value: object, error: BaseException | None) -> bytes:
@@ -113,41 +113,41 @@ class Session:
         if error is None:
             try:
                 return pending.encode(value)
-            except Exception as fault:  # noqa: BLE001 - an actor of another package can answer with anything
-                return self.error_reply(fault, pending.call)
+            except Exception as unexpected:  # noqa: BLE001 - an actor of another package can answer with anything
+                return self.error_reply(unexpected, pending.call)
         if pending.actor == LOGIN and isinstance(error, PermissionDenied):
             self.count_failed_login()
-        return self.error_reply(self.front.calls.error_for_caller(pending.actor, error), pending.call)
+        return self.error_reply(self.state.calls.error_for_caller(pending.actor, error), pending.call)
 
     def error_reply(self, error: BaseException, call: str, code: str = "ERR") -> bytes:
         """Return the reply for an error. An unexpected one is logged."""
         if not isinstance(error, WorkloadManagerError):
-            error = log_fault(error, call, connection=self.number)
+            error = log_unexpected(error, call, connection=self.number)
         return error_line(error, call, code)
 
     def _note_poll(self, node_id: object) -> None:
         """Remember that a node polled on this connection, and from this host."""
         if isinstance(node_id, str) and 0 < len(node_id) <= MAX_NODE_ID_LENGTH:
-            of_host, now = self.front.polls.get(self.host) or OrderedDict(), self.front.context.clock()
-            remember(self.front.polls, self.host, of_host)
+            of_host, now = self.state.polls.get(self.host) or OrderedDict(), self.state.context.clock()
+            remember(self.state.polls, self.host, of_host)
             for polls in (self._polls, of_host):
-                remember(polls, node_id, now, most=_MAX_NODES + 1)  # one more shows that there are too many
+                remember(polls, node_id, now, max_size=_MAX_NODES + 1)  # one more shows that there are too many
 
     def _likely_nodes(self) -> tuple[str, ...]:
         """Return the nodes that polled on this connection, else from its host; none if some may have been dropped."""
-        since = self.front.context.clock() - _POLL_SECONDS
-        nodes = self._polls or [node for node, when in self.front.polls.get(self.host, {}).items() if when > since]
+        since = self.state.context.clock() - _POLL_MAX_AGE
+        nodes = self._polls or [node for node, when in self.state.polls.get(self.host, {}).items() if when > since]
         return tuple(nodes) if len(nodes) <= _MAX_NODES else ()
 
     def _assume_deletions(self, node_id: str, encode: Encode, reply: Any) -> bytes:  # noqa: ANN401 - an object of a model
-        """Report the deletions for which a node of 2019 has had enough time, and encode the reply to its poll."""
-        told, now = self.front.deletions, self.front.context.clock()
+        """Record as done the deletions that a node of 2019 got a day ago, and encode the reply to its poll."""
+        first_sent, now = self.state.deletions, self.state.context.clock()
         for gwid in (workload.workload_id for workload in reply.workloads if workload.to_delete):
-            if (node_id, gwid) not in told:
-                remember(told, (node_id, gwid), now)
-            elif now - told[node_id, gwid] >= _TIME_TO_DELETE:
-                del told[node_id, gwid]
+            if (node_id, gwid) not in first_sent:
+                remember(first_sent, (node_id, gwid), now)
+            elif now - first_sent[node_id, gwid] >= _TIME_TO_DELETE:
+                del first_sent[node_id, gwid]
                 report = Request({"workload_id": gwid, "node_id": node_id}, self.caller, is_assumed=True)
-                with suppress(WorkloadManagerError):  # it is told once more, and reported a day later
-                    self.front.calls.ask_into("workload_deleted", report, None)
+                with suppress(WorkloadManagerError):  # the deletion is sent again, and assumed a day later
+                    self.state.calls.ask_into("workload_deleted", report, None)
         return encode(reply)

@@ -20,29 +20,29 @@ from ...rules import node_key
 from ...schema import brief, near_miss
 from .._state import PAGED, Route, ServerState
 from ._identity import caller_of
-from ._requests import Line, human, read_body, read_query, refusal, reply_with
+from ._requests import RouteSpec, human, read_body, read_query, refusal, reply_with
 from ._table import BASE, TABLE, WITH_BODY, Endpoint
 
 logger = logging.getLogger(__name__)
 
-_END = re.compile(r"[.\[]")  # ends the argument name in the path of a mistake
-_FEW = 5  # entries; longer pages are encoded in a thread, so that they do not block the event loop
+_END = re.compile(r"[.\[]")  # ends the argument name in the path of an error
+_MAX_INLINE_ENTRIES = 5  # entries; longer pages are encoded in a thread, so that they do not block the event loop
 _READING = frozenset({"GET", "HEAD"})
 _SIGNED = ("json", "data_json")
-_ORDER = re.compile(r"^data_reservation\b")
-_STEP = re.compile(r"\[([0-9]+)\]|([^.\[\]]+)")  # an index or a name in the path of a mistake
+_DATA_RESERVATION = re.compile(r"^data_reservation\b")
+_STEP = re.compile(r"\[([0-9]+)\]|([^.\[\]]+)")  # an index or a name in the path of an error
 
 
-def call_routes(front: ServerState) -> Iterator[Line]:
+def call_routes(state: ServerState) -> Iterator[RouteSpec]:
     """Yield the routes for all calls that run on this server."""
     for endpoint in TABLE:
-        if route := front.names.routes.get(endpoint.call):
-            yield endpoint.method, BASE + endpoint.path, EndpointHandler(front, endpoint, route).answer
-    yield "POST", f"{BASE}/calls/{{name}}", partial(_call_by_name, front)
+        if route := state.names.routes.get(endpoint.call):
+            yield endpoint.method, BASE + endpoint.path, EndpointHandler(state, endpoint, route).answer
+    yield "POST", f"{BASE}/calls/{{name}}", partial(_call_by_name, state)
 
 
 async def ask_actor(
-    front: ServerState,
+    state: ServerState,
     name: str,
     arguments: Mapping[str, object],
     caller: Caller,
@@ -51,21 +51,21 @@ async def ask_actor(
 ) -> Any:  # noqa: ANN401 - the reply is the call's own
     """Make a call for a client. ``more`` are additional fields of the message to the actor.
 
-    A poll waits for work only while the client of the ``request`` is there, and the server runs.
+    A long poll ends when the client of the ``request`` disconnects, or the server stops.
     """
     kind = WaitingRequest if seconds_to_wait(name, arguments) else actors.Request
-    message = kind(arguments, caller, page_bytes=front.limits.maximum_page_bytes, **more)
+    message = kind(arguments, caller, page_bytes=state.limits.maximum_page_bytes, **more)
     if logger.isEnabledFor(logging.DEBUG):
         logger.debug("%s is called over HTTP", name, extra={"request": message.name, "caller": str(caller)})
     if request is None or not isinstance(message, WaitingRequest):
-        return await front.calls.ask_async(name, message)
-    front.waiting[message.number] = message
-    watch = asyncio.create_task(_end_with_client(request, message, front.stopping))
+        return await state.calls.ask_async(name, message)
+    state.waiting[message.number] = message
+    watch = asyncio.create_task(_end_with_client(request, message, state.stopping))
     try:
-        return await front.calls.ask_async(name, message)
+        return await state.calls.ask_async(name, message)
     finally:
         watch.cancel()
-        del front.waiting[message.number]
+        del state.waiting[message.number]
 
 
 async def _end_with_client(request: Request, poll: WaitingRequest, stopping: asyncio.Event) -> None:
@@ -76,22 +76,22 @@ async def _end_with_client(request: Request, poll: WaitingRequest, stopping: asy
     poll.end()
 
 
-async def _call_by_name(front: ServerState, request: Request) -> Response:
+async def _call_by_name(state: ServerState, request: Request) -> Response:
     """Make any call by name, with the same arguments as over the Redis protocol."""
-    name, caller = request.path_params["name"], caller_of(request, front)
-    route = front.names.routes.get(name) or front.names.find(name.encode())
+    name, caller = request.path_params["name"], caller_of(request, state)
+    route = state.names.routes.get(name) or state.names.find(name.encode())
     if route is None:
-        raise NotFound(f'there is no call "{brief(name)}"{near_miss(name.rpartition(".")[2], front.names.routes)}')
+        raise NotFound(f'there is no call "{brief(name)}"{near_miss(name.rpartition(".")[2], state.names.routes)}')
     try:
         check_access(route.call, caller)
         arguments = await read_body(request) or {}
         if not isinstance(arguments, dict):
             raise InputError("send the arguments as one JSON object")
         if route.name in PAGED:
-            arguments = front.one_page(arguments)
+            arguments = state.one_page(arguments)
         elif "limit" in route.call.optional:
-            arguments = {"limit": front.limits.maximum_page, **arguments}
-        reply = await ask_actor(front, route.name, arguments, caller, request)
+            arguments = {"limit": state.limits.maximum_page, **arguments}
+        reply = await ask_actor(state, route.name, arguments, caller, request)
         return await asyncio.to_thread(lambda: reply_with(request, human(reply)))  # it can be large
     except WorkloadManagerError as error:
         error.call = error.call or route.name
@@ -101,24 +101,24 @@ async def _call_by_name(front: ServerState, request: Request) -> Response:
 class EndpointHandler:
     """Handles requests for one endpoint."""
 
-    def __init__(self, front: ServerState, endpoint: Endpoint, route: Route) -> None:
-        self._front = front
+    def __init__(self, state: ServerState, endpoint: Endpoint, route: Route) -> None:
+        self._state = state
         self._endpoint = endpoint
         self._route = route
         self._parameters = {argument: name for _, name, argument in endpoint.parameters}
 
     async def answer(self, request: Request) -> Response:
-        """Make the call, and return its reply or all mistakes."""
+        """Make the call, and return its reply or all validation errors."""
         caller, name, has_body = None, self._route.name, request.method in WITH_BODY
         try:
-            caller = caller_of(request, self._front)
+            caller = caller_of(request, self._state)
             check_access(self._route.call, caller)
-            given, problems = read_query(request, self._endpoint, self._front)
+            given, problems = read_query(request, self._endpoint, self._state)
             if problems and request.method not in _READING:
                 raise InputError.of(problems)  # a wrong parameter prevents any change
-            body = self._arguments_in(await read_body(request, texts=_SIGNED), given) if has_body else {}
+            body = self._arguments_in(await read_body(request, verbatim=_SIGNED), given) if has_body else {}
         except WorkloadManagerError as error:
-            self._front.context.meters.of(name).refuse(error.kind)  # no actor has counted it
+            self._state.context.meters.of(name).refuse(error.kind)  # no actor has counted it
             return self._refuse(request, caller, error)
         try:
             return await self._ask(request, caller, given, body, problems)
@@ -128,16 +128,16 @@ class EndpointHandler:
     async def _ask(
         self, request: Request, caller: Caller, given: dict[str, Any], body: dict[str, Any], problems: list[Problem]
     ) -> Response:
-        """Make the call. ``given`` are the arguments in path and query, and ``problems`` the mistakes in them."""
+        """Make the call. ``given`` are the arguments in path and query, and ``problems`` the errors in them."""
         endpoint, named, earlier = self._endpoint, self._named(caller, given), list[int]()
         arguments = {**given, **body}
         try:
             sent = {**arguments, **endpoint.fixed}
-            reply = await ask_actor(self._front, self._route.name, sent, caller, request, named=named, earlier=earlier)
+            reply = await ask_actor(self._state, self._route.name, sent, caller, request, named=named, earlier=earlier)
         except (InputError, NotFound) as error:
             if not problems:
                 raise
-            problems += error.problems  # all mistakes at once
+            problems += error.problems  # all errors at once
         InputError.raise_if_any(problems)
         if endpoint.entries:
             return await self._page(request, caller, {**arguments, **named}, reply)
@@ -146,10 +146,10 @@ class EndpointHandler:
     def _refuse(
         self, request: Request, caller: Caller | None, error: WorkloadManagerError, body: object = None
     ) -> Response:
-        """Return the response for an error, with the location of each mistake in the request."""
+        """Return the response for an error, with the location of each problem in the request."""
         error.call = error.call or self._route.name
-        mistakes = error.problems if error.errors or error.path else ()
-        return refusal(error, caller, [self._locate(each, request, body) for each in mistakes])
+        problems = error.problems if error.errors or error.path else ()
+        return refusal(error, caller, [self._locate(each, request, body) for each in problems])
 
     def _arguments_in(self, body: Any, others: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ANN401 - JSON data
         """Return the arguments in the body. ``others`` are those in path and query."""
@@ -206,7 +206,7 @@ class EndpointHandler:
                 items = [item | {"ends": end} for item, end in zip(items, human(reply)["ends"], strict=True)]
             return reply_with(request, {"items": items, "next": path})
 
-        return await asyncio.to_thread(write) if len(entries) > _FEW else write()
+        return await asyncio.to_thread(write) if len(entries) > _MAX_INLINE_ENTRIES else write()
 
     async def _cursor(self, caller: Caller, arguments: Mapping[str, Any], entries: Sequence[Any]) -> int | str | None:
         """Return the cursor of the next page, or None if this is the last one.
@@ -215,31 +215,31 @@ class EndpointHandler:
         """
         if not entries:
             return None
-        last = _order_of(entries[-1])
+        last = _sort_key(entries[-1])
         cursor = last if isinstance(last, str) else last - 1 if arguments.get("order") == "newest" else last + 1
         repeats = self._endpoint.entries == "workloads"  # unreported workloads are in every page
         if repeats:
             cursor = max(cursor, int(arguments.get("cursor") or 0))
             arguments = {**arguments, "node_id": arguments.get("node_id") or caller.node_id, "wait": 0}
             caller = Caller(Role.operator)  # does not count as another poll of the node
-        further = await ask_actor(self._front, self._route.name, {**arguments, "cursor": cursor, "limit": 1}, caller)
+        further = await ask_actor(self._state, self._route.name, {**arguments, "cursor": cursor, "limit": 1}, caller)
         found = getattr(further, self._endpoint.entries)
-        return cursor if any(not repeats or _order_of(each) >= cursor for each in found) else None
+        return cursor if any(not repeats or _sort_key(each) >= cursor for each in found) else None
 
-    def _locate(self, mistake: Problem, request: Request, body: object) -> dict[str, str]:
-        """Return a mistake with its location in the request: a parameter, or a part of the body."""
-        argument = _END.split(mistake.path, maxsplit=1)[0]
-        if argument in self._parameters or mistake.path in request.query_params:
-            name = self._parameters.get(argument, mistake.path)
-            return {"detail": mistake.message, "path": name, "parameter": name}
-        path = mistake.path
+    def _locate(self, problem: Problem, request: Request, body: object) -> dict[str, str]:
+        """Return a problem with its location in the request: a parameter, or a part of the body."""
+        argument = _END.split(problem.path, maxsplit=1)[0]
+        if argument in self._parameters or problem.path in request.query_params:
+            name = self._parameters.get(argument, problem.path)
+            return {"detail": problem.message, "path": name, "parameter": name}
+        path = problem.path
         if argument and argument == self._endpoint.body:
             path = path.removeprefix(argument).removeprefix(".")
         pointer = {} if body is None else {"pointer": _pointer(path, body)}
-        return {"detail": mistake.message, "path": path, **pointer}
+        return {"detail": problem.message, "path": path, **pointer}
 
 
-def _order_of(entry: Any) -> Any:  # noqa: ANN401 - an object of a model; its number, or the id of a node
+def _sort_key(entry: Any) -> Any:  # noqa: ANN401 - an object of a model; its number, or the id of a node
     """Return the sort key of an entry, from which the next cursor is made."""
     if hasattr(entry, "workload_id"):
         return int(entry.workload_id.partition("-")[0])  # the reservation id
@@ -247,16 +247,16 @@ def _order_of(entry: Any) -> Any:  # noqa: ANN401 - an object of a model; its nu
 
 
 def _pointer(path: str, body: object) -> str:
-    """Return the JSON pointer into the body for the path of a mistake."""
+    """Return the JSON pointer into the body for the path of an error."""
     pointer, value = "", body
     if isinstance(body, dict) and "json" in body and "data_reservation" not in body:
-        path = _ORDER.sub("json", path)  # the server read the order from there
+        path = _DATA_RESERVATION.sub("json", path)  # the server read the data from there
     for index, name in _STEP.findall(path):
         if isinstance(value, list) and index and int(index) < len(value):
             value = value[int(index)]
         elif isinstance(value, dict) and name:
             value = value.get(name)  # missing fields have a pointer, too
         else:
-            break  # inside a text, such as `json`
+            break  # inside a string, such as `json`
         pointer += f"/{(index or name).replace('~', '~0').replace('/', '~1')}"
     return pointer

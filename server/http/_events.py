@@ -26,10 +26,10 @@ from ._table import EVENTS
 logger = logging.getLogger(__name__)
 
 _MAX_STREAMS, _MAX_PER_HOST = 512, 16
-_COMMENT = 15.0  # seconds between comments, which make proxies keep the connection open
-_MAX_KEPT = 10_000  # events that are kept for clients that reconnect
-_BATCH = 0.02  # seconds to wait for further changes before events are published
-_INTERVAL = 1.0  # seconds between checks for changes by other processes and for silent nodes
+_KEEPALIVE_INTERVAL = 15.0  # seconds between comments, which make proxies keep the connection open
+_MAX_EVENTS = 10_000  # events that are kept for clients that reconnect
+_BATCH_DELAY = 0.02  # seconds to wait for further changes before events are published
+_INTERVAL = 1.0  # seconds between checks for changes by other processes and for offline nodes
 _GIVE_WORK = (NextAction.deploy.name, NextAction.delete.name)
 _TAKE_WORK = ("set_workload_result", "workload_deleted", ASSUMED)
 
@@ -37,7 +37,7 @@ _TAKE_WORK = ("set_workload_result", "workload_deleted", ASSUMED)
 class Event(NamedTuple):
     """An event, and the objects that it concerns.
 
-    Its name is ``reservation``, ``work`` (the queue of a node changed), ``node`` (a node became silent or polls again)
+    Its name is ``reservation``, ``work`` (the queue of a node changed), ``node`` (a node went offline or polls again)
     or ``refresh`` (events may be missing).
     """
 
@@ -62,12 +62,12 @@ class EventLog:
         self._context = context
         self._stopping = stopping
         self._position = 0  # in the store's feed: events exist up to here
-        self._latest: deque[Event] = deque(maxlen=_MAX_KEPT)
+        self._latest: deque[Event] = deque(maxlen=_MAX_EVENTS)
         self._published = asyncio.Event()
-        self._silent = frozenset[str]()
+        self._offline = frozenset[str]()
 
     def after(self, number: int) -> list[Event]:
-        """Return the events after a number, oldest first, or a single refresh if they are no longer kept."""
+        """Return the events after a number, oldest first, or a single refresh if they are no longer buffered."""
         new = self.number - number
         return list(islice(reversed(self._latest), new))[::-1] if 0 <= new <= len(self._latest) else [REFRESH]
 
@@ -92,7 +92,7 @@ class EventLog:
         while not self._stopping.is_set():
             with suppress(TimeoutError):
                 await asyncio.wait_for(woken.wait(), _INTERVAL)
-                await asyncio.sleep(_BATCH)
+                await asyncio.sleep(_BATCH_DELAY)
             woken.clear()
             try:
                 events = await asyncio.to_thread(self._make)
@@ -114,7 +114,7 @@ class EventLog:
         if changes is None:
             self._position = feed.number
             return [REFRESH]
-        events = list(self._silences())
+        events = list(self._offline_changes())
         if changes:
             with self._context.store.read() as reader:
                 events += self._of_reservations(reader, changes)
@@ -140,13 +140,13 @@ class EventLog:
         for node_id in nodes:
             yield _of_node("work", node_id, waiting=reader.count_pending(node_id))
 
-    def _silences(self) -> Iterator[Event]:
-        """Yield an event for each node that became silent, or polls again, since the last call."""
+    def _offline_changes(self) -> Iterator[Event]:
+        """Yield an event for each node that went offline, or polls again, since the last call."""
         silences = self._context.meters.polls.silences()
-        silent = frozenset(node_id for silence, node_id in silences if silence > POLL_SILENCE)
-        for node_id in sorted(silent ^ self._silent):
-            yield _of_node("node", node_id, silent=node_id in silent)
-        self._silent = silent
+        offline = frozenset(node_id for silence, node_id in silences if silence > POLL_SILENCE)
+        for node_id in sorted(offline ^ self._offline):
+            yield _of_node("node", node_id, silent=node_id in offline)
+        self._offline = offline
 
 
 def _of_reservation(record: Record, entry: Any) -> Event:  # noqa: ANN401 - an object of a model
@@ -161,8 +161,8 @@ def _of_reservation(record: Record, entry: Any) -> Event:  # noqa: ANN401 - an o
     return Event("reservation", msgspec.json.encode(data), record.id, record.customer_tid, record.node_ids)
 
 
-def _of_node(name: str, node_id: str, **facts: int) -> Event:
-    return Event(name, msgspec.json.encode({"node_id": node_id, **facts}), node_ids=(node_id,))
+def _of_node(name: str, node_id: str, **fields: int) -> Event:
+    return Event(name, msgspec.json.encode({"node_id": node_id, **fields}), node_ids=(node_id,))
 
 
 class Subscription(NamedTuple):
@@ -189,24 +189,24 @@ class Subscription(NamedTuple):
 class Streams:
     """The open streams."""
 
-    def __init__(self, front: ServerState) -> None:
-        self._front = front
-        self._log = EventLog(front.context, front.stopping)
+    def __init__(self, state: ServerState) -> None:
+        self._state = state
+        self._log = EventLog(state.context, state.stopping)
         self._task: asyncio.Task[None] | None = None  # runs the event log
         self._one_starts = asyncio.Lock()
         self._open = Counter[str]()  # number of streams by client address
 
     async def answer(self, request: Request) -> Response:
         """Open a stream."""
-        caller, host = caller_of(request, self._front), host_of(request)
+        caller, host = caller_of(request, self._state), host_of(request)
         if caller.role is Role.stranger:
             raise PermissionDenied("log in to see events")
-        given, problems = read_query(request, EVENTS, self._front)
+        given, problems = read_query(request, EVENTS, self._state)
         if not re.fullmatch(r"[0-9]{1,18}", given.setdefault("reservation_id", "0")):
             problems.append(Problem("must be a whole number", "reservation"))
         InputError.raise_if_any(problems)
         for name in given.keys() & {"node_id", "customer_tid"}:
-            given[name] = await asyncio.to_thread(id_of, self._front.context, name, given[name])
+            given[name] = await asyncio.to_thread(id_of, self._state.context, name, given[name])
         subscription = Subscription(caller, **{**given, "reservation_id": int(given["reservation_id"])})
         if self._open.total() >= _MAX_STREAMS or self._open[host] >= _MAX_PER_HOST:
             limits = f"at most {_MAX_STREAMS} in total, and {_MAX_PER_HOST} for each address"
@@ -216,30 +216,30 @@ class Streams:
             return StreamingResponse((), 200, headers, "text/event-stream")
         async with self._one_starts:
             if self._task is None:  # not needed before the first stream
-                position = await asyncio.to_thread(self._front.context.feed.catch_up)
+                position = await asyncio.to_thread(self._state.context.feed.catch_up)
                 self._task = asyncio.create_task(self._log.run(position))
         return StreamingResponse(self._stream(request, subscription, host), 200, headers, "text/event-stream")
 
     async def _stream(self, request: Request, subscription: Subscription, host: str) -> AsyncIterator[bytes]:
         """Yield events until the server stops or the caller's session ends."""
-        log, monotonic = self._log, self._front.monotonic
+        log, monotonic = self._log, self._state.monotonic
         self._open[host] += 1
         try:
             number, due = _last_seen(request, log), 0.0
-            while not self._front.stopping.is_set():
+            while not self._state.stopping.is_set():
                 text = b""
                 if monotonic() >= due:
-                    if caller_of(request, self._front) != subscription.caller:
+                    if caller_of(request, self._state) != subscription.caller:
                         break
-                    due = monotonic() + _COMMENT
+                    due = monotonic() + _KEEPALIVE_INTERVAL
                     text = b":\n" + (b"id: %b\n" % origin_name(number).encode() if number >= 0 else b"") + b"\n"
                 events = log.after(number)
                 number = log.number
                 first = number - len(events) + 1
-                for place, each in enumerate(events, first):
+                for sequence, each in enumerate(events, first):
                     if subscription.matches(each):
-                        facts = each.name.encode(), origin_name(place).encode(), each.data
-                        text += b"event: %b\nid: %b\ndata: %b\n\n" % facts
+                        fields = each.name.encode(), origin_name(sequence).encode(), each.data
+                        text += b"event: %b\nid: %b\ndata: %b\n\n" % fields
                 if text:
                     yield text
                 if number == log.number:

@@ -13,10 +13,10 @@ from ...actors import Caller, Role
 from ...address import Address, is_loopback
 from ...errors import InputError, PermissionDenied
 from ...schema import brief
-from .._access import SESSION_SECONDS
+from .._access import SESSION_LIFETIME
 from .._state import ServerState
-from ..gedis import texts_of
-from ._requests import Line, problem, read_body, reply_with
+from ..gedis import string_arguments
+from ._requests import RouteSpec, problem, read_body, reply_with
 from ._table import BASE
 
 _PORT = re.compile(r":[0-9]*$")
@@ -31,9 +31,9 @@ class Guard:
     ``Origin`` nor ``Sec-Fetch-Site``, and pass.
     """
 
-    def __init__(self, app: ASGIApp, front: ServerState) -> None:
+    def __init__(self, app: ASGIApp, state: ServerState) -> None:
         self._app = app
-        self._front = front
+        self._state = state
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Reject a request, or pass it on."""
@@ -41,8 +41,8 @@ class Guard:
         await (refused or self._app)(scope, receive, send)
 
     def _refusal(self, request: Request) -> Response | None:
-        address = address_of(request, self._front)
-        if address.scheme != "unix" and address.is_local and not has_own_name(request, self._front):
+        address = address_of(request, self._state)
+        if address.scheme != "unix" and address.is_local and not has_own_name(request, self._state):
             return problem(421, "unknown host name; the operator can add it to hosts in [web]")
         if request.method not in _READING and is_foreign(request):
             here, origin = _origin_of(request), request.headers.get("origin", "another site")
@@ -53,9 +53,9 @@ class Guard:
         return None
 
 
-def caller_of(request: Request, front: ServerState) -> Caller:
+def caller_of(request: Request, state: ServerState) -> Caller:
     """Return the caller of a request. Raise `PermissionDenied` for an unknown secret or token."""
-    access = front.access
+    access = state.access
     if secret := _bearer_of(request):
         return access.by_token(secret) or access.by_secret(secret.encode(), host=host_of(request))
     if is_foreign(request) and request.headers.get("sec-fetch-mode") != "navigate":  # links from other sites work
@@ -64,11 +64,11 @@ def caller_of(request: Request, front: ServerState) -> Caller:
         return caller
     if "x-forwarded-for" in request.headers:
         return Caller(Role.stranger)  # a proxy on this machine forwards it from anywhere
-    return front.anonymous(address_of(request, front))
+    return state.anonymous(address_of(request, state))
 
 
 def _bearer_of(request: Request) -> str:
-    """Return the secret or token in the ``Authorization`` header, or an empty text."""
+    """Return the secret or token in the ``Authorization`` header, or an empty string."""
     kind, _, secret = request.headers.get("authorization", "").partition(" ")
     if kind and kind.lower() != "bearer":
         raise PermissionDenied("the Authorization header must be Bearer with a secret or a token")
@@ -81,8 +81,8 @@ def _cookie_name(request: Request) -> str:
     It has the port and the path of the server, if there are any, as browsers send a cookie to all of a host.
     """
     port = _PORT.search(request.headers.get("host", ""))
-    place = f"{port[0] if port else ''}{request.scope.get('app_root_path', '')}"
-    return f"{'__Host-' * (request.scope['scheme'] == 'https')}wm{re.sub('[:/]', '-', place)}"
+    suffix = f"{port[0] if port else ''}{request.scope.get('app_root_path', '')}"
+    return f"{'__Host-' * (request.scope['scheme'] == 'https')}wm{re.sub('[:/]', '-', suffix)}"
 
 
 def host_of(request: Request) -> str:
@@ -90,28 +90,28 @@ def host_of(request: Request) -> str:
     return request.client.host if request.client else "unix"
 
 
-def command_address(request: Request, front: ServerState) -> tuple[str, bool]:
-    """Return the address for ``--connect``, or an empty text, and whether clients have to log in there."""
-    for served in sorted(front.bound, key=lambda each: each.is_local):  # prefer addresses that other machines can reach
+def command_address(request: Request, state: ServerState) -> tuple[str, bool]:
+    """Return the address for ``--connect``, or an empty string, and whether clients have to log in there."""
+    for served in sorted(state.bound, key=lambda each: each.is_local):  # prefer addresses that other machines can reach
         if served.scheme in ("tcp", "tls"):
             address = served if served.is_local else replace(served, host=request.url.hostname or served.host)
-            return str(address), front.anonymous(served).role is Role.stranger
+            return str(address), state.anonymous(served).role is Role.stranger
     return "", False
 
 
-def has_own_name(request: Request, front: ServerState) -> bool:
+def has_own_name(request: Request, state: ServerState) -> bool:
     """Return whether the ``Host`` header is a known name or address of the server."""
     name = _PORT.sub("", request.headers.get("host", "")).strip("[]").lower()
     here, _ = request.scope.get("server") or ("", 0)
-    return name in ("", "localhost", here, *front.http.hosts) or is_loopback(name)
+    return name in ("", "localhost", here, *state.http.hosts) or is_loopback(name)
 
 
-def address_of(request: Request, front: ServerState) -> Address:
+def address_of(request: Request, state: ServerState) -> Address:
     """Return the server address that received a request."""
     host, port = request.scope.get("server") or ("", 0)
     if port is None:
         return Address("unix", path=host)
-    served = [each for each in front.bound if each.port == port]
+    served = [each for each in state.bound if each.port == port]
     exact = (each for each in served if each.host == host)
     return next(exact, served[0] if served else Address("tcp"))  # a wildcard address matches no host
 
@@ -127,72 +127,72 @@ def is_foreign(request: Request) -> bool:
     return site not in (None, "same-origin", "none") or (origin is not None and origin != _origin_of(request))
 
 
-def session_routes(front: ServerState) -> list[Line]:
+def session_routes(state: ServerState) -> list[RouteSpec]:
     """Return the routes to log in and out."""
 
     async def challenge(request: Request) -> Response:
         """Create the challenge for a login with a key."""
-        (role,) = await _texts(request, "role")
-        if not has_own_name(request, front):
+        (role,) = await _required_strings(request, "role")
+        if not has_own_name(request, state):
             message = "unknown host name, which logins with a key contain; the operator can add it to hosts in [web]"
             raise PermissionDenied(message)
-        issued = front.access.challenge(role, origin=_origin_of(request))
+        issued = state.access.challenge(role, origin=_origin_of(request))
         return reply_with(request, {"challenge": issued.text, "role": issued.role, "origin": _origin_of(request)})
 
     async def log_in(request: Request) -> Response:
         """Log in with a signed challenge."""
-        role, text, signature = await _texts(request, "role", "challenge", "signature")
-        caller = await front.access.by_signature(role, text, signature, host=host_of(request))
-        token, until = front.access.open_session(caller), front.context.clock() + SESSION_SECONDS
+        role, text, signature = await _required_strings(request, "role", "challenge", "signature")
+        caller = await state.access.by_signature(role, text, signature, host=host_of(request))
+        token, until = state.access.open_session(caller), state.context.clock() + SESSION_LIFETIME
         expires = datetime.fromtimestamp(until, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         reply = reply_with(request, {"token": token, "role": str(caller), "expires": expires})
-        return _with_cookie(request, front, reply, token)
+        return _with_cookie(request, state, reply, token)
 
     async def whoami(request: Request) -> Response:
         """Return the role of the caller."""
-        return reply_with(request, {"role": str(caller_of(request, front))})
+        return reply_with(request, {"role": str(caller_of(request, state))})
 
     async def log_out(request: Request) -> Response:
         """End the session."""
-        return leave(request, front, Response(status_code=204))
+        return end_session(request, state, Response(status_code=204))
 
     handlers = (("GET", "", whoami), ("POST", "", log_in), ("DELETE", "", log_out), ("POST", "/challenge", challenge))
     return [(method, f"{BASE}/session{path}", handler) for method, path, handler in handlers]
 
 
-def _with_cookie(request: Request, front: ServerState, reply: Response, token: str) -> Response:
+def _with_cookie(request: Request, state: ServerState, reply: Response, token: str) -> Response:
     """Add the session cookie to a response if the connection is private."""
-    if _is_private(request, front):
+    if _is_private(request, state):
         name, is_encrypted = _cookie_name(request), request.url.scheme == "https"
         # Lax, so that a link in a mail opens the page as the user. `Guard` refuses changes from other sites.
-        reply.set_cookie(name, token, SESSION_SECONDS, secure=is_encrypted, httponly=True, samesite="lax")
+        reply.set_cookie(name, token, SESSION_LIFETIME, secure=is_encrypted, httponly=True, samesite="lax")
     return reply
 
 
-def _is_private(request: Request, front: ServerState) -> bool:
+def _is_private(request: Request, state: ServerState) -> bool:
     """Return whether a request came over HTTPS or from this machine."""
-    return request.url.scheme == "https" or address_of(request, front).is_local
+    return request.url.scheme == "https" or address_of(request, state).is_local
 
 
-def enter_by_form(request: Request, front: ServerState, secret: str, reply: Response) -> Response:
+def log_in_browser(request: Request, state: ServerState, secret: str, reply: Response) -> Response:
     """Log in a browser with a secret, and add the session cookie to the reply."""
-    if not _is_private(request, front):
+    if not _is_private(request, state):
         raise PermissionDenied("this connection is not encrypted; log in over https:// or on the server's own machine")
-    token = front.access.open_session(front.access.by_secret(secret.encode(), host=host_of(request)))
-    return _with_cookie(request, front, reply, token)
+    token = state.access.open_session(state.access.by_secret(secret.encode(), host=host_of(request)))
+    return _with_cookie(request, state, reply, token)
 
 
-def leave(request: Request, front: ServerState, reply: Response) -> Response:
+def end_session(request: Request, state: ServerState, reply: Response) -> Response:
     """End the session, and remove its cookie."""
     for token in (_bearer_of(request), request.cookies.get(_cookie_name(request), "")):
-        front.access.close_session(token)
+        state.access.close_session(token)
     reply.delete_cookie(_cookie_name(request), secure=request.url.scheme == "https", httponly=True)
     return reply
 
 
-async def _texts(request: Request, *names: str) -> Iterable[str]:
-    """Return the required texts in the body."""
+async def _required_strings(request: Request, *names: str) -> Iterable[str]:
+    """Return the required strings in the body."""
     body = await read_body(request)
     if not isinstance(body, dict):
         raise InputError(f"send a JSON object with {', '.join(names)}")
-    return texts_of(body, names).values()
+    return string_arguments(body, names).values()

@@ -1,4 +1,4 @@
-"""The API of the successor system, for its unmodified clients."""
+"""The API of the successor system (ThreeFold's explorer of 2020), for its unmodified clients."""
 
 import asyncio
 import json
@@ -30,14 +30,14 @@ _OPERATOR = Relay(Role.operator)
 """The caller for changes of users, as these clients do not sign them in the phonebook's format."""
 _BATCH = 100  # entries of a list that are read at once
 _AMOUNT = re.compile(r"[0-9]{1,15}")
-_USUAL_ASSET = "TFT"
+_DEFAULT_ASSET = "TFT"
 _SIGNED = re.compile(r'(\w+)="?([^",]*)')  # a field of the header, such as keyId="7" or created=1587000000
-_SECONDS = 60  # maximum age of a signed request
+_MAX_SIGNATURE_AGE = 60  # maximum age of a signed request
 
 
-def legacy_routes(front: ServerState) -> list[Mount]:
+def legacy_routes(server_state: ServerState) -> list[Mount]:
     """Return the routes of the successor's API, or none unless the operator has enabled it."""
-    if not front.http.legacy:
+    if not server_state.http.legacy:
         return []
 
     def handler(call: _Call, status: int) -> Handler:
@@ -45,30 +45,30 @@ def legacy_routes(front: ServerState) -> list[Mount]:
             # There is no login, so any web page could read everything through a user's browser.
             if is_foreign(request):
                 raise PermissionDenied("cross-origin requests are not allowed here")
-            if not has_own_name(request, front):
+            if not has_own_name(request, server_state):
                 raise PermissionDenied("unknown host name; the operator can add it to hosts in [web]")
-            reply = call(LegacyRequest(front, request))
+            reply = call(LegacyRequest(server_state, request))
             if isinstance(reply, AsyncIterator):
                 return await _list(request, reply)
             return reply_with(request, await reply, status=status)
 
         return answer
 
-    lines = [(method, path, handler(call, status)) for method, path, status, call in _CALLS]
-    app = Starlette(routes=routes(lines), exception_handlers=dict.fromkeys(EXPECTED, _on_error))
+    specs = [(method, path, handler(call, status)) for method, path, status, call in _CALLS]
+    app = Starlette(routes=routes(specs), exception_handlers=dict.fromkeys(EXPECTED, _on_error))
     return [Mount(base, app) for base in _BASES]
 
 
 class LegacyRequest(Request):
     """A request from a client of the successor system."""
 
-    def __init__(self, front: ServerState, request: Request) -> None:
+    def __init__(self, server_state: ServerState, request: Request) -> None:
         super().__init__(request.scope, request.receive)
-        self.front = front
+        self.server_state = server_state
 
     async def call(self, name: str, arguments: Mapping[str, object], caller: Caller = _GUEST) -> Any:  # noqa: ANN401 - the reply is the call's own
         """Make a call."""
-        return await ask_actor(self.front, name, arguments, caller)
+        return await ask_actor(self.server_state, name, arguments, caller)
 
     async def each(self, call: str, filters: Mapping[str, object]) -> AsyncIterator[Any]:
         """Yield all entries of a list, which is read in batches."""
@@ -87,7 +87,7 @@ class LegacyRequest(Request):
 
         Some clients send no ``Content-Type``. ``data_json`` stays as it was sent, since nodes signed it.
         """
-        value = await read_body(self, texts=("data_json",), any_type=True)
+        value = await read_body(self, verbatim=("data_json",), any_type=True)
         if value is None and kind is list:  # as Go writes an empty one
             return []
         if not isinstance(value, kind):
@@ -97,7 +97,7 @@ class LegacyRequest(Request):
     async def check_signed(self, who: object, text: str, signature: object, *, is_node: bool = False) -> None:
         """Verify the signature of a node, or of a user with the key in the phonebook."""
         if is_node:
-            signer, key = "node", await asyncio.to_thread(self.front.context.node_key_of, str(who)) or b""
+            signer, key = "node", await asyncio.to_thread(self.server_state.context.node_key_of, str(who)) or b""
         else:
             signer, key = "threebot", bytes.fromhex((await self.call("users_get", {"tid": who})).pubkey)
         if not verifies(key, text.encode(), signature_bytes(str(signature)) or b""):
@@ -106,7 +106,7 @@ class LegacyRequest(Request):
     @property
     def reporter(self) -> Caller:
         """The caller for reports on workloads. Only this machine can send unsigned ones."""
-        is_local = address_of(self, self.front).is_local and "x-forwarded-for" not in self.headers
+        is_local = address_of(self, self.server_state).is_local and "x-forwarded-for" not in self.headers
         return _GUEST if is_local else Caller(Role.stranger)
 
 
@@ -165,7 +165,7 @@ async def _users(request: LegacyRequest) -> AsyncIterator[object]:
 
 async def _add_user(request: LegacyRequest) -> object:
     """Register a user without a signature."""
-    if not request.front.context.settings.newcomers:
+    if not request.server_state.context.settings.newcomers:
         raise PermissionDenied("only the operator adds users here; ask for an entry")
     entry = _entry(await request.json())
     try:
@@ -221,23 +221,23 @@ def _with_wallets(farm: dict[str, Any]) -> dict[str, Any]:
 
 def _wallet(text: str) -> dict[str, str]:
     asset, _, address = text.rpartition(":")
-    return {"asset": asset or _USUAL_ASSET, "address": address}
+    return {"asset": asset or _DEFAULT_ASSET, "address": address}
 
 
 def _wallet_text(wallet: object) -> object:
-    """Return the address of a wallet, with the asset as a prefix unless it is the usual one."""
+    """Return the address of a wallet, with the asset as a prefix unless it is the default."""
     match wallet:
         case {"asset": str(asset), "address": str(address)}:
-            return address if asset in ("", _USUAL_ASSET) else f"{asset}:{address}"
+            return address if asset in ("", _DEFAULT_ASSET) else f"{asset}:{address}"
     return wallet
 
 
 async def _nodes(request: LegacyRequest) -> AsyncIterator[object]:
-    """List nodes by farm, place and minimum resources."""
+    """List nodes by farm, location and minimum resources."""
     query, filters = request.query_params, request.filters(farm_id="farm", city="city", country="country")
-    least = {name: _amount(query[name], name) for name in ("cru", "mru", "sru", "hru") if query.get(name)}
+    minimums = {name: _amount(query[name], name) for name in ("cru", "mru", "sru", "hru") if query.get(name)}
     async for node in request.each("nodes_list", filters):
-        if all(getattr(node.total_resources, name) >= amount for name, amount in least.items()):
+        if all(getattr(node.total_resources, name) >= amount for name, amount in minimums.items()):
             yield _node(await request.call("nodes_get", {"node_id": node.node_id}) if _wants_proofs(request) else node)
 
 
@@ -253,7 +253,7 @@ async def _get_node(request: LegacyRequest) -> object:
 
 
 def _node(node: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a model
-    """Return a node. Clients take one with any ``public_config`` for a public one."""
+    """Return a node. Clients treat it as public unless ``public_config`` is null."""
     shown: dict[str, Any] = msgspec.to_builtins(node)
     public = shown["public_config"]
     return {**shown, "public_config": public if any(public[name] for name in ("master", "ipv4", "ipv6")) else None}
@@ -294,8 +294,10 @@ async def _signer(request: LegacyRequest, node_id: str = "") -> Caller:
         entry = "farm" if "farm_id" in request.path_params else "node"
         signer = "the node" if node_id else f"the farmer of the {entry}"
         raise PermissionDenied(f"only {signer} can do this, and has to sign the request")
-    if abs(request.front.context.clock() - int(created)) > _SECONDS:
-        raise PermissionDenied(f"the signature was made more than {_SECONDS} s ago, or the client's clock is wrong")
+    if abs(request.server_state.context.clock() - int(created)) > _MAX_SIGNATURE_AGE:
+        raise PermissionDenied(
+            f"the signature was made more than {_MAX_SIGNATURE_AGE} s ago, or the client's clock is wrong"
+        )
     known = {"date": formatdate(int(created), usegmt=True), "threebot-id": who, **request.headers, "(created)": created}
     text = "\n".join(f"{name}: {known.get(name, '')}" for name in names)
     await request.check_signed(who, text, given["signature"], is_node=who == node_id)
@@ -329,7 +331,7 @@ async def _get_reservation(request: LegacyRequest, reservation_id: int = 0) -> o
 
 
 def _embedded(text: str) -> object:
-    """Return the data of a result as raw JSON, byte for byte, since nodes signed it. Other texts stay texts."""
+    """Return the data of a result as raw JSON, byte for byte, since nodes signed it. Other data stays a string."""
     try:
         msgspec.json.decode(text)
     except (ValueError, RecursionError):
@@ -339,7 +341,11 @@ def _embedded(text: str) -> object:
 
 async def _workloads(request: LegacyRequest) -> object:
     """Return the workloads for a polling node."""
-    wanted = {**request.path_params, **request.filters(cursor="from"), "limit": request.front.limits.maximum_page}
+    wanted = {
+        **request.path_params,
+        **request.filters(cursor="from"),
+        "limit": request.server_state.limits.maximum_page,
+    }
     return (await request.call("workloads_list", wanted)).workloads
 
 

@@ -15,13 +15,13 @@ from ...actors import MAX_KEY_LENGTH, NAMED, larger_reply, schemas_of
 from ...directory import MAX_LIST_LENGTH, MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 from ...schema import Property, Schema
 from .._state import Route, ServerState
-from ._requests import LARGEST_PAGE, USUAL_PAGE, Line
+from ._requests import DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE, RouteSpec
 from ._table import BASE, EVENTS, TABLE, WITH_BODY, Endpoint
 
 _Json = dict[str, Any]
 
 _LIST = "L"
-_TEXT: _Json = {"type": "string"}
+_STRING: _Json = {"type": "string"}
 _TYPES: Mapping[str, _Json] = {
     "I": {"type": ["integer", "null"]},
     "I64": {"type": ["integer", "null"]},
@@ -34,7 +34,7 @@ _TYPES: Mapping[str, _Json] = {
     "dict": {"type": "object"},
     "json": {},
 }
-"""JSON Schema types for the types of the schema language; all others are texts."""
+"""JSON Schema types for the types of the schema language; all others are strings."""
 
 _SENTENCE = re.compile(r"\.(?:\s|$)")
 _PARAMETER_TYPES: Mapping[str, _Json] = {
@@ -57,9 +57,9 @@ _POLICY = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' 
 _A_YEAR = "public, max-age=31536000, immutable"
 
 
-def docs_routes(front: ServerState) -> list[Line]:
+def docs_routes(state: ServerState) -> list[RouteSpec]:
     """Return the routes of ``/openapi.json`` and ``/docs``."""
-    description = cache(lambda: msgspec.json.encode(describe(front)))
+    description = cache(lambda: msgspec.json.encode(describe(state)))
 
     async def openapi(_: Request) -> Response:
         return Response(await asyncio.to_thread(description), media_type="application/json")
@@ -73,26 +73,26 @@ def docs_routes(front: ServerState) -> list[Line]:
     return [("GET", "/openapi.json", openapi), ("GET", "/docs", page), ("GET", f"/docs/{_VIEWER}", script)]
 
 
-def describe(front: ServerState) -> _Json:
+def describe(state: ServerState) -> _Json:
     """Return the OpenAPI description as plain data."""
-    calls, writer = front.names.routes, _Writer(front)
+    calls, writer = state.names.routes, _Writer(state)
     paths: dict[str, _Json] = {}
     for endpoint in TABLE:
         if endpoint.call in calls:
             operation = writer.operation(endpoint, calls[endpoint.call])
             paths.setdefault(BASE + endpoint.path, {})[endpoint.method.lower()] = operation
-    pointer = {**_TEXT, "description": "JSON pointer into the body."}
-    parameter = {**_TEXT, "description": "The parameter in path or query."}
-    mistakes = {"type": "array", "items": _texts("detail", "path", pointer=pointer, parameter=parameter)}
-    request = {**_TEXT, "description": "The name of the request in the log."}
-    others = {"call": _TEXT, "next_step": _TEXT, "request": request, "errors": mistakes}
-    problem = _texts("type", "status", "title", "detail", "kind", **others)  # as `_requests.problem` makes it
+    pointer = {**_STRING, "description": "JSON pointer into the body."}
+    parameter = {**_STRING, "description": "The parameter in path or query."}
+    errors = {"type": "array", "items": _string_object("detail", "path", pointer=pointer, parameter=parameter)}
+    request = {**_STRING, "description": "The name of the request in the log."}
+    others = {"call": _STRING, "next_step": _STRING, "request": request, "errors": errors}
+    problem = _string_object("type", "status", "title", "detail", "kind", **others)  # as `_requests.problem` makes it
     problem["properties"]["status"] = {"type": "integer"}
     problem["description"] = "An error (RFC 9457)."
     return {
         "openapi": "3.1.0",
-        "info": {"title": "Workload manager", "version": front.version},
-        "servers": [{"url": front.http.root_path or "/"}],
+        "info": {"title": "Workload manager", "version": state.version},
+        "servers": [{"url": state.http.root_path or "/"}],
         "paths": {**paths, **_others()},
         "components": {
             "schemas": {**dict(sorted(writer.components.items())), "Problem": problem},
@@ -105,12 +105,12 @@ def describe(front: ServerState) -> _Json:
 class _Writer:
     """Describes calls, and collects the schemas that they use."""
 
-    def __init__(self, front: ServerState) -> None:
-        most = min(front.limits.maximum_page, LARGEST_PAGE)
-        limit = {"type": "integer", "minimum": 1, "maximum": most, "default": min(USUAL_PAGE, most)}
+    def __init__(self, state: ServerState) -> None:
+        maximum = min(state.limits.maximum_page, MAX_PAGE_SIZE)
+        limit = {"type": "integer", "minimum": 1, "maximum": maximum, "default": min(DEFAULT_PAGE_SIZE, maximum)}
         self._parameter_types = {**_PARAMETER_TYPES, "limit": limit}
-        self._most_signers = front.context.settings.maximum_signers
-        self._registry = front.context.registry
+        self._max_signers = state.context.settings.maximum_signers
+        self._registry = state.context.registry
         self.components: dict[str, _Json] = {}  # schemas by name
 
     def operation(self, endpoint: Endpoint, route: Route) -> _Json:
@@ -125,7 +125,9 @@ class _Writer:
             "tags": [endpoint.path.split("/")[1]],
             "summary": _SENTENCE.split(call.help, maxsplit=1)[0],
             "description": call.help,
-            "parameters": [self._parameter(place, name, fields[argument]) for place, name, argument in parameters],
+            "parameters": [
+                self._parameter(location, name, fields[argument]) for location, name, argument in parameters
+            ],
             "responses": {
                 "200": answer,
                 **({"201": answer} if endpoint.location else {}),
@@ -133,7 +135,7 @@ class _Writer:
             },
         }
         if endpoint.method in WITH_BODY:
-            in_path = {argument for place, _, argument in parameters if place == "path"}
+            in_path = {argument for location, _, argument in parameters if location == "path"}
             rest = [each for each in given.properties if each.name not in in_path]
             body = self.type_of(fields[endpoint.body]) if endpoint.body else self._object(rest, required=call.required)
             described["requestBody"] = {"required": True, **_content("", body)}
@@ -147,7 +149,7 @@ class _Writer:
         elif letters == "O":
             value = self._reference(self._registry.get(field.reference))
         else:
-            value = dict(_TYPES.get(letters, _TEXT))
+            value = dict(_TYPES.get(letters, _STRING))
         return {"type": "array", "items": value} if field.kind.name.startswith(_LIST) else value
 
     def _reply(self, endpoint: Endpoint, reply: Schema) -> _Json:
@@ -185,28 +187,28 @@ class _Writer:
         return {"$ref": f"#/components/schemas/{name}"}
 
     def _limits(self, schema: Schema, field: str, value: _Json) -> _Json:
-        """Return the limits of a field: those of each text and list of farms and nodes, and that of signers."""
+        """Return the limits of a field: strings and lists of farms and nodes have them, and ``signers``."""
         if field == "signers":
-            return {"maxItems": self._most_signers}
+            return {"maxItems": self._max_signers}
         if not schema.url.startswith("tfgrid.directory."):
             return {}
         if value.get("type") == "array":
             return {"maxItems": MAX_LIST_LENGTH}
         is_name = field == "name" and schema.url.startswith("tfgrid.directory.farm.")
-        return {"maxLength": MAX_NAME_LENGTH if is_name else MAX_TEXT_LENGTH} if value == {**_TEXT, **value} else {}
+        return {"maxLength": MAX_NAME_LENGTH if is_name else MAX_TEXT_LENGTH} if value == {**_STRING, **value} else {}
 
-    def _parameter(self, place: str, name: str, field: Property) -> _Json:
-        described: _Json = {"name": name, "in": place, "schema": _TEXT, **_help(field)}
-        if place == "path":
+    def _parameter(self, location: str, name: str, field: Property) -> _Json:
+        described: _Json = {"name": name, "in": location, "schema": _STRING, **_help(field)}
+        if location == "path":
             described["required"] = True
         if field.name in NAMED:
             forms = "its id, its name, or the beginning of its id" if field.name == "node_id" else "the id or the name"
             return {**described, "description": f"{field.help}: {forms}"}
         if name == "limit":
             described["description"] = "the maximum number of entries"  # unlike calls, routes do not accept 0 for all
-        kind = _TYPES.get(field.kind.name, _TEXT).get("type")
-        usual = {"type": kind[0] if isinstance(kind, list) else kind}  # a parameter is never null
-        return {**described, "schema": self._parameter_types.get(name, usual)}
+        kind = _TYPES.get(field.kind.name, _STRING).get("type")
+        default = {"type": kind[0] if isinstance(kind, list) else kind}  # a parameter is never null
+        return {**described, "schema": self._parameter_types.get(name, default)}
 
 
 def _help(described: Property | Schema) -> _Json:
@@ -217,9 +219,9 @@ def _content(description: str, schema: _Json, kind: str = "application/json") ->
     return {**({"description": description} if description else {}), "content": {kind: {"schema": schema}}}
 
 
-def _texts(*names: str, **others: _Json) -> _Json:
-    """Describe an object with required texts and other, optional fields."""
-    return {"type": "object", "required": [*names], "properties": {**dict.fromkeys(names, _TEXT), **others}}
+def _string_object(*names: str, **others: _Json) -> _Json:
+    """Describe an object with required strings and other, optional fields."""
+    return {"type": "object", "required": [*names], "properties": {**dict.fromkeys(names, _STRING), **others}}
 
 
 def _others() -> _Json:
@@ -232,14 +234,14 @@ def _others() -> _Json:
         paths.setdefault(BASE + path, {})[method] = {**described, **more}
 
     def reply(*names: str) -> _Json:
-        return _content("The reply.", _texts(*names))
+        return _content("The reply.", _string_object(*names))
 
     def body(*names: str) -> _Json:
-        return _content("", _texts(*names))
+        return _content("", _string_object(*names))
 
-    name = {"name": "name", "in": "path", "required": True, "schema": _TEXT}
+    name = {"name": "name", "in": "path", "required": True, "schema": _STRING}
     filters = [
-        {"name": each, "in": "query", "description": f"only events of this {each}", "schema": _TEXT}
+        {"name": each, "in": "query", "description": f"only events of this {each}", "schema": _STRING}
         for each in EVENTS.query
     ]
     stream = {"description": "Events: reservation, work, node, refresh.", "content": {"text/event-stream": {}}}

@@ -17,13 +17,13 @@ from ...errors import InputError, Problem, WorkloadManagerError
 from ...schema import Schema, brief, near_miss
 from ...web import NameRoute
 from .._access import TooManyLogins
-from .._logs import log_fault
+from .._logs import log_unexpected
 from .._state import ServerState
 from ._table import Endpoint
 
 Handler: TypeAlias = Callable[[Request], Awaitable[Response]]
-Line: TypeAlias = tuple[str, str, Handler]
-"""A method, a path, and what answers it."""
+RouteSpec: TypeAlias = tuple[str, str, Handler]
+"""A method, a path, and their handler."""
 
 EXPECTED = (HTTPException, WorkloadManagerError)
 """The errors that have a response of their own."""
@@ -45,12 +45,12 @@ _LOGIN = {"AUTH": "Authorization: Bearer", "auth.challenge": "/api/v2/session/ch
 """What HTTP has for the login commands of the Redis protocol."""
 
 
-def problem(status: int, detail: str, kind: str = "", **facts: object) -> Response:
-    """Return the response for an error. ``facts`` are additional fields; empty ones are left out."""
+def problem(status: int, detail: str, kind: str = "", **extra: object) -> Response:
+    """Return the response for an error. ``extra`` are additional fields; empty ones are left out."""
     kind = kind or _KIND_OF.get(status, "input")
     _, title = _KINDS[kind]
     body = {"type": f"urn:workloadmanager:problem:{kind}", "status": status, "title": title, "detail": detail}
-    body |= {"kind": kind} | {name: value for name, value in facts.items() if value}
+    body |= {"kind": kind} | {name: value for name, value in extra.items() if value}
     headers = {"cache-control": "no-store", **_HEADERS.get(status, {})}
     return Response(msgspec.json.encode(body), status, headers, "application/problem+json")
 
@@ -65,7 +65,7 @@ def status_of(error: WorkloadManagerError, caller: Caller | None) -> int:
 
 
 def refusal(error: WorkloadManagerError, caller: Caller | None, errors: Sequence[Mapping[str, str]] = ()) -> Response:
-    """Return the response for an error of a call. ``errors`` has the location of each mistake in the request."""
+    """Return the response for an error of a call. ``errors`` has the location of each problem in the request."""
     errors = errors or [{"detail": each.message, "path": each.path} for each in error.errors]
     advice = error.advice
     for command, http in _LOGIN.items():
@@ -74,16 +74,16 @@ def refusal(error: WorkloadManagerError, caller: Caller | None, errors: Sequence
     if errors:
         named = [": ".join(filter(None, (each["path"], each["detail"]))) for each in errors[:_MAX_IN_DETAIL]]
         detail = "; ".join([*named, *(["and more"] if len(errors) > _MAX_IN_DETAIL else [])])
-    facts = {"next_step": "" if advice else error.next_step, "request": getattr(error, "request", "")}
-    return problem(status_of(error, caller), detail, error.kind, call=error.call, errors=errors, **facts)
+    extra = {"next_step": "" if advice else error.next_step, "request": getattr(error, "request", "")}
+    return problem(status_of(error, caller), detail, error.kind, call=error.call, errors=errors, **extra)
 
 
 async def on_error(request: Request, error: Any) -> Response:  # noqa: ANN401 - one of `EXPECTED`
     """Return the response for an error outside of calls, such as an unknown path."""
     if isinstance(error, WorkloadManagerError):
         errors = [{"detail": each.message, "path": each.path} for each in error.errors]
-        placed = [one | {"parameter": one["path"]} if one["path"] in request.query_params else one for one in errors]
-        return refusal(error, None, placed)
+        located = [one | {"parameter": one["path"]} if one["path"] in request.query_params else one for one in errors]
+        return refusal(error, None, located)
     detail, headers = error.detail, error.headers or {}
     if error.status_code == 404:
         root = request.scope.get("app_root_path", "")
@@ -95,10 +95,10 @@ async def on_error(request: Request, error: Any) -> Response:  # noqa: ANN401 - 
     return response
 
 
-def routes(lines: Iterable[Line]) -> list[Route]:
-    """Return the routes for some lines. Unexpected errors are logged."""
+def routes(specs: Iterable[RouteSpec]) -> list[Route]:
+    """Return the routes for some specs. Unexpected errors are logged."""
     paths: dict[str, dict[str, Handler]] = {}
-    for method, path, handler in lines:
+    for method, path, handler in specs:
         paths.setdefault(path, {})[method] = handler
     return [_route(path, handlers) for path, handlers in paths.items()]
 
@@ -110,7 +110,7 @@ def _route(path: str, handlers: Mapping[str, Handler]) -> Route:
         except EXPECTED:
             raise  # `on_error` handles these
         except Exception as error:
-            raise log_fault(error, path) from error
+            raise log_unexpected(error, path) from error
 
     return NameRoute(path, answer, methods=[*handlers])
 
@@ -139,14 +139,14 @@ def reply_with(request: Request, data: object, *, status: int = 200, location: s
 
 
 _SMALL = 64 * 1024  # bytes; larger bodies are decoded in a thread
-USUAL_PAGE, LARGEST_PAGE = 50, 1000  # entries
+DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 50, 1000  # entries
 _QUOTED = re.compile(r'"(.+)"')  # the draft standard for idempotency keys quotes them, and many clients do not
 _SECONDS = re.compile(r"[0-9]{1,9}(\.[0-9]{1,17})?")
-_TRUTHS = {"true": True, "false": False}
+_BOOLEANS = {"true": True, "false": False}
 
 
-def read_query(request: Request, endpoint: Endpoint, front: ServerState) -> tuple[dict[str, Any], list[Problem]]:
-    """Return the valid arguments in path, headers and query, and the mistakes."""
+def read_query(request: Request, endpoint: Endpoint, state: ServerState) -> tuple[dict[str, Any], list[Problem]]:
+    """Return the valid arguments in path, headers and query, and the validation errors."""
     query, problems = request.query_params, list[Problem]()
     arguments = {endpoint.renamed.get(name, name): value for name, value in request.path_params.items()}
     for key, name in endpoint.headers.items():
@@ -155,45 +155,45 @@ def read_query(request: Request, endpoint: Endpoint, front: ServerState) -> tupl
             if not arguments[name]:  # calls treat it as missing
                 problems.append(Problem("is empty", name))
     if endpoint.entries:
-        arguments["limit"] = min(USUAL_PAGE, front.limits.maximum_page)
+        arguments["limit"] = min(DEFAULT_PAGE_SIZE, state.limits.maximum_page)
     for name, text in query.items():
         try:
             if name not in endpoint.query:
                 raise InputError(f"is not a parameter of this path{near_miss(name, endpoint.query)}")
             if len(query.getlist(name)) > 1:
                 raise InputError(f"is given more than once{'; use state=sign,pay' if name == 'state' else ''}")
-            arguments[endpoint.query[name]] = _value(name, text, front)
+            arguments[endpoint.query[name]] = _value(name, text, state)
         except InputError as error:
             problems.append(Problem(error.message, name))
     return arguments, problems
 
 
-def _value(name: str, text: str, front: ServerState) -> object:
-    """Return the value of a parameter. Most stay texts, as calls accept numbers as digits."""
+def _value(name: str, text: str, state: ServerState) -> object:
+    """Return the value of a parameter. Most stay strings, as calls accept numbers as digits."""
     if name == "registered_after":
-        return front.context.registry.get("tfgrid.workloads.reservation.1").convert({"epoch": text}).epoch
+        return state.context.registry.get("tfgrid.workloads.reservation.1").convert({"epoch": text}).epoch
     if name == "limit":
-        most = min(front.limits.maximum_page, LARGEST_PAGE)
-        if not (text.isascii() and text.isdecimal() and len(text) < 10 and 1 <= int(text) <= most):
-            raise InputError(f"must be a number from 1 to {most}")
+        maximum = min(state.limits.maximum_page, MAX_PAGE_SIZE)
+        if not (text.isascii() and text.isdecimal() and len(text) < 10 and 1 <= int(text) <= maximum):
+            raise InputError(f"must be a number from 1 to {maximum}")
         return int(text)
     if name == "wait":
         if not _SECONDS.fullmatch(text):
             raise InputError("must be a number of seconds, such as 5 or 0.5")
         return float(text)
     if name in ("history", "dry_run", "lost", "ends", "status", "current", "first"):
-        if text not in _TRUTHS:
+        if text not in _BOOLEANS:
             raise InputError("must be true or false")
-        return _TRUTHS[text]
+        return _BOOLEANS[text]
     return text
 
 
-async def read_body(request: Request, *, texts: Collection[str] = (), any_type: bool = False) -> Any:  # noqa: ANN401 - JSON data
+async def read_body(request: Request, *, verbatim: Collection[str] = (), any_type: bool = False) -> Any:  # noqa: ANN401 - JSON data
     """Return the body as JSON data, or None if it is empty.
 
     Arguments:
         request: the request.
-        texts: fields that are returned as the exact text that was sent, even if it is an object or a list.
+        verbatim: fields that are returned as the exact text that was sent, even if it is an object or a list.
         any_type: accept any ``Content-Type``.
     """
     data = await request.body()
@@ -203,7 +203,7 @@ async def read_body(request: Request, *, texts: Collection[str] = (), any_type: 
     if not any_type and kind != "application/json" and not (kind.startswith("application/") and kind.endswith("+json")):
         raise HTTPException(415, "send JSON, with the header Content-Type: application/json")
     try:
-        return _decoded(data, texts) if len(data) <= _SMALL else await asyncio.to_thread(_decoded, data, texts)
+        return _decoded(data, verbatim) if len(data) <= _SMALL else await asyncio.to_thread(_decoded, data, verbatim)
     except InputError as error:
         if coding := request.headers.get("content-encoding"):  # only now, as some clients name the charset there
             message = f"send the body as it is, without Content-Encoding: {brief(coding)}"
@@ -211,11 +211,11 @@ async def read_body(request: Request, *, texts: Collection[str] = (), any_type: 
         raise
 
 
-def _decoded(data: bytes, texts: Collection[str]) -> Any:  # noqa: ANN401 - JSON data
+def _decoded(data: bytes, verbatim: Collection[str]) -> Any:  # noqa: ANN401 - JSON data
     try:
         body = msgspec.json.decode(data)
         if isinstance(body, dict):
-            values = [name for name in texts if isinstance(body.get(name), dict | list)]
+            values = [name for name in verbatim if isinstance(body.get(name), dict | list)]
             parts = msgspec.json.decode(data, type=dict[str, msgspec.Raw]) if values else {}
             body |= {name: bytes(parts[name]).decode() for name in values}
     except RecursionError as error:

@@ -32,10 +32,10 @@ class Endpoint:
 
     @property
     def parameters(self) -> list[tuple[str, str, str]]:
-        """The place (path, query or header), name and argument of each parameter."""
+        """The location (path, query or header), name and argument of each parameter."""
         in_path = ((name, self.renamed.get(name, name)) for name in re.findall(r"\{(\w+)\}", self.path))
-        places = {"path": in_path, "query": self.query.items(), "header": self.headers.items()}
-        return [(place, name, argument) for place, names in places.items() for name, argument in names]
+        locations = {"path": in_path, "query": self.query.items(), "header": self.headers.items()}
+        return [(location, name, argument) for location, names in locations.items() for name, argument in names]
 
 
 def _same(*names: str) -> dict[str, str]:
@@ -47,8 +47,8 @@ def _list(path: str, call: str, entries: str, query: Mapping[str, str], **more: 
     return Endpoint("GET", path, call, entries=entries, query={**query, **_same("cursor", "limit")}, **more)
 
 
-_ROOM = ("cpu", "memory", "hdd", "ssd")
-_PLACE = _same("city", "country")
+_RESOURCES = ("cpu", "memory", "hdd", "ssd")
+_LOCATION = _same("city", "country")
 _SINCE = {"registered_after": "epoch"}
 _POLL = _SINCE | _same("ends", "wait")
 _FILTERS = {"state": "state", "node": "node_id", "farm": "farm_id", "customer": "customer_tid"}
@@ -110,8 +110,10 @@ TABLE = (
     Endpoint("PUT", _RESULT, "set_workload_result", body="result"),
     Endpoint("DELETE", _RESULT, "workload_deleted", renamed={"global_workload_id": "workload_id"}),
     Endpoint("PUT", "/workloads/{gwid}/progress/{node_id}", "workload_progress"),
-    _list("/nodes", "nodes_list", "nodes", {"farm": "farm_id", **_PLACE}),
-    Endpoint("GET", "/room", "nodes_find", query={"farm": "farm_id", **_PLACE, **_same(*_ROOM), "limit": "limit"}),
+    _list("/nodes", "nodes_list", "nodes", {"farm": "farm_id", **_LOCATION}),
+    Endpoint(
+        "GET", "/room", "nodes_find", query={"farm": "farm_id", **_LOCATION, **_same(*_RESOURCES), "limit": "limit"}
+    ),
     Endpoint("POST", "/nodes", "nodes_add", body="node"),
     Endpoint("GET", _NODE, "nodes_get"),
     Endpoint("GET", "/nodes/{name}/id", "nodes_resolve"),
@@ -130,7 +132,7 @@ TABLE = (
     Endpoint("PUT", f"{_NODE}/paused", "nodes_pause"),
     Endpoint("PUT", f"{_NODE}/wireguard-ports", "nodes_publish_wg_ports", body="ports"),
     Endpoint("POST", f"{_NODE}/proofs", "nodes_add_proof", body="proof"),
-    _list("/farms", "farms_list", "farms", _PLACE),
+    _list("/farms", "farms_list", "farms", _LOCATION),
     Endpoint("POST", "/farms", "farms_register", body="farm"),
     Endpoint("GET", _FARM, "farms_get"),
     Endpoint("PATCH", _FARM, "farms_edit"),

@@ -25,48 +25,48 @@ from ...address import Address
 from ...errors import PermissionDenied
 from ...host import CONTENT_TYPE
 from ...web import Site, dashboard_routes, missing_page
-from .._options import PAGES, Limits
-from .._state import STOP_SECONDS, THREAD, ServerState
+from .._options import METRICS_PATH, Limits
+from .._state import STOP_TIMEOUT, THREAD, ServerState
 from ._calls import call_routes
 from ._events import Streams
-from ._identity import Guard, caller_of, command_address, enter_by_form, leave, session_routes
+from ._identity import Guard, caller_of, command_address, end_session, log_in_browser, session_routes
 from ._legacy import legacy_routes
 from ._openapi import docs_routes
-from ._requests import EXPECTED, Line, on_error, routes
+from ._requests import EXPECTED, RouteSpec, on_error, routes
 from ._table import BASE, EVENTS
 
 logger = logging.getLogger(__name__)
-# What it logs of its start and end would go into the log of the host. Other servers of the process are not affected.
+# Keep uvicorn's startup and shutdown lines out of the host's log. Other uvicorn servers are not affected.
 logging.getLogger("uvicorn.error").addFilter(
     lambda record: record.levelno > logging.INFO or record.threadName != THREAD
 )
 
-_MAX_HEADERS = 16 * 1024  # bytes of request line and headers
+_MAX_HEADER_BYTES = 16 * 1024  # bytes of request line and headers
 _SMALL = 64 * 1024  # bytes; smaller requests are accepted even if large ones have used up the memory limit
-_IDLE = 75
+_IDLE_TIMEOUT = 75
 """Seconds until an idle connection is closed. Nodes poll more often, and proxies close theirs after 60."""
 
 
 class Web:
     """Answers HTTP requests on the connections that the server accepts."""
 
-    def __init__(self, front: ServerState) -> None:
-        self._limits = front.limits
-        self._waiting = front.waiting
+    def __init__(self, state: ServerState) -> None:
+        self._limits = state.limits
+        self._waiting = state.waiting
         self._configs: dict[str, uvicorn.Config] = {}  # by the path of an address
-        for path, app in {"": http_app(front), PAGES: _pages_app(front)}.items():
+        for path, app in {"": http_app(state), METRICS_PATH: _metrics_app(state)}.items():
             self._configs[path] = config = uvicorn.Config(
-                _Limited(app, front.limits),
+                _Limited(app, state.limits),
                 http="h11",
-                h11_max_incomplete_event_size=_MAX_HEADERS,
+                h11_max_incomplete_event_size=_MAX_HEADER_BYTES,
                 ws="none",
                 lifespan="off",
                 log_config=None,
                 server_header=False,
-                proxy_headers=bool(front.http.proxies),
-                forwarded_allow_ips=list(front.http.proxies),
-                timeout_keep_alive=min(_IDLE, front.limits.idle_seconds),
-                timeout_graceful_shutdown=STOP_SECONDS,
+                proxy_headers=bool(state.http.proxies),
+                forwarded_allow_ips=list(state.http.proxies),
+                timeout_keep_alive=min(_IDLE_TIMEOUT, state.limits.idle_seconds),
+                timeout_graceful_shutdown=STOP_TIMEOUT,
             )
             config.load()
         self._server = uvicorn.Server(next(iter(self._configs.values())))
@@ -149,8 +149,8 @@ class _Limited:
                 raise HTTPException(408, text) from None
             new = len(message.get("body", b""))
             size, self._held = size + new, self._held + new
-            if size > (most := self._limits.maximum_request_bytes):
-                raise HTTPException(413, f"the request is too large: at most {most} bytes")
+            if size > (limit := self._limits.maximum_request_bytes):
+                raise HTTPException(413, f"the request is too large: at most {limit} bytes")
             if size > _SMALL and self._held > self._limits.maximum_total_waiting_bytes:
                 raise HTTPException(503, "the server is handling too many large requests; try again later")
             is_whole = not message.get("more_body", False)
@@ -166,23 +166,23 @@ class _Limited:
             self._held -= size
 
 
-_FRESH = {"cache-control": "no-store"}
+_NO_STORE = {"cache-control": "no-store"}
 
 
-def http_app(front: ServerState) -> Starlette:
+def http_app(state: ServerState) -> Starlette:
     """Return the application with all routes."""
-    monitoring = _monitoring(front, lambda request: caller_of(request, front))
+    monitoring = _monitoring(state, lambda request: caller_of(request, state))
     site = Site(  # the dashboard uses the same actors and logins
-        title=front.http.title,
-        operator=front.http.operator,
-        contact=front.http.contact,
-        context=front.context,
-        ask=front.calls.ask,
-        who=lambda request: caller_of(request, front),
-        log_in=lambda request, secret, reply: enter_by_form(request, front, secret, reply),
-        log_out=lambda request, reply: leave(request, front, reply),
-        health=front.health,
-        command_address=lambda request: command_address(request, front),
+        title=state.http.title,
+        operator=state.http.operator,
+        contact=state.http.contact,
+        context=state.context,
+        ask=state.calls.ask,
+        who=lambda request: caller_of(request, state),
+        log_in=lambda request, secret, reply: log_in_browser(request, state, secret, reply),
+        log_out=lambda request, reply: end_session(request, state, reply),
+        health=state.health,
+        command_address=lambda request: command_address(request, state),
     )
     show_missing = missing_page(site)
 
@@ -191,43 +191,43 @@ def http_app(front: ServerState) -> Starlette:
         is_page = "text/html" in request.headers.get("accept", "") and not request.url.path.startswith("/api/")
         return await (show_missing(request) if is_page else on_error(request, error))
 
-    events = ("GET", BASE + EVENTS.path, Streams(front).answer)
-    lines = [*monitoring, *docs_routes(front), *session_routes(front), events, *call_routes(front)]
-    return _application(front, [*routes(lines), *legacy_routes(front), *dashboard_routes(site)], {404: on_missing})
+    events = ("GET", BASE + EVENTS.path, Streams(state).answer)
+    specs = [*monitoring, *docs_routes(state), *session_routes(state), events, *call_routes(state)]
+    return _application(state, [*routes(specs), *legacy_routes(state), *dashboard_routes(site)], {404: on_missing})
 
 
-def _pages_app(front: ServerState) -> Starlette:
+def _metrics_app(state: ServerState) -> Starlette:
     """Return an application with only health and metrics, for a separate address without logins."""
-    return _application(front, routes(_monitoring(front, lambda _: HOST)))
+    return _application(state, routes(_monitoring(state, lambda _: HOST)))
 
 
-def _monitoring(front: ServerState, identify: Callable[[Request], Caller]) -> list[Line]:
+def _monitoring(state: ServerState, identify: Callable[[Request], Caller]) -> list[RouteSpec]:
     """Return the routes for monitoring."""
 
     async def metrics(request: Request) -> Response:
         if not sees_queues(identify(request)):
             raise PermissionDenied("only the operator can read the metrics; log in as the operator")
-        return Response(await asyncio.to_thread(front.metrics), headers=_FRESH, media_type=CONTENT_TYPE)
+        return Response(await asyncio.to_thread(state.metrics), headers=_NO_STORE, media_type=CONTENT_TYPE)
 
     async def check(request: Request) -> Response:
-        facts = await asyncio.to_thread(front.health_for, identify(request))
-        is_well = facts["alive" if request.url.path == "/health" else "ready"]
-        return JSONResponse(facts, 200 if is_well else 503, headers=_FRESH)
+        health = await asyncio.to_thread(state.health_for, identify(request))
+        is_ok = health["alive" if request.url.path == "/health" else "ready"]
+        return JSONResponse(health, 200 if is_ok else 503, headers=_NO_STORE)
 
     return [("GET", "/metrics", metrics), ("GET", "/health", check), ("GET", "/ready", check)]
 
 
-def _application(front: ServerState, served: Sequence[BaseRoute], handlers: Mapping[Any, Any] = {}) -> Starlette:
+def _application(state: ServerState, served: Sequence[BaseRoute], handlers: Mapping[Any, Any] = {}) -> Starlette:
     origins = Middleware(
         CORSMiddleware,
-        allow_origins=tuple(front.http.origins),
+        allow_origins=tuple(state.http.origins),
         allow_methods=["GET"],
         allow_headers=["authorization", "if-none-match"],
         expose_headers=["etag"],
     )
-    middleware = [Middleware(Guard, front), *([origins] if front.http.origins else [])]
-    if front.http.root_path or front.http.proxies:
-        middleware.insert(0, Middleware(Below, front.http.root_path))
+    middleware = [Middleware(Guard, state), *([origins] if state.http.origins else [])]
+    if state.http.root_path or state.http.proxies:
+        middleware.insert(0, Middleware(PathPrefix, state.http.root_path))
     handlers = {**dict.fromkeys(EXPECTED, on_error), **handlers}
     return Starlette(routes=served, middleware=middleware, exception_handlers=handlers)
 
@@ -236,8 +236,8 @@ _PATH = re.compile(r"(/[A-Za-z0-9._~-]+)+")
 _LINK = re.compile(rb'((?:href|src|action|hx-get|spec-url|data-next)=")(?=/(?!/))')
 
 
-class Below:
-    """Middleware for a server below a path of another one (``url``), which may have removed it from requests.
+class PathPrefix:
+    """Middleware for a server below a path prefix (in ``url``), which a reverse proxy may have stripped.
 
     Without a path in ``url``, a proxy can name it in ``X-Forwarded-Prefix``.
     Routes are found without the path. It is added to redirects, and to the links of pages; `Request.base_url` has it.
@@ -258,7 +258,7 @@ class Below:
             scope = {**scope, "path": scope["path"].removeprefix(root) or "/", "raw_path": raw or b"/"}
         page: Message | None = None  # the beginning of a response whose length changes
 
-        async def send_below(message: Message) -> None:
+        async def send_prefixed(message: Message) -> None:
             nonlocal page
             if message["type"] == "http.response.start":
                 headers = MutableHeaders(scope=message)
@@ -274,4 +274,4 @@ class Below:
                 page = None
             await send(message)
 
-        await self._app({**scope, "app_root_path": root}, receive, send_below)
+        await self._app({**scope, "app_root_path": root}, receive, send_prefixed)

@@ -27,7 +27,7 @@ class Mortal(pykka.ThreadingActor):
 @pytest.fixture
 def supervisor():
     """A supervisor that starts again at once, with an actor that lives."""
-    supervisor = Supervisor(interval=0.005, first_pause=0.001)
+    supervisor = Supervisor(interval=0.005, first_backoff=0.001)
     supervisor.start("keeper", Mortal)
     yield supervisor
     supervisor.stop()
@@ -104,7 +104,7 @@ def test_nobody_waits_for_an_actor_that_neither_starts_nor_stops(caplog):
         def on_start(self):
             go_on.wait(PATIENCE)
 
-    supervisor = Supervisor(patience=0.05)
+    supervisor = Supervisor(timeout=0.05)
     answers = [supervisor.start(f"busy {number}", Mortal).ask(go_on, block=False) for number in range(3)]
     with pytest.raises(Unavailable, match="does not start: Timeout"):
         supervisor.start("slow", Slow)
@@ -118,7 +118,7 @@ def test_nobody_waits_for_an_actor_that_neither_starts_nor_stops(caplog):
 def test_stopping_all_actors_is_taken_for_a_stop():
     """A host that stops every Pykka actor at its end does not find them running again."""
     stopped = threading.Event()
-    supervisor = Supervisor(stopped.set, interval=0.005, first_pause=1000)
+    supervisor = Supervisor(stopped.set, interval=0.005, first_backoff=1000)
     supervisor.start("one", Mortal)
     pykka.ActorRegistry.stop_all()
     assert stopped.wait(PATIENCE)

@@ -91,4 +91,4 @@ def test_a_store_that_does_not_answer_is_tried_again_later(new_world, caplog):
     new_world.manager.store.close()
     for _ in range(2):
         actor_ref.ask("look")
-    assert caplog.text.count("trying again: this store is closed") == 1
+    assert caplog.text.count("retrying: this store is closed") == 1

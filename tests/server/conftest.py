@@ -2,15 +2,16 @@
 
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
-from support.wire import make_front
+from support.wire import make_state
 from support.world import Clock
 
 import workloadmanager
 from workloadmanager.server import Gedis
 from workloadmanager.server._server import Server
-from workloadmanager.server._state import Names  # what is behind the doorway, with clocks of the tests' own
+from workloadmanager.server._state import Names  # private: these servers get the tests' own clocks
 
 from .hosting import NAMES, TCP, Client, Gate, logged, write_gates
 
@@ -25,6 +26,14 @@ def running(folder, **options):
         finally:
             for call in calls:  # a test that fails does not keep its actors waiting
                 call._gate.set()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _small_trust_store():
+    """Each HTTP client and each mail loads the trusted CAs, which takes 0.1 s for the system's. No test needs those."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("SSL_CERT_FILE", str(Path(__file__).parent / "certificates" / "expired.pem"))
+        yield
 
 
 @pytest.fixture(scope="session")
@@ -76,7 +85,7 @@ def serve(manager, seconds):
 
         def serve_one(**given):
             options = Gedis(**{"listen": TCP, **given})
-            front = make_front(
+            state = make_state(
                 replace(manager._runtime.context, clock=lambda: int(seconds())),
                 manager._runtime.calls,
                 options,
@@ -86,7 +95,7 @@ def serve(manager, seconds):
                 metrics=manager.metrics,
                 info=lambda: {"clients": {"connected_clients": 3}},
             )
-            server = Server(front, pause=0.005)
+            server = Server(state, sweep_interval=0.005)
             server.start()
             servers.callback(server.stop)
             return server

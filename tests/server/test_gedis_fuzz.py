@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.wire import Wire, make_front
+from support.wire import Wire, make_state
 from support.world import World
 
 import workloadmanager
@@ -59,7 +59,7 @@ class SecretWorld(World):
         here = {"node_id": self.north.node_id, "size": 1, "password": PLANTED}
         self.reservations = [self.bring("deploy", self.order(zdbs=[{"workload_id": 2, **here}])) for _ in range(2)]
         parts = self.manager._runtime
-        self._front = make_front(parts.context, parts.calls, Gedis(secrets=SECRETS, limits=LIMITS))
+        self._front = make_state(parts.context, parts.calls, Gedis(secrets=SECRETS, limits=LIMITS))
 
     def connect(self, **options):
         return Wire(self._front, **options)

@@ -252,11 +252,11 @@ def test_a_page_is_no_longer_than_the_limit(connect, serve, manager):
 
 def test_so_many_hosts_of_old_nodes_are_remembered_and_no_more(serve):
     """The one that is silent for longest is forgotten."""
-    front = serve().front
-    front.polls.update(dict.fromkeys(["a", "b", *map(str, range(9_998))]))  # more than a test can connect from
+    state = serve().state
+    state.polls.update(dict.fromkeys(["a", "b", *map(str, range(9_998))]))  # more than a test can connect from
     for host in "ac":
-        Wire(front, is_open=True, peer=host).send(command("default.workload_manager.workloads_list", '{"node_id":"n"}'))
-    assert [host in front.polls for host in "abc"] == [True, False, True]
+        Wire(state, is_open=True, peer=host).send(command("default.workload_manager.workloads_list", '{"node_id":"n"}'))
+    assert [host in state.polls for host in "abc"] == [True, False, True]
 
 
 # Who is told what

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from support.notifying import GRID, NotifiedWorld, look
+from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_hooks, serving_mail
 from support.world import GUEST, OPERATOR, STRANGER, node, user
 
@@ -14,14 +14,14 @@ import workloadmanager
 from workloadmanager.directory import url_for
 from workloadmanager.errors import InputError
 from workloadmanager.server import Http
-from workloadmanager.server._notifier import Notifier  # what is behind the doorway, to look when the test wants it
+from workloadmanager.server._notifier import Notifier  # private: tests decide when it checks
 
 PAID, AGREE = "Confirm the payment of the customer", "Agree to the order of the customer"
 
 
 @pytest.mark.slow
 def test_servers_on_one_database_send_each_message_once(new_database, hooks):
-    """Also if all look at the same time."""
+    """Also if all check at the same time."""
     with (
         NotifiedWorld(path=new_database()) as grid,
         workloadmanager.start(grid.path, clock=grid.clock, packages=None) as other,
@@ -30,12 +30,12 @@ def test_servers_on_one_database_send_each_message_once(new_database, hooks):
         context = other._runtime.context
         context.services = {"hook": hooks.url}
         second = Notifier(context, Http(url=GRID, notify=context.services))
-        grid.wish(grid.bob, "hook", "bob")
+        grid.subscribe(grid.bob, "hook", "bob")
         orders = []
         for _ in range(5):
             orders.append(grid.bring("sign"))
-            look(first, second)
-            look(second, first)
+            check(first, second)
+            check(second, first)
         told = [hooks.messages.get(timeout=30)[1] for _ in orders]
         assert told == [f"Order {order.id}: {AGREE}" for order in orders]
         assert hooks.messages.empty()
@@ -72,86 +72,86 @@ def hooks():
 def test_a_farmer_is_told_once_of_a_payment_with_a_link_to_the_page(grid, mail):
     """Another server, as after a restart, knows that it was sent."""
     notifier = grid.notifier(mail=mail.url)
-    grid.wish(grid.frank, address="frank+grid@example.org")
+    grid.subscribe(grid.frank, address="frank+grid@example.org")
     order = grid.bring("pay")
-    look(notifier)
+    check(notifier)
     recipients, subject, text = mail.next()
     assert (recipients, subject) == (["frank+grid@example.org"], f"Order {order.id}: {PAID}")
     link = f"{GRID}/reservations/{order.id}/sign?purpose=farmer&as={grid.frank.tid}"
     payment = ["Amount: as agreed, to frank.3bot", "Account: the farm names none", f"Reference: order {order.id}"]
     assert text.splitlines() == [subject, "Deadline: 2027-01-15 08:10 UTC", *payment, link]
-    look(notifier)
-    look(grid.notifier(mail=mail.url))
+    check(notifier)
+    check(grid.notifier(mail=mail.url))
 
 
 def test_many_things_come_in_one_message(grid, mail):
     notifier = grid.notifier(mail=mail.url)
-    grid.wish(grid.bob)
+    grid.subscribe(grid.bob)
     orders = [grid.bring("sign") for _ in range(60)]
-    look(notifier)
+    check(notifier)
     _, subject, text = mail.next()
     assert subject == "60 things wait for you"
     assert [f"/reservations/{order.id}/sign?" in text for order in orders] == [True] * 50 + [False] * 10
     assert text.endswith(f"and 10 more\n{GRID}/")
     few = [grid.bring("sign") for _ in range(3)]
-    look(notifier)
+    check(notifier)
     assert [mail.next()[1] for _ in few] == [f"Order {order.id}: {AGREE}" for order in few]
 
 
 def test_a_customer_is_told_what_fails_and_what_ends_soon(grid, mail):
     """An order that never ran, a workload, and an end; the next failure is told again."""
     notifier = grid.notifier(mail=mail.url)
-    grid.wish(grid.alice, about=["fails", "ends"])
+    grid.subscribe(grid.alice, about=["fails", "ends"])
     running, unpaid = grid.bring("deploy"), grid.bring("pay")
-    look(notifier)  # nothing is wrong so far
+    check(notifier)  # nothing is wrong so far
     grid.report(f"{running.id}-1", grid.north, "error", message="hunter2 is no password")
-    look(notifier)
+    check(notifier)
     assert mail.next()[2] == f"Order {running.id}: Look at what failed\n{GRID}/reservations/{running.id}"
     grid.clock.now += 600
     grid.report(f"{running.id}-1", grid.north)
-    look(notifier)
+    check(notifier)
     assert mail.next()[1] == f"Order {unpaid.id}: It was not signed and paid in time"
-    look(notifier)
+    check(notifier)
     grid.report(f"{running.id}-1", grid.north, "error")
     grid.clock.now += 2700
-    look(notifier)
+    check(notifier)
     told = {mail.next()[1] for _ in range(2)}
     assert told == {f"Order {running.id}: Extend it, or copy your data", f"Order {running.id}: Look at what failed"}
 
 
 def test_a_customer_is_told_of_a_later_end_only_if_it_is_declined(grid, mail):
     notifier, running = grid.notifier(mail=mail.url), grid.bring("deploy")
-    grid.wish(grid.alice, about=["fails"])
+    grid.subscribe(grid.alice, about=["fails"])
     for days, answer in enumerate(("decline", "extend-paid", "decline"), 1):
         until = grid.clock.now + days * 86400
         grid.extend(running, until)
-        look(notifier)
+        check(notifier)
         grid.answer(answer, running, grid.frank, until=until)
-        look(notifier)
+        check(notifier)
         if answer == "decline":
-            assert mail.next()[1] == f"Order {running.id}: The later end was declined"
+            assert mail.next()[1] == f"Order {running.id}: The extension was declined"
         assert mail.is_empty()
 
 
 def test_of_several_servers_one_sends_each_message(grid, hooks):
     """Also while the service is slow; after a crash, another server sends it again."""
     first, second = (grid.notifier(hook=hooks.url) for _ in range(2))
-    grid.wish(grid.frank, "hook", "frank")
+    grid.subscribe(grid.frank, "hook", "frank")
     order = grid.bring("pay")
     hooks.gate.clear()
-    first.look()
+    first.check()
     message = ("/to/frank", f"Order {order.id}: {PAID}")
     assert hooks.messages.get(timeout=30) == message
-    look(second)
+    check(second)
     assert hooks.messages.empty()
     grid.clock.now += 300  # as if the first one had crashed
-    second.look()
+    second.check()
     assert hooks.messages.get(timeout=30) == message
     hooks.gate.set()
-    look(first, second)
+    check(first, second)
     others = [grid.bring("pay") for _ in range(5)]
     for _ in others:
-        look(first, second)
+        check(first, second)
     told = sorted(hooks.messages.get(timeout=30)[1] for _ in others)
     assert told == [f"Order {one.id}: {PAID}" for one in others]
     assert hooks.messages.empty()
@@ -160,61 +160,61 @@ def test_of_several_servers_one_sends_each_message(grid, hooks):
 def test_a_message_that_is_being_sent_is_finished_before_a_stop(grid, hooks):
     """So it does not come again after a restart."""
     notifier = grid.notifier(hook=hooks.url)
-    grid.wish(grid.frank, "hook", "frank")
+    grid.subscribe(grid.frank, "hook", "frank")
     grid.bring("pay")
     hooks.gate.clear()
-    notifier.look()
+    notifier.check()
     hooks.messages.get(timeout=30)
     threading.Timer(0.1, hooks.gate.set).start()
     notifier.on_stop()
-    look(grid.notifier(hook=hooks.url))
+    check(grid.notifier(hook=hooks.url))
     grid.clock.now += 300
-    look(grid.notifier(hook=hooks.url))
+    check(grid.notifier(hook=hooks.url))
     assert hooks.messages.empty()
 
 
 def test_a_mail_server_that_is_away_delays_no_other_service(grid, mail, hooks):
     """It gets the message later."""
     notifier = grid.notifier(mail=mail.url, hook=hooks.url)
-    grid.wish(grid.bob)
-    grid.wish(grid.carol, "hook", "@carol")
+    grid.subscribe(grid.bob)
+    grid.subscribe(grid.carol, "hook", "@carol")
     mail.is_away = True
     order = grid.bring("sign")
-    look(notifier)
+    check(notifier)
     assert hooks.messages.get(timeout=30) == ("/to/@carol", f"Order {order.id}: {AGREE}")
     mail.is_away = False
-    look(notifier)
+    check(notifier)
     assert mail.is_empty()  # it has a minute to come back
     grid.clock.now += 60
-    look(notifier)
+    check(notifier)
     assert mail.next()[1] == f"Order {order.id}: {AGREE}"
 
 
 def test_an_address_that_is_corrected_is_tried_at_once(grid, mail):
     notifier, order = grid.notifier(mail=mail.url), grid.bring("sign")
-    grid.wish(grid.bob, address="bib@example.org")
+    grid.subscribe(grid.bob, address="bib@example.org")
     mail.is_away = True
-    look(notifier)
+    check(notifier)
     mail.is_away = False
-    grid.wish(grid.bob, address="bob@example.org")
-    look(notifier)
+    grid.subscribe(grid.bob, address="bob@example.org")
+    check(notifier)
     assert mail.next()[:2] == (["bob@example.org"], f"Order {order.id}: {AGREE}")
 
 
 def test_an_order_that_fails_while_messages_wait_is_told_later(grid, mail):
     """Also if it began while the mail server was away."""
     notifier = grid.notifier(mail=mail.url)
-    grid.wish(grid.alice, about=["fails"])
+    grid.subscribe(grid.alice, about=["fails"])
     running = grid.bring("deploy")
     grid.report(f"{running.id}-1", grid.north, "error")
     mail.is_away = True
-    look(notifier)
+    check(notifier)
     declined = grid.bring("pay")
-    look(notifier)
+    check(notifier)
     grid.answer("decline", declined, grid.frank)
     mail.is_away = False
     grid.clock.now += 60
-    look(notifier)
+    check(notifier)
     assert mail.next()[1] == f"Order {declined.id}: The farmer declined it"
     assert not mail.is_empty()
     assert mail.next()[1] == f"Order {running.id}: Look at what failed"
@@ -302,9 +302,9 @@ def test_a_mail_server_whose_certificate_nobody_signed_gets_the_password_only_on
     tls.load_cert_chain(certificates / "certificate.pem", certificates / "key.pem")
     with serving_mail(tls) as unknown:
         notifier = grid.notifier(mail=unknown.url.replace("mailto://", "mailtos://grid:mail-word@") + option)
-        grid.wish(grid.bob)
+        grid.subscribe(grid.bob)
         grid.bring("sign")
-        look(notifier)
+        check(notifier)
     assert unknown.passwords == passwords
 
 
@@ -312,13 +312,13 @@ def test_each_kind_of_address_arrives_as_it_is(grid, mail, hooks):
     notifier = grid.notifier(mail=mail.url, hook=hooks.url)
     people = [grid.person(f"person {number}") for number in range(len(NAMES))]
     for person, address in zip(people, NAMES, strict=True):
-        grid.wish(person, "hook", address)
-    grid.wish(grid.dave, "mail", "dave_d+grid@mail.example")
+        grid.subscribe(person, "hook", address)
+    grid.subscribe(grid.dave, "mail", "dave_d+grid@mail.example")
     grid.bring(
         "sign",
         grid.order(signing_request_provision={"signers": [p.tid for p in (*people, grid.dave)], "quorum_min": 1}),
     )
-    look(notifier)
+    check(notifier)
     assert sorted(hooks.messages.get(timeout=30)[0] for _ in NAMES) == sorted(f"/to/{name}" for name in NAMES)
     assert mail.next()[0] == ["dave_d+grid@mail.example"]
 
@@ -345,24 +345,24 @@ def test_a_mistake_in_what_somebody_wants_is_refused(shared):
 
 def test_who_stops_the_messages_or_is_removed_is_told_nothing(grid, mail):
     notifier = grid.notifier(mail=mail.url)
-    grid.wish(grid.bob)
-    grid.wish(grid.mallory)
+    grid.subscribe(grid.bob)
+    grid.subscribe(grid.mallory)
     grid.call("users_set_notifications", tid=grid.bob.tid)
     grid.call("users_remove", tid=grid.mallory.tid)
     grid.bring("sign")
-    look(notifier)
+    check(notifier)
     assert b"someone@example.org" not in grid.content()
 
 
 def test_a_steady_stream_ends_in_summaries(grid, hooks):
     notifier = grid.notifier(hook=hooks.url)
-    grid.wish(grid.bob, "hook", "bob")
+    grid.subscribe(grid.bob, "hook", "bob")
     for _ in range(20):
         grid.bring("sign")
-        look(notifier)
+        check(notifier)
     assert hooks.messages.qsize() == 10
     for _ in range(10):
         hooks.messages.get()
     grid.clock.now += 360
-    look(notifier)
+    check(notifier)
     assert hooks.messages.get(timeout=30) == ("/to/bob", "10 things wait for you")

@@ -5,7 +5,7 @@ import re
 
 import msgspec
 import pytest
-from support.notifying import GRID, NotifiedWorld, look
+from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_hooks, serving_mail
 from support.world import OPERATOR, STRANGER, user
 
@@ -38,7 +38,7 @@ def notifier(grid, mail):
 
 def choose(grid, person, address="bob@example.org", **more):
     """Let a user who is logged in choose an address."""
-    return grid.wish(person, address=address, caller=user(person), **more)
+    return grid.subscribe(person, address=address, caller=user(person), **more)
 
 
 def link_in(text):
@@ -61,8 +61,8 @@ def all_of(mail):
 
 def test_messages_begin_when_anybody_follows_the_link_in_the_first_one(grid, mail, notifier):
     assert (choose(grid, grid.bob).unconfirmed, (order := grid.bring("sign")).id) == (True, 1)
-    look(notifier)
-    look(grid.notifier(mail=mail.url))
+    check(notifier)
+    check(grid.notifier(mail=mail.url))
     ((recipients, subject, text),) = all_of(mail)
     assert (recipients, subject) == (["bob@example.org"], CONFIRM)
     found = grid.call("users_get_notifications", tid=grid.bob.tid)
@@ -70,14 +70,14 @@ def test_messages_begin_when_anybody_follows_the_link_in_the_first_one(grid, mai
     assert link_in(text)["token"] not in repr(found)
     for _ in range(2):
         assert grid.call("users_confirm_notifications", caller=STRANGER, **link_in(text)).address == "bob@example.org"
-    look(notifier)
+    check(notifier)
     assert mail.next()[1] == f"Order {order.id}: {AGREE}"
     assert not choose(grid, grid.bob, "Bob@example.org", about=["ends"]).unconfirmed
 
 
 def test_a_link_confirms_only_its_own_address_and_user(grid, mail, notifier):
     choose(grid, grid.bob)
-    look(notifier)
+    check(notifier)
     link = link_in(mail.next()[2])
     grid.call("users_confirm_notifications", **link)
     assert choose(grid, grid.mallory).unconfirmed
@@ -98,11 +98,11 @@ def test_an_address_gets_three_requests_and_then_one_a_week_whoever_asks(grid, m
     grid.notifier(mail=mail.url)
     for number, name in enumerate(["by.stander", "ByStander", "bystander+1", "b.y.stander+2", "bystander-x"] * 2):
         choose(grid, grid.person(f"newcomer {number}"), f"{name}@Example.org")
-        look(grid.notifier(mail=mail.url))
+        check(grid.notifier(mail=mail.url))
     assert len(all_of(mail)) == 3
     for days, mails in ((6, 0), (1, 1)):
         grid.clock.now += days * DAY
-        look(grid.notifier(mail=mail.url))
+        check(grid.notifier(mail=mail.url))
         assert len(all_of(mail)) == mails
 
 
@@ -111,7 +111,7 @@ def test_other_services_ask_first_too(grid):
         notifier = grid.notifier(sms=hooks.url)
         for number, address in enumerate(["+41 79 123 45 67", "41791234567", "0041791234567", "+41791234567"]):
             choose(grid, grid.person(f"newcomer {number}"), address, service="sms")
-        look(notifier)
+        check(notifier)
         assert (hooks.messages.qsize(), hooks.messages.get()) == (3, ("/to/+41791234567", CONFIRM))
 
 
@@ -119,13 +119,13 @@ def test_a_lost_link_is_sent_again_on_request_and_a_failure_uses_nothing_up(grid
     choose(grid, grid.bob)
     mail.is_away = True
     for _ in range(4):
-        look(notifier)
+        check(notifier)
         grid.clock.now += 3600
     mail.is_away = False
     for seconds, mails in ((0, 1), (599, 0), (1, 1)):
         grid.clock.now += seconds
         choose(grid, grid.bob)
-        look(notifier)
+        check(notifier)
         assert len(all_of(mail)) == mails
 
 
@@ -133,22 +133,22 @@ def test_an_address_that_has_not_agreed_hears_only_that_somebody_ended_an_order(
     """Within its limit, with the link, and without words that a user wrote."""
     choose(grid, grid.alice)
     orders = [grid.bring("pay") for _ in range(4)]
-    look(notifier)
+    check(notifier)
     link = link_in(mail.next()[2])
     for order in orders:
         grid.answer("decline", order, grid.frank, reason="buy pills")
-        look(notifier)
+        check(notifier)
     told = all_of(mail)
     assert [subject for _, subject, _ in told] == [f"Order {one.id}: The farmer declined it" for one in orders[:2]]
     assert all(link_in(text) == link and "pills" not in text for _, _, text in told)
     grid.call("users_confirm_notifications", **link)
-    look(notifier)
+    check(notifier)
     assert [subject.partition(":")[0] for _, subject, _ in all_of(mail)] == [f"Order {one.id}" for one in orders[2:]]
 
 
 def test_what_the_operator_entered_has_agreed(grid, notifier):  # noqa: ARG001 - the service
     """As the address for messages, or in the phonebook; but not what a user signed."""
-    assert not grid.wish(grid.bob, caller=OPERATOR).unconfirmed
+    assert not grid.subscribe(grid.bob, caller=OPERATOR).unconfirmed
     grid.call("users_edit", caller=OPERATOR, tid=grid.carol.tid, json='{"email": "carol@example.org"}')
     assert not choose(grid, grid.carol, "").unconfirmed
     entry = {"name": "erin", "pubkey": grid.bob.key.public_key, "email": "erin@example.org"}
@@ -165,9 +165,9 @@ def test_what_an_earlier_version_stored_has_agreed(grid, mail, notifier):
     running = grid.bring("deploy")
     grid.clock.now += 1
     grid.manager.store.write(lambda store: store.put_document("user_notification", grid.alice.tid, stored))
-    look(notifier)
+    check(notifier)
     grid.report(f"{running.id}-1", grid.north)
-    look(notifier)
+    check(notifier)
     assert mail.next()[:2] == (["alice@example.org"], f"Order {running.id}: It runs")
 
 
@@ -175,18 +175,18 @@ def test_messages_follow_a_new_email_address(grid, mail, notifier):
     """At once if the operator entered it. They end with the address, and stay at one that was another."""
     bob = {"tid": grid.bob.tid}
     grid.call("users_edit", json='{"email": "old@example.org"}', **bob)
-    grid.wish(grid.bob, address="")
+    grid.subscribe(grid.bob, address="")
     grid.call("users_edit", json='{"email": "new@example.org"}', **bob)
     grid.bring("sign")
-    look(notifier)
+    check(notifier)
     assert mail.next()[0] == ["new@example.org"]
     edit_email(grid, grid.bob, "newer@example.org")
     grid.bring("sign")
-    look(notifier)
+    check(notifier)
     assert mail.next()[:2] == (["newer@example.org"], CONFIRM)
     edit_email(grid, grid.bob, "")
     assert grid.call("users_get_notifications", **bob).service == ""
-    grid.wish(grid.bob, address="other@example.org")
+    grid.subscribe(grid.bob, address="other@example.org")
     edit_email(grid, grid.bob, "bob@example.org")
     assert grid.call("users_get_notifications", **bob).address == "other@example.org"
 
@@ -201,5 +201,5 @@ def test_messages_follow_a_new_email_address(grid, mail, notifier):
 )
 def test_mail_reaches_exactly_the_address_that_was_typed(grid, mail, notifier, typed, address):
     assert choose(grid, grid.bob, typed).address == address
-    look(notifier)
+    check(notifier)
     assert mail.next()[0] == [address]

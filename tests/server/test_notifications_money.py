@@ -2,7 +2,7 @@
 
 import pytest
 from support.money import DAY, disks, set_prices
-from support.notifying import GRID, NotifiedWorld, look
+from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
 from support.world import OPERATOR
 
@@ -27,11 +27,11 @@ def mail():
 
 @pytest.fixture
 def told(grid, mail):
-    """Lets the server look, and returns the texts of the mails that it sent."""
+    """Lets the notifier check, and returns the texts of the mails that it sent."""
     notifier = grid.notifier(mail=mail.url)
 
     def read():
-        look(notifier)
+        check(notifier)
         return [text for _, _, text in iter(lambda: None if mail.is_empty() else mail.next(), None)]
 
     return read
@@ -40,7 +40,7 @@ def told(grid, mail):
 @pytest.fixture
 def running(grid, told):
     """An order of 10 EUR for 30 days that has run for 12, whose customer gets all messages."""
-    grid.wish(grid.alice)
+    grid.subscribe(grid.alice)
     order = grid.bring("deploy", disks(grid, {grid.north: 100}))
     grid.report(f"{order.id}-1", grid.north)
     assert told() == [f"Order 1: It runs\nIt runs until 2027-02-14 08:00 UTC.\n{GRID}/reservations/1"]
@@ -50,7 +50,7 @@ def running(grid, told):
 
 def test_customer_and_farmer_get_amount_account_and_reference(grid, told):
     for person in (grid.alice, grid.frank):
-        grid.wish(person)
+        grid.subscribe(person)
     grid.bring("pay", disks(grid, {grid.north: 100}))
     lines = "\nAmount: 10.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1\n"
     assert [lines in text for text in told()] == [True, True]
@@ -69,7 +69,7 @@ def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, runni
 def test_no_message_about_a_free_order_speaks_of_paying(grid, told):
     set_prices(grid, hru=0)
     for person in (grid.alice, grid.frank):
-        grid.wish(person)
+        grid.subscribe(person)
     expires, declined, runs = (grid.bring("pay", disks(grid, {grid.north: 1}, wait=1)) for _ in range(3))
     texts = told()
     assert [text.splitlines()[0] for text in texts] == [
@@ -88,7 +88,7 @@ def test_no_message_about_a_free_order_speaks_of_paying(grid, told):
 
 def test_an_order_on_credit_runs_and_has_its_payment(grid, told):
     grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
-    grid.wish(grid.alice)
+    grid.subscribe(grid.alice)
     order = grid.bring("sign", disks(grid, {grid.north: 100}))
     grid.sign(order, "provision", grid.bob, grid.carol)
     grid.report(f"{order.id}-1", grid.north)
@@ -99,14 +99,14 @@ def test_an_order_on_credit_runs_and_has_its_payment(grid, told):
 
 def test_a_customer_hears_once_that_the_operator_deleted_it_and_what_she_gets_back(grid, running, told, mail):
     """And the farmer what to return."""
-    grid.wish(grid.frank)
+    grid.subscribe(grid.frank)
     grid.call("sign_delete", caller=OPERATOR, reservation_id=running.id)
     customer, farmer = told()
     assert customer.startswith("Order 1: The operator deleted it\nThe farmer owes you 6.00 EUR for order 1.\n")
     assert farmer.startswith("Order 1: Return the payment of the customer\nAmount: 6.00 EUR")
     grid.gone(f"{running.id}-1", grid.north)
     grid.manager.store.rebuild()  # now nobody knows which reservations changed
-    look(grid.notifier(mail=mail.url))
+    check(grid.notifier(mail=mail.url))
     assert told() == []
 
 
@@ -126,7 +126,7 @@ def test_a_customer_hears_that_a_node_is_lost(grid, running, told):  # noqa: ARG
 
 def test_a_customer_hears_why_an_order_was_declined_and_how_to_get_money_back(grid, told):
     """Also if it came and went between two looks."""
-    grid.wish(grid.alice)
+    grid.subscribe(grid.alice)
     grid.answer("decline", grid.bring("pay"), grid.frank, reason="we are closing")
     (text,) = told()
     assert "ask the farmer to confirm" in text
@@ -134,7 +134,7 @@ def test_a_customer_hears_why_an_order_was_declined_and_how_to_get_money_back(gr
 
 
 def test_what_she_deletes_herself_and_what_ends_as_planned_is_no_news(grid, told):
-    grid.wish(grid.alice, about=["fails"])
+    grid.subscribe(grid.alice, about=["fails"])
     alone = {"signing_request_delete": {"signers": [grid.alice.tid], "quorum_min": 1}}
     deleted, ends = (grid.bring("deploy", grid.order(**alone)) for _ in range(2))
     grid.sign(deleted, "delete", grid.alice)
@@ -146,17 +146,17 @@ def test_what_she_deletes_herself_and_what_ends_as_planned_is_no_news(grid, told
 def test_a_deletion_by_another_server_is_told(new_database, mail):
     with NotifiedWorld(path=new_database()) as grid:
         notifier = grid.notifier(mail=mail.url)
-        grid.wish(grid.alice, about=["ends"])
+        grid.subscribe(grid.alice, about=["ends"])
         order = grid.bring("deploy")
-        look(notifier)
+        check(notifier)
         with workloadmanager.start(grid.path, clock=grid.clock, packages=None) as other:
             other.actors["sign_delete"].ask(Request({"reservation_id": order.id}, OPERATOR))
-        look(notifier)
+        check(notifier)
         assert mail.next()[1] == f"Order {order.id}: The operator deleted it"
 
 
 def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, told):
-    grid.wish(grid.frank)
+    grid.subscribe(grid.frank)
     grid.call("nodes_approve", node_id="node-1", approved=False)
     link = f"{GRID}/nodes/node-1/approve"
     assert told() == [f"Machine node-1: Approve it, if it is yours\nIt gets no orders until then.\n{link}"]
@@ -164,15 +164,15 @@ def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, told):
 
 
 def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, told, mail):
-    grid.wish(grid.frank, about=["fails"])
+    grid.subscribe(grid.frank, about=["fails"])
     grid.bring("deploy", disks(grid, {grid.named: 1}))
     for _ in range(2):
         grid.call("workloads_list", node_id="node-1")
         grid.manager.store.write(lambda _: None)  # after the poll is stored
         assert told() == []
         grid.clock.now += 4 * 3600
-        look(grid.notifier(mail=mail.url))
+        check(grid.notifier(mail=mail.url))
         assert mail.is_empty()
-        assert [text.splitlines()[0] for text in told()] == ["Machine node-1: It is silent"]
-        look(grid.notifier(mail=mail.url))
+        assert [text.splitlines()[0] for text in told()] == ["Machine node-1: It is offline"]
+        check(grid.notifier(mail=mail.url))
         assert told() == []

@@ -2,7 +2,7 @@
 
 import pytest
 from support.money import DAY, set_prices
-from support.notifying import GRID, NotifiedWorld, look
+from support.notifying import GRID, NotifiedWorld, check
 from support.receivers import serving_mail
 from support.revisions import App
 from support.sites import Website, offer_gateway, site
@@ -27,11 +27,11 @@ def mail():
 
 @pytest.fixture
 def told(grid, mail):
-    """Lets the server look, and returns the texts of the mails that it sent."""
+    """Lets the notifier check, and returns the texts of the mails that it sent."""
     notifier = grid.notifier(mail=mail.url)
 
     def read():
-        look(notifier)
+        check(notifier)
         return [text for _, _, text in iter(lambda: None if mail.is_empty() else mail.next(), None)]
 
     return read
@@ -44,7 +44,7 @@ def running(grid, told):
     def start(**changes):
         app = App(grid, **changes)
         for person in (grid.alice, grid.bob, grid.frank):
-            grid.wish(person)
+            grid.subscribe(person)
         told()
         return app
 
@@ -121,7 +121,7 @@ def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running
     assert ("no disks left" in text, "ask the farmer to confirm" in text) == (True, True)
     grid.answer("extend", app.reservation, grid.alice, until=grid.clock.now + 40 * DAY)
     grid.answer("decline", app.reservation, grid.frank)
-    assert titles(told()) == ["Order 1: The later end was declined"]
+    assert titles(told()) == ["Order 1: The extension was declined"]
 
 
 def test_money_for_a_replaced_revision_is_returned_with_its_own_reference(grid, running, told):
@@ -140,7 +140,7 @@ def test_room_on_credit_is_told_with_its_payment_also_after_the_next_revision(gr
     app.change(app.edited(2, size=30))
     app.change(app.edited(4, entrypoint="serve"))
     (text,) = told()
-    assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the room that version 2 added"], True)
+    assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the resources that version 2 added"], True)
     app.work()
     assert told() == []
 
@@ -166,7 +166,7 @@ def test_ten_deployments_that_need_nobody_are_no_message(running, told):
 
 def test_a_customer_hears_where_it_runs_and_before_its_end_how_to_copy_its_data(grid, told):
     offer_gateway(grid, grid.south)
-    grid.wish(grid.alice)
+    grid.subscribe(grid.alice)
     app = Website(grid, site(grid))
     (text,) = told()
     assert text.startswith("Order 1: It runs\n")

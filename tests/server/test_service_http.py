@@ -298,7 +298,7 @@ def test_what_is_too_much_is_refused(limited):
 @pytest.mark.parametrize("seconds", [30, 0.2], ids=["in time", "too late"])
 def test_a_stop_answers_the_requests_that_are_in_work(host, log, monkeypatch, seconds):
     """Nobody is let in meanwhile, idle connections hold nothing up, and what takes too long is cut off."""
-    monkeypatch.setattr("workloadmanager.server.http._web.STOP_SECONDS", seconds)
+    monkeypatch.setattr("workloadmanager.server.http._web.STOP_TIMEOUT", seconds)
     manager = host(http=HERE)
     (where,), gate = manager.addresses, Gate(manager)
     with connection(where) as idle, connection(where) as half, asked(where, "hold", b'{"word": "wait"}') as client:

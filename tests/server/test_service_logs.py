@@ -15,7 +15,7 @@ import pytest
 import workloadmanager
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.server import FORMATS, LEVELS, Gedis, TextLines, logging_to
-from workloadmanager.server._logs import Lines  # what is behind the log of a service
+from workloadmanager.server._logs import NonBlockingHandler  # what is behind the log of a service
 
 OURS = logging.getLogger("workloadmanager.server")
 FOREIGN = logging.getLogger("a_library")
@@ -120,7 +120,7 @@ def test_lines_that_nobody_takes_are_left_out_and_counted():
     def read():
         return [line.rpartition(": ")[2] for line in os.read(reads, 10 * SMALL).decode().splitlines()]
 
-    handler = Lines(writes)
+    handler = NonBlockingHandler(writes)
     assert written(handler, *(f"{number}" * 3000 for number in range(9))) == 5
     assert read() == [f"{number}" * 3000 for number in range(4)]
     assert written(handler, "again", "and é") == 0

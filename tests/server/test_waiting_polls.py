@@ -252,6 +252,6 @@ def test_a_server_raises_the_limit_of_open_files_for_ten_thousand_nodes(connect)
             assert connect(world.manager).ask(PING) == b"PONG"
             assert resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= min(before[1], 11_000)
         with World({"gedis": Gedis(listen=TCP, limits=Limits(maximum_connections=2**31))}) as world:
-            assert world.manager._runtime.server().most_connections < before[1]  # the store can still open files
+            assert world.manager._runtime.server().max_connections < before[1]  # the store can still open files
     finally:
         resource.setrlimit(resource.RLIMIT_NOFILE, before)

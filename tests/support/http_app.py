@@ -3,7 +3,7 @@
 import asyncio
 
 import httpx
-from support.wire import make_front
+from support.wire import make_state
 
 from workloadmanager.server import Address, Gedis, Http
 from workloadmanager.server._access import LOGIN, Login
@@ -23,7 +23,7 @@ class Server:
         gedis = Gedis(**options)
         self._login = Login.start()
         calls = Calls({**manager.actors, LOGIN: self._login}, 30)
-        self.front = make_front(
+        self.state = make_state(
             manager._runtime.context,
             calls,
             gedis,
@@ -33,7 +33,7 @@ class Server:
             health=manager.health,
             metrics=manager.metrics,
         )
-        self._app = http_app(self.front)
+        self._app = http_app(self.state)
 
     def __call__(self, method, path, *, at="http://127.0.0.1:8900", **options):
         """Send a request, and return the response."""

@@ -11,8 +11,8 @@ SECONDS = 15
 """How long an answer may take before it is taken for one that never comes."""
 
 
-def make_front(context, calls, options, **others):
-    """Return what the connections of a server share; well and without metrics, unless these are given."""
+def make_state(context, calls, options, **others):
+    """Return a `ServerState`: healthy and without metrics, unless these are given."""
     well = {"health": lambda: Health(alive=True, ready=True, checks=()), "metrics": str}
     facts = {"names": Names(), "version": "1.2.3", **well, **others}
     return ServerState(calls=calls, context=context, gedis=options, **facts)
@@ -22,18 +22,18 @@ class Wire:
     """A client's end of a connection. Answers of actors are taken in the thread of the test.
 
     Arguments:
-        front: what the connections of a server share.
+        state: what the connections of a server share.
         is_open: whether clients that did not log in are guests.
         peer: the address of the client.
     """
 
-    def __init__(self, front, *, is_open=False, peer="192.0.2.7"):
+    def __init__(self, state, *, is_open=False, peer="192.0.2.7"):
         self.replies = bytearray()
         self.is_closed = False
         self._peer = peer
         self._answers = queue.SimpleQueue()
         host = "127.0.0.1" if is_open else "192.0.2.1"
-        self.connection = Connection(Connections(front), parse_address(f"tcp://{host}:8901"), self)
+        self.connection = Connection(Connections(state), parse_address(f"tcp://{host}:8901"), self)
         self.connection.connection_made(self)  # type: ignore[arg-type]  # it has what a connection asks of a transport
 
     def send(self, *pieces):

@@ -338,7 +338,11 @@ def test_the_table_has_every_route():
     assert list(LINES) == [each.name or each.call for each in TABLE]
 
 
-@pytest.mark.parametrize("name", LINES)
+QUICK = ("reservation_register", "reservation_get", "sign_farmer", "workload_deleted", "nodes_edit", "users_get")
+"""A sample with different columns; the other rows are slow tests."""
+
+
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] * (name not in QUICK)) for name in LINES])
 def test_a_role_may_do_the_same_wherever_it_asks(servers, name):
     (endpoint,) = (each for each in TABLE if name == (each.name or each.call))
     for role, may in zip(CALLERS, LINES[name], strict=True):

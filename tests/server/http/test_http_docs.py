@@ -40,7 +40,7 @@ def test_the_description_is_valid(description):
 
 def test_every_call_has_a_route(ask):
     """Also those that the server answers itself, as `system.api_meta` lists them."""
-    meta = describe(ask.front)
+    meta = describe(ask.state)
     assert {each.call for each in TABLE} | OTHERS.keys() == {call["name"] for call in meta["calls"]}
 
 

@@ -1,0 +1,106 @@
+"""The TLS certificate of a server, which is reloaded when its files change."""
+
+import contextlib
+import logging
+import os
+import re
+import ssl
+from datetime import datetime
+from functools import cache
+from pathlib import Path
+
+from ..errors import InputError
+from ..host import State, certificate_check
+from ..private_files import is_open_to_others
+from ..schema import brief
+from ._options import Gedis
+
+logger = logging.getLogger(__name__)
+
+_PEM = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
+_VALIDITY = re.compile(rb"0.(?:\x17\r\d{12}|\x18\x0f\d{14})Z(?:\x17\r|\x18\x0f)(\d{12,14})Z", re.DOTALL)
+
+
+class Certificate:
+    """The certificate of a server, if it has one. If its files change, new connections get the new one."""
+
+    context: ssl.SSLContext | None = None
+    until = 0  # when it expires, in Unix time
+    problem = ""  # why the changed files cannot be loaded; the earlier certificate stays in use
+
+    def __init__(self, options: Gedis) -> None:
+        self._files = [Path(each) for each in (options.tls_certificate, options.tls_key) if each is not None]
+        self._loaded = self._seen = self._versions()
+        if self._files:
+            self.context, self.until = _load_certificate(*self._files)
+
+    def refresh(self) -> None:
+        """Reload changed files once they are stable for two calls: certificate and key are written separately."""
+        before, self._seen = self._seen, self._versions()
+        if self._seen == self._loaded or self._seen != before:
+            return
+        self._loaded, self.problem = self._seen, ""
+        try:
+            self.context, self.until = _load_certificate(*self._files)
+            logger.info("new connections get the renewed TLS certificate")
+        except InputError as error:
+            self.problem = error.message
+            logger.error("the renewed TLS certificate is not used: %s", error.message)
+
+    def warn(self, now: int) -> None:
+        """Log a warning, once a day, if it has expired or soon expires."""
+        found = certificate_check(self.until, now)
+        if self.until and found.state is not State.ok:
+            _warn_once(f"{found.sentence}; {found.next}")
+
+    def _versions(self) -> object:
+        """Return the inode and mtime of each file; None while one is missing."""
+        with contextlib.suppress(OSError, ValueError):
+            return [(status.st_ino, status.st_mtime_ns) for status in map(os.stat, self._files)]
+        return None
+
+
+def _load_certificate(certificate: Path, key: Path | None = None) -> tuple[ssl.SSLContext, int]:
+    """Return the context for TLS 1.2 and newer, and the certificate's expiry. The key can be in the same file.
+
+    Raises:
+        InputError: a file cannot be read, the two do not match, or the key has a passphrase, which nobody can type.
+    """
+    key = key or certificate
+    for file, what in ((certificate, "certificate"), (key, "key")):
+        try:
+            file.open("rb").close()
+        except (OSError, ValueError) as error:
+            reason = error.strerror if isinstance(error, OSError) else "invalid file name"
+            message = f"the {what} {brief(str(file))} cannot be read: {reason}"
+            raise InputError(message, path=f"gedis.tls_{what}") from error
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    try:
+        context.load_cert_chain(certificate, key, password=lambda: b"")
+        if is_open_to_others(key.stat()):
+            _warn_once(f"other users can read the TLS key: chmod 600 {key}")
+        return context, _expiry_of(certificate.read_text(encoding="ascii", errors="replace"))
+    except (OSError, ValueError) as error:
+        files = f"the certificate {brief(str(certificate))} with the key {brief(str(key))}"
+        message = f"cannot load {files}: both must be PEM files that match, and the key must have no passphrase"
+        raise InputError(message, path="gedis.tls_certificate") from error
+
+
+def _expiry_of(pem: str) -> int:
+    """Return the expiry (``notAfter``) of the first certificate, in Unix time; 0 if it is not found.
+
+    The module ``ssl`` does not expose this for a server's own certificate. So this searches the DER for the validity:
+    a sequence of two times, each a UTCTime or a GeneralizedTime.
+    """
+    first = _PEM.search(pem)
+    found = first and _VALIDITY.search(ssl.PEM_cert_to_DER_cert(first[0]))
+    if not found:
+        return 0
+    until = f"20{found[1].decode()}"[-14:]  # of the form 20261222120000
+    return int(datetime.strptime(f"{until}+0000", "%Y%m%d%H%M%S%z").timestamp())
+
+
+@cache  # `check` and the server both warn; the expiry warning repeats daily, as it counts the days
+def _warn_once(sentence: str) -> None:
+    logger.warning("%s", sentence)
