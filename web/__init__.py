@@ -1,9 +1,9 @@
 """The dashboard (``docs/dashboard.md``). The server adds its routes to those of the API."""
 
-from ._app import NameRoute as NameRoute
-from ._app import compile_templates as compile_templates
-from ._app import dashboard_routes, missing_page
 from ._history import revisions_in as revisions_in
+from ._routes import NameRoute as NameRoute
+from ._routes import compile_templates as compile_templates
+from ._routes import dashboard_routes, missing_page
 from ._site import Site
 from ._site import task_path as task_path
 from ._waiting import FREE_TASK_WORDS as FREE_TASK_WORDS

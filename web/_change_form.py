@@ -1,4 +1,4 @@
-"""The fields of the form that changes an app. A field that is sent as it was shown changes nothing."""
+"""The form that changes an app. A field that is submitted as it was shown changes nothing."""
 
 import json
 import re
@@ -16,22 +16,22 @@ from ..drafts import Edit, Edits, Entry, Present, Publication
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..rules import container_resources
 from ..words import as_sentence
+from ._labels import as_typed
 from ._order_form import size_of
-from ._words import as_typed
 
 _FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "command": "command"}
 _FIELDS |= {"cpu": "cpu", "millicores": "cpu", "memory": "memory", "size": "size"}
-"""The field of the form for each field of a workload that can be wrong."""
+"""The form field that shows the errors of each workload field."""
 
 
 class ChangeForm:
-    """What runs, what was typed over it, and what is wrong with that.
+    """The current revision as form fields, the submitted values, and their validation errors.
 
     Attributes:
-        services: the containers of the version that counts, by workload id.
+        services: the containers of the current revision, by workload id.
         disks: the same for its volumes.
         values: the fields by name, as ``image-4``. After `edits`, new passwords are sealed in ``sealed-4``.
-        wrong: the mistakes by the name of their field; "all" is the whole change.
+        errors: the validation errors by field name; "all" for those without a field.
     """
 
     def __init__(self, manager: Any, present: Present, given: QueryParams) -> None:  # noqa: ANN401 - as drafts take it
@@ -44,49 +44,49 @@ class ChangeForm:
             for row, (name, port) in enumerate([*rows, ("", "")], 1):
                 self._shown |= {f"address-{number}-{row}": name, f"port-{number}-{row}": port}
         self.values = {name: given.get(name, text) for name, text in self._shown.items()}
-        self.wrong = defaultdict[str, str](str)
+        self.errors = defaultdict[str, str](str)
 
     def rows(self, number: int) -> list[str]:
-        """Return the ends of the names of a service's fields for web addresses. The last one is for a new address."""
+        """Return the suffixes of a service's address and port fields, as ``4-1``. The last one is for a new address."""
         return [name.removeprefix("address-") for name in self._shown if name.startswith(f"address-{number}-")]
 
     def unshown(self, number: int) -> list[str]:
-        """Return the names of a service's settings and passwords that no line of the form can hold."""
+        """Return the names of a service's variables that cannot be edited as ``NAME=value`` lines."""
         fields = self.services[number].fields
         names = [name for name, value in fields["environment"].items() if not _fits(name, value)]
         return names + [name for name in fields["secret_environment"] if not _fits(name)]
 
     def has_command(self, number: int) -> bool:
-        """Return whether the form has the command of a service, which it cannot if that may be sealed."""
+        """Return whether the form shows a service's command. It does not if the command may be sealed."""
         service = self.services[number]
         return "command" in service.options or not drafts.may_be_sealed(service, "command")
 
     def typed_anew(self, number: int) -> dict[str, str]:
-        """Return the passwords of a service that were typed before, sealed, by name."""
+        """Return the new secrets of a service from an earlier submission of the form, sealed, by name."""
         with suppress(ValueError, AttributeError, RecursionError):
             return {name: str(text) for name, text in json.loads(self.values[f"sealed-{number}"]).items()}
         return {}
 
     def is_touched(self, *names: str) -> bool:
-        """Return whether some fields differ from what runs. Browsers change the ends of lines."""
+        """Return whether any of some fields was edited. Line endings are ignored, as browsers change them."""
         return any(self.values[name].strip().splitlines() != self._shown[name].strip().splitlines() for name in names)
 
     @contextmanager
     def _field(self, name: str) -> Iterator[str]:
-        """Give a ``with`` block the text of a field, and note the mistake that it finds."""
+        """Yield the value of a field, and record an error of the ``with`` block as that field's error."""
         try:
             yield self.values[name].strip()
         except WorkloadManagerError as error:
-            self.wrong[name] = as_sentence(error.message)
+            self.errors[name] = as_sentence(error.message)
 
     def note(self, error: WorkloadManagerError) -> None:
-        """Note why a change was refused, if possible at the fields that caused it."""
+        """Record the problems of a refused change, each at its field if it has one."""
         data = self._present.counting.data
         for each in error.problems:
             found = re.search(r"(containers|volumes)\[(\d+)\]\.(?:capacity\.)?([a-z_]+)", each.path)
             name = f"{_FIELDS.get(found[3])}-{data[found[1]][int(found[2])]['workload_id']}" if found else each.path
             name = name if name in self.values else "all"
-            self.wrong[name] = f"{self.wrong[name]} {as_sentence(each.message)}".strip()
+            self.errors[name] = f"{self.errors[name]} {as_sentence(each.message)}".strip()
 
     def edits(self) -> Edits:
         """Return what the customer wants to change."""
@@ -123,7 +123,7 @@ class ChangeForm:
         return edit
 
     def _secrets(self, number: int, text: str) -> dict[str, str]:
-        """Return all passwords of a service, sealed. From now on, the form has new ones only sealed, too."""
+        """Return all secrets of a service, sealed. New values are removed from the form, and kept only sealed."""
         service, anew = self.services[number], self.typed_anew(number)
         old = service.fields["secret_environment"]
         typed = drafts.variables_of(("", f"{line}=" if line in old | anew else line) for line in _lines(text))
@@ -149,11 +149,11 @@ class ChangeForm:
 def _fields_of(service: Entry) -> dict[str, str]:
     """Return the fields of a service as the form shows them."""
     fields, options = service
-    room = container_resources(fields["capacity"], options.get("millicores", 0))
+    resources = container_resources(fields["capacity"], options.get("millicores", 0))
     return {
         "image": as_typed(fields["flist"]),
-        "cpu": f"{room.cpu:g}",
-        "memory": f"{room.memory / 1024:g}",
+        "cpu": f"{resources.cpu:g}",
+        "memory": f"{resources.memory / 1024:g}",
         "command": shlex.join(options.get("command", ())),
         "variables": "\n".join(f"{name}={text}" for name, text in fields["environment"].items() if _fits(name, text)),
         "secrets": "\n".join(f"{name}=" for name in fields["secret_environment"] if _fits(name)),
@@ -162,7 +162,7 @@ def _fields_of(service: Entry) -> dict[str, str]:
 
 
 def _fits(name: str, value: str = "") -> bool:
-    """Return whether a variable is read from its line as it is."""
+    """Return whether a variable survives the round trip through a ``NAME=value`` line."""
     is_plain = f"{name}{value}".isprintable() and value == value.strip()
     return is_plain and re.fullmatch(r"[^\s=]+", name) is not None
 

@@ -1,4 +1,4 @@
-"""The page on which a farmer says whose orders start without her confirmation (``docs/money.md``)."""
+"""The page for a farm's accept rule: whose orders start without confirmation (``docs/money.md``)."""
 
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -10,8 +10,9 @@ from ..errors import InputError, NotFound
 from ..rules import cores_of
 from ..schema import NOT_SET
 from ..words import DAY, EVERYBODY, NOBODY, as_sentence, count, size, span
-from ._calls import calls_of
-from ._farms import own_farm
+from ._draft_manager import calls_of
+from ._farm_access import own_farm
+from ._labels import sentence_of
 from ._site import PageData, PageRequest, Redirect
 
 
@@ -32,11 +33,11 @@ _LIMITS: Mapping[str, Callable[[str], int]] = {
     "disk": partial(size_in, unit="GiB"),
     "seconds": _seconds_in,
 }
-"""How each limit of `farms_accept` is read."""
+"""The parser for each limit of `farms_accept`."""
 
 
-def limit_words(terms: Any) -> str:  # noqa: ANN401 - the reply of a call
-    """Return what one customer can have in orders that cost nothing; empty without limits."""
+def describe_limits(terms: Any) -> str:  # noqa: ANN401 - the reply of a call
+    """Describe the limits for one customer's free orders; empty without limits."""
     limits = (
         terms.millicores and count(cores_of(terms.millicores), "core"),
         terms.memory and f"{size(terms.memory, 'MiB')} of memory",
@@ -46,28 +47,28 @@ def limit_words(terms: Any) -> str:  # noqa: ANN401 - the reply of a call
     return ", ".join(filter(None, limits))
 
 
-def accept_page(visit: PageRequest) -> PageData:
-    """Return the data of the page, or add to the rule: a ``customer``, or else everybody within limits.
+def accept_page(page: PageRequest) -> PageData:
+    """Return the data of the page, or extend the rule: by a ``customer``, or to everybody within limits.
 
     Raises:
         Redirect: the farm, after the rule was changed.
     """
-    farm, form, wrong = own_farm(visit, visit.path_id), visit.form, dict[str, str]()
-    terms = visit.call("farms_terms", farm_id=farm.id)
+    farm, form, errors = own_farm(page, page.path_id), page.form, dict[str, str]()
+    terms = page.call("farms_terms", farm_id=farm.id)
     typed = {"customer": "", **_texts_of(terms)}
     if form is not None:
         typed |= {name: " ".join(text.split()) for name, text in form.items() if name in typed}
         if "customer" in form:
-            _trust(visit, farm.id, typed["customer"], wrong)
+            _trust(page, farm.id, typed["customer"], errors)
         else:
-            _accept_everybody(visit, farm.id, typed, wrong)
-        if not wrong:
+            _accept_everybody(page, farm.id, typed, errors)
+        if not errors:
             raise Redirect(f"/farms/{farm.id}")
-    return {"farm": farm, "terms": terms, "typed": typed, "wrong": wrong, "is_sent": form is not None}
+    return {"farm": farm, "terms": terms, "typed": typed, "errors": errors, "is_sent": form is not None}
 
 
 def _texts_of(terms: Any) -> dict[str, str]:  # noqa: ANN401 - as above
-    """Return the limits as their fields have them, which are read as the same numbers."""
+    """Return the limits as field values that parse back to the same numbers."""
     texts = {
         "millicores": f"{terms.millicores}m" if terms.millicores % 10 else f"{cores_of(terms.millicores)}",
         "memory": f"{terms.memory} MiB" if terms.memory % 1024 else f"{terms.memory // 1024}",
@@ -77,36 +78,36 @@ def _texts_of(terms: Any) -> dict[str, str]:  # noqa: ANN401 - as above
     return {name: text if getattr(terms, name) else "" for name, text in texts.items()}
 
 
-def _trust(visit: PageRequest, farm_id: int, name: str, wrong: dict[str, str]) -> None:
+def _trust(page: PageRequest, farm_id: int, name: str, errors: dict[str, str]) -> None:
     if name.lower() in EVERYBODY | NOBODY:
-        wrong["customer"] = "Type the name or the id of one customer. The form below is for everybody."
+        errors["customer"] = "Type the name or the id of one customer. The form below is for everybody."
         return
     try:
-        visit.call("farms_accept", farm_id=farm_id, add=[user_of(calls_of(visit), name)])
+        page.call("farms_accept", farm_id=farm_id, add=[user_of(calls_of(page), name)])
     except (InputError, NotFound) as error:
-        wrong["customer"] = as_sentence(error.message).replace("?.", "?")
+        errors["customer"] = sentence_of(error.message)
 
 
-def _accept_everybody(visit: PageRequest, farm_id: int, typed: Mapping[str, str], wrong: dict[str, str]) -> None:
+def _accept_everybody(page: PageRequest, farm_id: int, typed: Mapping[str, str], errors: dict[str, str]) -> None:
     limits = dict.fromkeys(_LIMITS, 0)
     for name, read in _LIMITS.items():
         try:
             limits[name] = read(typed[name]) if typed[name] else 0
         except InputError as error:
-            wrong[name] = as_sentence(error.message)
+            errors[name] = as_sentence(error.message)
         if limits[name] >= NOT_SET:
-            wrong[name] = "This is too much. For no limit, leave it empty."
-    if not wrong:
-        visit.call("farms_accept", farm_id=farm_id, everybody=True, **limits)
+            errors[name] = "This is too much. For no limit, leave it empty."
+    if not errors:
+        page.call("farms_accept", farm_id=farm_id, everybody=True, **limits)
 
 
-def unaccept_page(visit: PageRequest) -> PageData:
-    """Take a ``customer`` out of the rule, or else everybody, if a form was sent.
+def unaccept_page(page: PageRequest) -> PageData:
+    """Remove a ``customer`` from the rule, or else the entry for everybody, if a form was submitted.
 
     Raises:
         Redirect: the farm.
     """
-    farm, tid = own_farm(visit, visit.path_id), visit.number("customer")
-    if visit.form is not None:
-        visit.call("farms_accept", farm_id=farm.id, **({"remove": [tid]} if tid else {"everybody": False}))
+    farm, tid = own_farm(page, page.path_id), page.number("customer")
+    if page.form is not None:
+        page.call("farms_accept", farm_id=farm.id, **({"remove": [tid]} if tid else {"everybody": False}))
     raise Redirect(f"/farms/{farm.id}")

@@ -1,6 +1,5 @@
 """The front page, which needs no login: what this is, places and prices, and who runs the grid."""
 
-from collections import defaultdict
 from collections.abc import Sequence
 from decimal import Decimal
 from threading import Lock
@@ -10,22 +9,23 @@ from ..actors import Context, Role
 from ..directory import Directory, NodeCapacity, Phonebook, capacity_of_nodes
 from ..rules import KnownEntries, Price, Resources, Tariff, prices_of
 from ..words import DAY
-from ._apps import start_of
-from ._farms import town_of, unit_price
+from ._app_list import start_of
+from ._farm_access import town_of, unit_price
+from ._labels import one_line
+from ._money import totals_of
 from ._now import now_page
 from ._site import PageData, PageRequest, Redirect, Site
-from ._words import in_a_line
 
-_KEPT = 10
-"""The seconds for which the places are kept, as strangers can ask for them at will."""
-_MAX_PLACES = 20
+_CACHE_SECONDS = 10
+"""How long the offers are cached. The page needs no login, so anybody can load it repeatedly."""
+_MAX_OFFERS = 20
 _MAX_TOWN_LENGTH, _MAX_AMOUNT_LENGTH = 60, 16
 _SMALL, _SMALL_DISK = Resources(cpu=1, memory=1024), 5
-"""The app by whose price places are compared. It has a web address, too."""
+"""The app whose price is compared between farms. It has a web address, too."""
 
 
 class Offer(NamedTuple):
-    """A farm that has room for a small app, with its prices for 30 days."""
+    """A farm with capacity for a small app, and its prices for 30 days."""
 
     farm: str
     farmer: str
@@ -40,7 +40,7 @@ class Offer(NamedTuple):
 
 
 def entrance_of(site: Site) -> PageData:
-    """Return what the pages for joining and logging in need."""
+    """Return the template variables for joining and logging in."""
     context = site.context
     return {
         "joins": context.settings.newcomers and isinstance(context.phonebook, Phonebook),
@@ -49,29 +49,29 @@ def entrance_of(site: Site) -> PageData:
     }
 
 
-class ServerState:
-    """Makes the data of the page at ``/``."""
+class FrontPage:
+    """The page at ``/``, with a cache of the farms' offers."""
 
     def __init__(self, site: Site) -> None:
         self._site, self._lock = site, Lock()
-        self._kept: tuple[int, list[Offer]] | None = None
+        self._cached: tuple[int, list[Offer]] | None = None
 
-    def page(self, visit: PageRequest) -> PageData:
+    def data(self, page: PageRequest) -> PageData:
         """Return the data of the front page for strangers and guests, and of Now for the operator.
 
-        Strangers see places only where anybody can join, and would see them then.
+        Strangers see the offers only if newcomers can join, as joining would reveal them anyway.
 
         Raises:
-            Redirect: where a user begins.
+            Redirect: to the home page of a user.
         """
-        role = visit.caller.role
-        if visit.caller.tid:
-            raise Redirect(start_of(visit))
-        if role is not Role.stranger and (role is not Role.guest or "all" in visit.request.query_params):
-            return {**now_page(visit), "template": "now"}
+        role = page.caller.role
+        if page.caller.tid:
+            raise Redirect(start_of(page))
+        if role is not Role.stranger and (role is not Role.guest or "all" in page.request.query_params):
+            return {**now_page(page), "template": "now"}
         entrance = entrance_of(self._site)
         shows_places = role is Role.guest or bool(entrance["joins"])
-        offers = self._offers(visit.now) if shows_places else []
+        offers = self._offers(page.now) if shows_places else []
         currencies = {each.currency for each in offers} - {""}
         return entrance | {
             "menu": None,
@@ -79,40 +79,40 @@ class ServerState:
             "operator": self._site.operator,
             "is_guest": role is Role.guest,
             "shows_places": shows_places,
-            "offers": offers[:_MAX_PLACES],
-            "more": max(len(offers) - _MAX_PLACES, 0),
+            "offers": offers[:_MAX_OFFERS],
+            "more": max(len(offers) - _MAX_OFFERS, 0),
             "currency": currencies.pop() if len(currencies) == 1 else "",
         }
 
     def _offers(self, now: int) -> list[Offer]:
         with self._lock:
-            if self._kept is None or not 0 <= now - self._kept[0] < _KEPT:
-                self._kept = now, _offers_of(self._site.context)
-            return self._kept[1]
+            if self._cached is None or not 0 <= now - self._cached[0] < _CACHE_SECONDS:
+                self._cached = now, _offers_of(self._site.context)
+            return self._cached[1]
 
 
 def _offers_of(context: Context) -> list[Offer]:
     """Return the farms that take orders now, the cheapest first."""
-    roomy, gateways = dict[int, NodeCapacity](), dict[int, NodeCapacity]()
+    able, gateways = dict[int, NodeCapacity](), dict[int, NodeCapacity]()
     for node in capacity_of_nodes(context):
         offer = node.availability
         if not (offer.waits or offer.paused or node.is_silent):
             if offer.gateway:
                 gateways.setdefault(node.farm_id, node)
-            if node.farm_id not in roomy and _runs_a_small_app(node):
-                roomy[node.farm_id] = node
-    if not (roomy and isinstance(directory := context.directory, Directory)):  # a host's own has no prices
+            if node.farm_id not in able and _runs_a_small_app(node):
+                able[node.farm_id] = node
+    if not (able and isinstance(directory := context.directory, Directory)):  # a host's own directory has no prices
         return []
-    known, _ = directory.known_entries({each.node_id for each in (*roomy.values(), *gateways.values())})
+    known, _ = directory.known_entries({each.node_id for each in (*able.values(), *gateways.values())})
     cheapest = min(gateways.values(), key=lambda each: Decimal(each.availability.name_price or 0), default=None)
-    found = [_offer(context, directory, known, node, gateways.get(key, cheapest)) for key, node in roomy.items()]
+    found = [_offer(context, directory, known, node, gateways.get(key, cheapest)) for key, node in able.items()]
     return sorted(found, key=lambda each: (each.order, each.farm))
 
 
 def _runs_a_small_app(node: NodeCapacity) -> bool:
     free, kinds = node.total.minus(node.reserved), node.availability.kinds
-    has_room = free.cpu >= _SMALL.cpu and free.memory >= _SMALL.memory
-    return (not kinds or "container" in kinds) and (has_room or not any(node.total))
+    has_capacity = free.cpu >= _SMALL.cpu and free.memory >= _SMALL.memory
+    return (not kinds or "container" in kinds) and (has_capacity or not any(node.total))
 
 
 def _offer(
@@ -120,8 +120,8 @@ def _offer(
 ) -> Offer:
     farm, tariff = directory.get_farm(node.farm_id), known.tariffs.get(node.node_id)
     is_hard = node.total.hdd > 0 and not node.total.ssd
-    room = _SMALL._replace(hdd=_SMALL_DISK) if is_hard else _SMALL._replace(ssd=_SMALL_DISK)
-    prices = prices_of([(node.node_id, room)], known.tariffs, 30 * DAY, {gateway.node_id: 1} if gateway else {})
+    resources = _SMALL._replace(hdd=_SMALL_DISK) if is_hard else _SMALL._replace(ssd=_SMALL_DISK)
+    prices = prices_of([(node.node_id, resources)], known.tariffs, 30 * DAY, {gateway.node_id: 1} if gateway else {})
     rule = known.accept_rules.get(node.node_id)
     is_known = bool(tariff or node.node_id in known.free_nodes or (rule and rule.everybody))
     currency = tariff.currency if tariff else ""
@@ -130,7 +130,7 @@ def _offer(
     return Offer(
         farm=farm.name,
         farmer=context.name_of(farm.threebot_id),
-        town=in_a_line(town_of(farm), _MAX_TOWN_LENGTH),
+        town=one_line(town_of(farm), _MAX_TOWN_LENGTH),
         disk="hard disk" if is_hard else "SSD" if node.total.ssd else "",
         currency=currency,
         units=[_amount(each, tariff.digits) for each in units] if tariff else (),
@@ -142,18 +142,16 @@ def _offer(
 
 
 def _address_price(tariff: Tariff | None, currency: str) -> str:
-    """Return what a gateway asks for a name, with its currency if that is another one."""
+    """Return a gateway's price for a name. The currency is added if it differs from ``currency``."""
     if tariff is None or not tariff.name:
         return "free"
     return _amount(tariff.name, tariff.digits) + f" {tariff.currency}" * (tariff.currency != currency)
 
 
 def _sum(prices: Sequence[Price]) -> str:
-    sums = defaultdict[str, Decimal](Decimal)
-    for each in prices:
-        sums[each.currency] += Decimal(each.amount)
-    return " and ".join(f"{in_a_line(f'{amount:,f}', _MAX_AMOUNT_LENGTH)} {name}" for name, amount in sums.items())
+    totals = totals_of(prices).items()
+    return " and ".join(f"{one_line(f'{amount:,f}', _MAX_AMOUNT_LENGTH)} {currency}" for currency, amount in totals)
 
 
 def _amount(price: Decimal, digits: int) -> str:
-    return in_a_line(unit_price(str(price), digits), _MAX_AMOUNT_LENGTH)
+    return one_line(unit_price(str(price), digits), _MAX_AMOUNT_LENGTH)

@@ -12,35 +12,35 @@ _WIDTH, _HEIGHT = 600, 90
 """The size of the commit chart."""
 
 
-def health_page(visit: PageRequest) -> PageData:
+def health_page(page: PageRequest) -> PageData:
     """Return the data of the page.
 
     Raises:
         PermissionDenied: the user is neither the operator nor a guest.
     """
-    if not visit.sees_nodes:
+    if not page.sees_nodes:
         raise PermissionDenied("only the operator can see this page")
-    health = visit.site.health()
+    health = page.site.health()
     checks = sorted(health.checks, key=lambda check: tuple(State).index(check.state), reverse=True)
     failed = [check for check in checks if check.state is not State.ok]
-    vitals = visit.site.context.store.vitals()
+    vitals = page.site.context.store.vitals()
     minutes = vitals.writer.commits.recent()
     return {
         "is_ready": health.ready,
         "failed": len(failed),
         "checks": checks,
         "passed": len(checks) - len(failed),
-        "calls": _calls(visit),
+        "calls": _calls(page),
         "commits": _line(minutes),
         "longest": max(minutes, default=0.0) * 1000,
-        "room": vitals.room,
+        "storage": vitals.room,
     }
 
 
-def _calls(visit: PageRequest) -> list[PageData]:
-    """Return the figures of all calls since the start, with times in milliseconds; the most frequent call first."""
+def _calls(page: PageRequest) -> list[PageData]:
+    """Return the count and the latency of each call since the start, the most frequent first."""
     found: list[PageData] = []
-    meters = visit.site.context.meters.all()
+    meters = page.site.context.meters.all()
     for name, meter in sorted(meters.items(), key=lambda item: -sum(item[1].handled.counts)):
         times = meter.stored if sum(meter.stored.counts) else meter.handled
         number, refused = sum(meter.handled.counts), sum(meter.refused.values())
@@ -66,5 +66,5 @@ def _line(minutes: Sequence[float]) -> str:
     step = _WIDTH / (_MINUTES - 1)
     start = _WIDTH - step * (len(minutes) - 1)
     return " ".join(
-        f"{start + step * place:.1f},{_HEIGHT * (1 - each / highest):.1f}" for place, each in enumerate(minutes)
+        f"{start + step * index:.1f},{_HEIGHT * (1 - each / highest):.1f}" for index, each in enumerate(minutes)
     )

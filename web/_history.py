@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 from ..actors import ASSUMED, HOLD_RELEASED
 from ..rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ..words import count
+from ._labels import noun_of, part_label
 from ._money import as_ordered, state_word, without_proposal
 from ._site import PageRequest
-from ._words import noun_of, part_label
 
 _REPORT = "set_workload_result"
 _SIGNED = {
@@ -21,9 +21,9 @@ _SIGNED = {
 _DID = {
     "reservation_register": "registered it",
     "sign_customer": "signed the order",
-    "sign_extend": "agreed to the later end",
-    "sign_extend_paid": "confirmed the payment of the later end",
-    "workload_retry": "wanted a failed part to be tried again",
+    "sign_extend": "agreed to the extension",
+    "sign_extend_paid": "confirmed the payment of the extension",
+    "workload_retry": "retried a failed part",
     "payment_returned": "has a payment back",
     "nodes_remove": "marked a machine as lost",
     "workloads_list": "came back after it was marked as lost",
@@ -44,13 +44,13 @@ _PASSED = {
 }
 """What a deadline did, by the state afterwards."""
 _TOGETHER = {"ok": ("runs", "part"), "deleted": ("removed", "part"), "report": ("sent", "report")}
-"""What a node did several times, and what that counts. Several reports can be about the same part."""
+"""The verb and the noun of a merged line. Several reports can be about the same part."""
 
 
 class Line(NamedTuple):
     """An entry of the history, in words."""
 
-    at: int  # seconds since 1970
+    at: int  # Unix time
     who: str  # the name of the user, or the node
     what: str  # what the user or node did
     to: str = ""  # the new state of the reservation; empty if it did not change
@@ -58,8 +58,8 @@ class Line(NamedTuple):
     alike: str = ""  # consecutive entries with the same key of `_TOGETHER` are merged; empty for never
 
 
-def lines_of(visit: PageRequest, case: Case, entries: Sequence[Any]) -> list[Line]:
-    """Return the history of a reservation in words, oldest first."""
+def lines_of(page: PageRequest, case: Case, entries: Sequence[Any]) -> list[Line]:
+    """Return the history of a reservation as sentences, oldest first."""
     results, signed = _results(case, entries), Counter[str]()
     lines = []
     for entry, revision in zip(entries, revisions_in(case, entries), strict=True):
@@ -70,14 +70,14 @@ def lines_of(visit: PageRequest, case: Case, entries: Sequence[Any]) -> list[Lin
         else:
             what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
         moved = state_word(case, entry.to_state) if entry.to_state != entry.from_state else ""
-        lines.append(Line(entry.epoch, _who(visit, entry), what, moved, is_bad, alike))
+        lines.append(Line(entry.epoch, _who(page, entry), what, moved, is_bad, alike))
     return lines
 
 
 def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
-    """Yield the revision that each entry of a whole history is about; 0 for none.
+    """Yield the revision that each entry of a complete history is about; 0 for none.
 
-    Farmers decline and accept a later end by the same calls, but are never asked for both at once.
+    Farmers decline or accept a revision and an extension with the same calls, but are never asked for both at once.
     """
     terms, latest, is_asked = case.terms, 1, False
     growths = terms.changes.growths if terms.changes else ()
@@ -93,7 +93,7 @@ def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
             paid.remove(found)
             yield found[1]
         elif entry.call == "sign_decline" or entry.call in ACCEPTED:
-            has_grown = any(each.revision == latest for each in growths)  # old ones that never counted are not kept
+            has_grown = any(each.revision == latest for each in growths)  # old ones that never took effect are gone
             yield latest if is_asked and (has_grown or answer not in others) else 0
         else:
             yield latest if entry.call in _REVISED else 0
@@ -113,7 +113,7 @@ def _about_revision(case: Case, entry: Any, revision: int) -> str:  # noqa: ANN4
 def _results(case: Case, entries: Sequence[Any]) -> dict[str, list[Result]]:
     """Return the results of each node in the order of its reports.
 
-    Nodes that reported on a workload twice are left out, as only the last result is stored.
+    A node that reported twice on a workload is left out, because only its last result is stored.
     """
     reports = Counter(entry.who for entry in entries if entry.call == _REPORT)
     results = defaultdict[str, list[Result]](list)
@@ -128,8 +128,8 @@ def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tup
         return "asked for another end", False, ""
     if entry.call == "sign_decline":
         return _declined(case, entry), True, ""
-    if words := _without_payment(case, entry) or _DID.get(entry.call):
-        return words, False, ""
+    if text := _without_payment(case, entry) or _DID.get(entry.call):
+        return text, False, ""
     if entry.call in _SIGNED:
         purpose, what = _SIGNED[entry.call]
         if not entry.who.isdecimal():
@@ -147,19 +147,19 @@ def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tup
 
 
 def _without_payment(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
-    """Return how a farmer accepted the order or a later end, by a rule or for free; empty for other entries."""
-    what = "the later end" if entry.from_state == "deploy" else "the order"
+    """Describe how a farmer accepted the order or an extension, by a rule or for free; else return ""."""
+    what = "the extension" if entry.from_state == "deploy" else "the order"
     if entry.call in ACCEPTED:
         return f"accepted {what} by a rule: {ACCEPTED[entry.call]}"
     then = as_ordered(case) if entry.call == "sign_farmer" else without_proposal(case)
     if entry.call in ("sign_farmer", "sign_extend_paid") and entry.who.isdecimal() and is_free(then, int(entry.who)):
-        return f"accepted {'the order' if entry.call == 'sign_farmer' else 'the later end'}, which is free"
+        return f"accepted {'the order' if entry.call == 'sign_farmer' else 'the extension'}, which is free"
     return ""
 
 
 def _declined(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
     """Return what a farmer declined, with the reason."""
-    what = "the later end" if entry.from_state == "deploy" else "the order"
+    what = "the extension" if entry.from_state == "deploy" else "the order"
     reasons = [each.reason for each in case.terms.declined if (str(each.tid), each.epoch) == (entry.who, entry.epoch)]
     return ": ".join(filter(None, (f"declined {what}", *reasons)))
 
@@ -171,21 +171,21 @@ def _workload(case: Case, result: Result) -> str:
     return f"{noun_of(kinds[number])} {part_label(case, number)}"
 
 
-def _who(visit: PageRequest, entry: Any) -> str:  # noqa: ANN401 - an object of a model
+def _who(page: PageRequest, entry: Any) -> str:  # noqa: ANN401 - an object of a model
     if entry.call in ("deadline", HOLD_RELEASED):
         return "A deadline"
     if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
-        return f"machine {visit.node(entry.who)}"
-    return visit.person(int(entry.who)) if entry.who.isdecimal() else f"the {entry.who or 'operator'}"
+        return f"machine {page.node(entry.who)}"
+    return page.person(int(entry.who)) if entry.who.isdecimal() else f"the {entry.who or 'operator'}"
 
 
-def together(lines: Sequence[Line]) -> list[Line]:
-    """Merge consecutive lines that report the same, for each node: a network is one part, but on several nodes."""
+def merged_lines(lines: Sequence[Line]) -> list[Line]:
+    """Merge each node's consecutive lines of the same kind, as in ``runs 4 parts``."""
     merged = list[Line]()
     for alike, group in groupby(lines, lambda line: line.alike):
         runs = defaultdict[object, list[Line]](list)
-        for place, line in enumerate(group):
-            runs[line.who if alike else place].append(line)
+        for index, line in enumerate(group):
+            runs[line.who if alike else index].append(line)
         lined = list(map(_one_line, runs.values()))
         merged += sorted(lined, key=lambda line: (line.at, bool(line.to))) if alike else lined
     return merged

@@ -1,44 +1,46 @@
-"""A farmer's machines: how each is doing, and the pages on which she approves, pauses or removes one."""
+"""A farmer's nodes: the state of each, and the pages that approve, pause and remove one."""
 
 from typing import Any
 
 from ..directory import NodeCapacity
 from ..errors import Conflict
 from ..words import as_sentence, span
-from ._farms import ask_to_manage
+from ._farm_access import ask_to_manage
 from ._site import PageData, PageRequest, Redirect, node_path
+from ._state import SILENT
 
-_MARKS = {"Waiting for approval": "wait", "Silent": "bad", "Paused": "open", "Online": "ok"}
-"""The states of a machine with their symbols, first those that need a look."""
+_UNAPPROVED, _PAUSED, _ONLINE = "Waiting for approval", "Paused", "Online"
+_MARKS = {_UNAPPROVED: "wait", SILENT: "bad", _PAUSED: "open", _ONLINE: "ok"}
+"""The states of a machine with their symbols, the most urgent first."""
 _GIB = 1024  # in MiB
 
 
-def look_of(visit: PageRequest, node: NodeCapacity) -> str:
-    """Return ``silent``, ``never`` (seen), or an empty text for a node that polls."""
-    if node.node_id in visit.silences:
-        return "silent" if visit.silence(node.node_id) else ""
+def liveness_of(page: PageRequest, node: NodeCapacity) -> str:
+    """Return ``offline``, ``never`` (seen), or "" for a node that polls."""
+    if node.node_id in page.poll_ages:
+        return "offline" if page.offline_for(node.node_id) else ""
     if not any(node.total):
         return "never"
-    return "silent" if node.is_silent else ""
+    return "offline" if node.is_silent else ""
 
 
-def _word(visit: PageRequest, node: NodeCapacity) -> str:
+def _word(page: PageRequest, node: NodeCapacity) -> str:
     if node.availability.waits:
-        return "Waiting for approval"
-    return "Silent" if look_of(visit, node) else "Paused" if node.availability.paused else "Online"
+        return _UNAPPROVED
+    return SILENT if liveness_of(page, node) else _PAUSED if node.availability.paused else _ONLINE
 
 
-def urgency(visit: PageRequest, node: NodeCapacity) -> int:
-    """Return a number by which machines that wait or are silent come first. Pausing one does not move it."""
-    return min(list(_MARKS).index(_word(visit, node)), 2)
+def urgency(page: PageRequest, node: NodeCapacity) -> int:
+    """Return a sort key that puts unapproved and offline nodes first. Pausing a node does not move it."""
+    return min(list(_MARKS).index(_word(page, node)), 2)
 
 
-def machine_of(visit: PageRequest, node: NodeCapacity) -> PageData:
-    """Return a machine for the page of its farm: its state, what else to know, and how much of it is ordered."""
-    offer, look, word = node.availability, look_of(visit, node), _word(visit, node)
+def machine_of(page: PageRequest, node: NodeCapacity) -> PageData:
+    """Return a node's row on the page of its farm: state, notes, and reserved capacity."""
+    offer, liveness, word = node.availability, liveness_of(page, node), _word(page, node)
     notes = [
-        {"never": "has not reported yet", "silent": f"last heard {span(visit.now - node.seen)} ago"}.get(look),
-        offer.paused and ("no new orders" if word == "Paused" else "paused"),
+        {"never": "has not reported yet", "offline": f"last heard {span(page.now - node.seen)} ago"}.get(liveness),
+        offer.paused and ("no new orders" if word == _PAUSED else "paused"),
         offer.gateway and f"serves *.{offer.gateway}",
     ]
     total, ordered = node.total, node.reserved
@@ -66,56 +68,60 @@ def _number(amount: float) -> str:
     return f"{amount:,.2f}".rstrip("0").rstrip(".") if amount < 10 else f"{amount:,.0f}"
 
 
-def _own_node(visit: PageRequest) -> Any:  # noqa: ANN401 - an object of a schema
-    """Return the node in the path to its farmer or the operator; raise as `ask_to_manage` does for others."""
-    node_id = visit.call("nodes_resolve", name=visit.request.path_params["id"]).node_id
-    ask_to_manage(visit, visit.place(node_id).farmer_tid)
-    return visit.call("nodes_get", node_id=node_id)
+def _own_node(page: PageRequest) -> Any:  # noqa: ANN401 - an object of a schema
+    """Return the node in the URL if the user may manage it; otherwise raise as `ask_to_manage` does."""
+    node_id = page.call("nodes_resolve", name=page.request.path_params["id"]).node_id
+    ask_to_manage(page, page.location(node_id).farmer_tid)
+    return page.call("nodes_get", node_id=node_id)
 
 
-def pause_page(visit: PageRequest, *, paused: bool) -> PageData:
+def pause_page(page: PageRequest, *, paused: bool) -> PageData:
     """Pause or resume a machine, if a form was sent.
 
     Raises:
-        Redirect: the page that has the button: that of the machine, or with ``page`` that of its farm.
+        Redirect: to the page of the node, or to that of its farm if the parameter ``page`` is set.
     """
-    node = _own_node(visit)
-    if visit.form is not None:
-        visit.call("nodes_pause", node_id=node.node_id, paused=paused)
-    page = visit.number("page")
-    raise Redirect(f"/farms/{node.farm_id}{f'?page={page}' * (page > 1)}" if page else node_path(node.node_id))
+    node = _own_node(page)
+    if page.form is not None:
+        page.call("nodes_pause", node_id=node.node_id, paused=paused)
+    page_number = page.number("page")
+    raise Redirect(
+        f"/farms/{node.farm_id}{f'?page_number={page_number}' * (page_number > 1)}"
+        if page_number
+        else node_path(node.node_id)
+    )
 
 
-def approve_page(visit: PageRequest) -> PageData:
+def approve_page(page: PageRequest) -> PageData:
     """Return the data of the page on which a farmer approves a machine, or approve it.
 
     Raises:
         Redirect: its farm, once it is approved.
     """
-    node, problem = _own_node(visit), ""
+    node, problem = _own_node(page), ""
     try:
-        if visit.form is not None:
-            visit.call("nodes_approve", node_id=node.node_id)
+        if page.form is not None:
+            page.call("nodes_approve", node_id=node.node_id)
     except Conflict as error:
         problem = as_sentence(error.message)
-    (found,) = visit.call("nodes_find", node_id=node.node_id).nodes
+    (found,) = page.call("nodes_find", node_id=node.node_id).nodes
     if found.approved:
         raise Redirect(f"/farms/{node.farm_id}")
     return {"node": node, "path": node_path(node.node_id), "problem": problem}
 
 
-def remove_page(visit: PageRequest) -> PageData:
-    """Return the data of the page on which a farmer removes a machine, or remove it.
+def remove_page(page: PageRequest) -> PageData:
+    """Return the data of the page on which a farmer removes a node, or remove it.
 
-    One with apps is only given up after a second question, as their customers lose them.
+    A node with reservations has to be marked as lost, which takes a second confirmation.
 
     Raises:
         Redirect: its farm, once it is removed.
     """
-    node, has_apps = _own_node(visit), False
-    if visit.form is not None:
+    node, has_apps = _own_node(page), False
+    if page.form is not None:
         try:
-            visit.call("nodes_remove", node_id=node.node_id, lost="lost" in visit.form)
+            page.call("nodes_remove", node_id=node.node_id, lost="lost" in page.form)
         except Conflict:
             has_apps = True
         else:

@@ -16,7 +16,7 @@ class Entry(NamedTuple):
     path: str
     name: str
     icon: str = ""
-    number: int = 0  # how many things wait there
+    number: int = 0  # of its open tasks
 
 
 class Menu(NamedTuple):
@@ -26,22 +26,22 @@ class Menu(NamedTuple):
     grid: list[Entry]
 
 
-def menu_of(visit: PageRequest) -> Menu:
-    """Return the menu, with how many things wait on each page."""
-    of_farm = sum(each.number for each in visit.tasks if each.does in FARMERS_TASKS)
-    of_apps = sum(each.number for each in visit.tasks) - of_farm
-    main, grid = plain_menu(visit, of_apps, visit.attention.urgent)
-    return Menu([Entry("/farm", "Farm", "node", of_farm), *main] if visit.is_farmer else main, grid)
+def menu_of(page: PageRequest) -> Menu:
+    """Return the menu, with the number of open tasks on each page."""
+    of_farm = sum(each.number for each in page.tasks if each.does in FARMERS_TASKS)
+    of_apps = sum(each.number for each in page.tasks) - of_farm
+    main, grid = plain_menu(page, of_apps, page.attention.urgent)
+    return Menu([Entry("/farm", "Farm", "node", of_farm), *main] if page.is_farmer else main, grid)
 
 
-def plain_menu(visit: PageRequest, of_apps: int = 0, urgent: int = 0) -> Menu:
-    """Return the menu without making a call, as a page that tells of a failure needs it."""
+def plain_menu(page: PageRequest, of_apps: int = 0, urgent: int = 0) -> Menu:
+    """Return the menu without making a call, so that an error page can have it."""
     main = [Entry("/order", "Order", "plus"), Entry("/now", "Grid", "network")]
     grid = [
         Entry("/now", "Now", number=urgent),
         Entry("/reservations", "Reservations"),
         Entry("/nodes", "Nodes"),
         Entry("/people", "People"),
-        *([Entry("/health-checks", "Health")] if visit.sees_nodes else []),
+        *([Entry("/health-checks", "Health")] if page.sees_nodes else []),
     ]
-    return Menu([Entry("/apps", "Apps", "container", of_apps), *main] if visit.caller.tid else main, grid)
+    return Menu([Entry("/apps", "Apps", "container", of_apps), *main] if page.caller.tid else main, grid)

@@ -14,19 +14,19 @@ from ..words import count, size
 from ._order_form import Fields, OrderForm, at_line, number_of, size_of
 from ._order_secrets import VARIABLE
 
-_SMALL = Container(cpu=0.25)  # whose prices show before there is a file
+_SMALL = Container(cpu=0.25)  # prices are shown for this until a file is pasted
 _LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
 _MAX_PORTS = 8  # of a service, to choose from
 _SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
-_BESIDE = {"for": "How long", "farm": "Where"}  # what a file can say, and the form asks for
+_BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form overrides
 
 
 class Field(NamedTuple):
-    """A field that the file leads to."""
+    """A form field that is derived from the Compose file."""
 
     name: str
     label: str
-    example: str  # what counts while it is empty
+    example: str  # the default
     unit: str = ""
     hint: str = ""
     is_masked: bool = False
@@ -36,8 +36,8 @@ class ComposeForm(OrderForm):
     """The form with a Compose file.
 
     Attributes:
-        pasted: what the file says, after `read`.
-        sizes: a field for each size, likewise.
+        pasted: the parsed file with its problems, after `read`.
+        sizes: a field for each size, after `read`.
     """
 
     def __init__(self, given: QueryParams, calls: Any, now: int) -> None:  # noqa: ANN401 - the manager of drafts
@@ -50,7 +50,7 @@ class ComposeForm(OrderForm):
 
     @property
     def project(self) -> Project | None:
-        """What the file says, if its form is right."""
+        """The parsed file; None if it is malformed."""
         return self.pasted.project
 
     @property
@@ -68,26 +68,25 @@ class ComposeForm(OrderForm):
         return QueryParams({f"{VARIABLE}{name}": value for name, value in self._values.items()})
 
     def read(self) -> None:
-        """Read the file, and give it what was typed beside it."""
+        """Parse the file, and apply the fields beside it."""
         super().read()
-        self.wish.containers, self.needs = [_SMALL], [_SMALL.part()]
+        self.requirements.containers, self.needs = [_SMALL], [_SMALL.part()]
         if not self.once["file"].strip():
-            self.wrong["file"] = "Paste your Compose file here."
+            self.errors["file"] = "Paste your Compose file here."
             return
         self.pasted = read_pasted(self.once["file"], {name: text for name, text in self._values.items() if text})
         if self.pasted.problems:
-            self.wrong["file"] = "Correct what is listed below."
+            self.errors["file"] = "Correct what is listed below."
         if (project := self.project) is None:
-            self.sizes = [
-                _size_field(name) for name in self.given if name.startswith(("cpu.", "memory.", "size."))
-            ]  # they stay
+            # Keep the typed sizes while the file is malformed.
+            self.sizes = [_size_field(name) for name in self.given if name.startswith(("cpu.", "memory.", "size."))]
             return
-        self.wish.nodes = self.wish.nodes or [*filter(None, [project.wishes.get("node")])]
-        self.wish.gateway = project.wishes.get("gateway", "")
+        self.requirements.nodes = self.requirements.nodes or [*filter(None, [project.wishes.get("node")])]
+        self.requirements.gateway = project.wishes.get("gateway", "")
         self._read_sizes(project)
         self._read_web_address(project)
         self.names = [name for each in project.services.values() for name in each.publish]
-        if any(each.name in self.wrong for each in self.sizes):
+        if any(each.name in self.errors for each in self.sizes):
             self.needs = []
             return
         project.readings = [each for each in project.readings if not each.refusal]  # which are listed already
@@ -116,7 +115,7 @@ class ComposeForm(OrderForm):
         return self.given.get(name, "").strip()
 
     def targets(self) -> list[tuple[str, str]]:
-        """Return where a web address can lead, each with its words. Services with ports come first."""
+        """Return the ports that a web address can lead to, as ``(value, label)``. Declared ports come first."""
         services = self.project.services if self.project else {}
         ports = {name: [each[:-4] for each in one.ports if each.endswith("/tcp")] for name, one in services.items()}
         known = [(f"{name}:{port}", f"{name}, port {port}") for name in ports for port in ports[name][:_MAX_PORTS]]
@@ -124,7 +123,7 @@ class ComposeForm(OrderForm):
 
     @property
     def target(self) -> str:
-        """Where the web address leads, as ``SERVICE:PORT``. Without a port, that has a field of its own."""
+        """The chosen target as ``SERVICE:PORT``. If the port is empty, the field ``port`` has it."""
         targets = dict(self.targets())
         return self.once["to"] if self.once["to"] in targets else next(iter(targets), "")
 
@@ -141,14 +140,16 @@ class ComposeForm(OrderForm):
             project.notes = project.notes_without_ports([name])
 
     def variables(self) -> Iterator[Field]:
-        """Yield a field for each variable of the file, which never shows its value."""
+        """Yield a field for each variable of the file. The fields never show values."""
         readings = self.project.readings if self.project else ()
         sealed = {name for each in readings for name in (*each.given, *each.unset)}
         hints = {
             name: f"Line {line} asks for it{', and has a default' * has_default}."
             for name, line, has_default in self.pasted.variables
         }
-        for name in hints if self.project else dict.fromkeys([*hints, *self._values]):  # they outlast a typo
+        for name in (
+            hints if self.project else dict.fromkeys([*hints, *self._values])
+        ):  # keep them while the file is malformed
             hint = hints.get(name, "") + " It is sealed for the machine." * (name in sealed)
             example = "as you typed it" * bool(self._values.get(name))
             yield Field(f"{VARIABLE}{name}", name, example, "", hint, bool(_LIKE_A_PASSWORD.search(name)))
@@ -158,7 +159,7 @@ class ComposeForm(OrderForm):
         return [at_line(each) for each in self.pasted.problems]
 
     def notes(self) -> list[str]:
-        """Return what works otherwise than in Docker, each with its line."""
+        """Return the differences from Docker Compose, each with its line."""
         if not self.project:
             return []
         beside = [
@@ -167,7 +168,7 @@ class ComposeForm(OrderForm):
         return [*map(at_line, self.project.notes), *beside]
 
     def summary(self) -> tuple[str, str]:
-        """Return what the file has, and how large that is, in words."""
+        """Describe the file's services and volumes, and their total size."""
         if not self.project:
             return "", ""
         services, disks = self.project.services.values(), self.project.volumes.values()
@@ -181,14 +182,14 @@ class ComposeForm(OrderForm):
         """Return the order with complete and sealed data."""
         if self._draft is None:
             raise InputError("correct the file first")
-        draft = self._draft.make(tid, self.wish, more)
-        name = self.wish.network
+        draft = self._draft.make(tid, self.requirements, more)
+        name = self.requirements.network
         is_renamed = self.project and self.project.name != name
         finding = [f"To change it from your file later, write name: {name} at its top."] if is_renamed else []
         return draft._replace(remarks=[*self.notes(), *draft.remarks, *finding])
 
     def placing(self) -> AbstractContextManager[None]:
-        """Add the line of the file to the mistakes that a ``with`` block raises."""
+        """Add line numbers to the validation errors that a ``with`` block raises."""
         return self._draft.placing() if self._draft else nullcontext()
 
     def _field_of(self, problem: Problem) -> str:

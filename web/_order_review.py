@@ -1,4 +1,4 @@
-"""The whole order in words before it is signed. Nothing is stored before the customer agrees."""
+"""The review of an order before it is signed. Nothing is stored until the customer signs or keeps it."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -24,59 +24,62 @@ from ..rules import (
     sites_of,
     with_signature,
 )
+from ._labels import in_page_words
 from ._order_form import OrderForm, person_of
 from ._order_places import Offer
 from ._order_secrets import without_secrets
-from ._sign_words import afterwards, keep_in_mind, signing, terms_of_order, words_of
+from ._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
 from ._site import PageData, PageRequest, sign_path
 from ._warnings import warnings_in
-from ._words import in_page_words
 
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 
-def review(visit: PageRequest, calls: Any, form: OrderForm, place: Offer, seconds: int) -> PageData | None:  # noqa: ANN401
-    """Make the draft, check that it can be registered, and return the data of its page; None after mistakes."""
-    context, now = visit.site.context, visit.deadline_time
-    tid = visit.caller.tid or person_of(context, form.once["customer"])
+def review(page: PageRequest, calls: Any, form: OrderForm, offer: Offer, seconds: int) -> PageData | None:  # noqa: ANN401
+    """Make the draft, register it as a dry run, and return the data of its review; None after validation errors."""
+    context, now = page.site.context, page.deadline_time
+    tid = page.caller.tid or person_of(context, form.once["customer"])
     more, name, typed = form.signers(context, tid), _name_of(calls, form, tid), " ".join(form.once["name"].split())
-    if form.wrong:
+    if form.errors:
         return None
     more |= {"description": "" if is_name(typed) else typed, "expiration_reservation": now + seconds}
-    more |= {"expiration_provisioning": now + min(PAYING, seconds)} if place.price else {}
-    form.wish.network, form.wish.nodes = name, [each.node_id for each in place.nodes]  # as its price is theirs
-    draft = form.draft(tid, more, takes_names=all("options" in each.features for each in place.nodes))
+    more |= {"expiration_provisioning": now + min(PAYING, seconds)} if offer.price else {}
+    form.requirements.network, form.requirements.nodes = (
+        name,
+        [each.node_id for each in offer.nodes],
+    )  # the price is for these nodes
+    draft = form.draft(tid, more, takes_names=all("options" in each.features for each in offer.nodes))
     order = {"customer_tid": tid, DATA: draft.data | {"name": name}}
     with form.placing():
-        checked = visit.call("reservation_register", reservation=order, dry_run=True, status=True)
-    made, case = checked.reservation, _case_of(visit, checked)
+        checked = page.call("reservation_register", reservation=order, dry_run=True, status=True)
+    made, case = checked.reservation, _case_of(page, checked)
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
-    warnings = warnings_in(visit, case) if checked.status.warnings else []
+    warnings = warnings_in(page, case) if checked.status.warnings else []
     fields = QueryParams([each for each in form.given.multi_items() if each[0] not in _OWN])
     return {
         "template": "review",
         "id": 0,
         "title": name,
         "question": "Order this?",
-        "words": [
-            *words_of(visit, case, is_whole=True),
+        "summary": [
+            *summary_of(page, case, is_whole=True),
             *_records(calls, checked.status.sites),
-            *terms_of_order(visit, case),
-            *keep_in_mind(warnings, [*_limits(form, place), *_worded(visit, place, draft.remarks)]),
-            ("Afterwards", afterwards(visit, after, Purpose.customer, tid)),
+            *terms_of_order(page, case),
+            *keep_in_mind(warnings, [*_limits(form, offer), *_worded(page, offer, draft.remarks)]),
+            ("Afterwards", afterwards(page, after, Purpose.customer, tid)),
         ],
         "button": "Sign the order",
-        **signing(visit, Purpose.customer, tid, text),
+        **signing(page, Purpose.customer, tid, text),
         "json": made.json,
         "token": token_urlsafe(),
         "access": draft.access,
-        "typed": without_secrets(fields, str(visit.caller)),
+        "typed": without_secrets(fields, str(page.caller)),
     }
 
 
 def _name_of(calls: Any, form: OrderForm, tid: int) -> str:  # noqa: ANN401 - the manager of drafts
-    """Return the name of the app, by which it is found later. One that the customer did not choose can get a number."""
+    """Return the name of the app. A default name that is taken gets a number."""
     typed = form.once["name"].strip().lower()
     stem = typed if is_name(typed) else label_from(typed) or form.usual_name
 
@@ -86,7 +89,9 @@ def _name_of(calls: Any, form: OrderForm, tid: int) -> str:  # noqa: ANN401 - th
     if not is_taken(stem):
         return stem
     if form.is_named and (label_from(typed) or not typed):
-        form.wrong["name"] = f"You have an app named {stem} already. Change that one on its page, or type another name."
+        form.errors["name"] = (
+            f"You have an app named {stem} already. Change that one on its page, or type another name."
+        )
         return stem
     # The steps grow, so that a few calls are enough for a customer with thousands of apps.
     numbers = (step if step < 10 else int(1.5**step) for step in count(2))
@@ -104,39 +109,39 @@ def _records(calls: Any, sites: Any) -> Iterator[tuple[str, list[str]]]:  # noqa
         yield "DNS", ["Your domain answers once you have added this where you manage it:", *lines]
 
 
-def _limits(form: OrderForm, place: Offer) -> Iterator[str]:
-    """Yield what an app cannot do, though its customer may expect it."""
-    if form.wish.containers and not form.names:
+def _limits(form: OrderForm, offer: Offer) -> Iterator[str]:
+    """Yield limits of the app that its customer may not expect."""
+    if form.requirements.containers and not form.names:
         yield "It has no web address: only the devices that you connect to it reach it."
-    if form.wish.containers and not all("change" in each.features for each in place.nodes):
+    if form.requirements.containers and not all("change" in each.features for each in offer.nodes):
         yield "Its machine has an earlier version, so you cannot change what runs there."
 
 
-def _worded(visit: PageRequest, place: Offer, remarks: Iterable[str]) -> Iterator[str]:
-    """Yield the remarks of a draft with the words and the short ids that pages have for nodes."""
-    node_ids = {*place.route.gateways, *(each.node_id for each in place.nodes)}
+def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator[str]:
+    """Yield the remarks of a draft with "machine" for nodes, and with short node ids."""
+    node_ids = {*offer.route.gateways, *(each.node_id for each in offer.nodes)}
     for remark in map(in_page_words, remarks):
-        yield re.sub(r"\w{20,}", lambda word: visit.node(word[0]) if word[0] in node_ids else word[0], remark)
+        yield re.sub(r"\w{20,}", lambda word: page.node(word[0]) if word[0] in node_ids else word[0], remark)
 
 
-def _case_of(visit: PageRequest, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
-    """Return the reservation of a dry run, with the terms that its status tells."""
+def _case_of(page: PageRequest, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
+    """Build a `Case` from the reply of a dry run."""
     made, status = checked.reservation, checked.status
     made.id = 0
     placements = placements_of(made.data_reservation)
-    owners = {each.node_id: visit.place(each.node_id).farmer_tid for each in placements}
+    owners = {each.node_id: page.location(each.node_id).farmer_tid for each in placements}
     prices = tuple(Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in status.prices)
     free = tuple({each.farmer_tid for each in status.payments if each.state == PaymentState.free})
-    terms = Terms(owners=owners, prices=prices, priced=visit.deadline_time, free=free, sites=sites_of(made.json))
+    terms = Terms(owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=sites_of(made.json))
     farmers, options = sorted(set(owners.values())), options_of(made.json)
     return open_case(
         made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
     ).case
 
 
-def register(visit: PageRequest, given: QueryParams) -> str:
-    """Register an order as it was shown, once, and return the path on which the customer signs it."""
-    tid = visit.caller.tid or person_of(visit.site.context, given.get("tid", ""))
+def register(page: PageRequest, given: QueryParams) -> str:
+    """Register the reviewed order, and return the path of the page that signs it. Idempotent."""
+    tid = page.caller.tid or person_of(page.site.context, given.get("tid", ""))
     order = {"customer_tid": tid, "json": given.get("json", "")}
-    made = visit.call("reservation_register", reservation=order, idempotency_key=given.get("token", ""))
+    made = page.call("reservation_register", reservation=order, idempotency_key=given.get("token", ""))
     return sign_path(made.id, Purpose.customer, tid)

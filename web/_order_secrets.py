@@ -1,4 +1,7 @@
-"""Keeps passwords out of the pages of an order: between two of them, they are in a box that only this process opens."""
+"""Keeps secrets out of the HTML of the order form.
+
+Between two pages, they travel in the hidden field ``kept``, encrypted with a key that only this process has.
+"""
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -11,19 +14,19 @@ from nacl.secret import SecretBox
 from starlette.datastructures import QueryParams
 
 VARIABLE = "variable."
-"""The beginning of the fields for the variables of a Compose file."""
+"""The prefix of the fields for the variables of a Compose file."""
 
 _BOX = SecretBox(token_bytes(SecretBox.KEY_SIZE))
-_Content = tuple[str, list[tuple[str, str]]]  # whose it is, and her fields
+_Content = tuple[str, list[tuple[str, str]]]  # the owner, and the secret fields
 
 
 def is_secret(field: str) -> bool:
-    """Return whether a field of the form can have a password."""
+    """Return whether a form field can contain a secret."""
     return field in ("secrets", "file") or field.startswith(VARIABLE)
 
 
 def boxed(fields: QueryParams, owner: str) -> str:
-    """Return a box with the secret ones of some fields; empty if they have nothing."""
+    """Encrypt the secret fields for one user; return "" if they are all empty."""
     hidden = [(name, value) for name, value in fields.multi_items() if is_secret(name)]
     if not any(value for _, value in hidden):
         return ""
@@ -31,22 +34,22 @@ def boxed(fields: QueryParams, owner: str) -> str:
 
 
 def without_secrets(fields: QueryParams, owner: str) -> list[tuple[str, str]]:
-    """Return the fields for a page that only passes them on."""
+    """Return the fields for a hidden form, with the secret ones encrypted in ``kept``."""
     shown = [(name, value) for name, value in fields.multi_items() if not is_secret(name) and name != "kept"]
     return [*shown, ("kept", boxed(fields, owner))]
 
 
 def after_login(fields: QueryParams) -> list[tuple[str, str]]:
-    """Return the fields with which the login page leads to the review, after a session has ended."""
+    """Return the hidden fields with which the login page resumes an order after a session has expired."""
     owner = fields.get("owner", "")
     passed = without_secrets(with_secrets(fields, owner), owner)
     return [*(each for each in passed if each[0] != "do"), ("do", "review")]
 
 
 def with_secrets(fields: QueryParams, owner: str) -> QueryParams:
-    """Return a form with what its box has for the passwords that were not typed again."""
+    """Return the fields, with the decrypted value for each secret that was not typed again."""
     kept = QueryParams()
-    with suppress(CryptoError, ValueError):  # it has none, or one of before a restart
+    with suppress(CryptoError, ValueError):  # it is missing, or from before a restart
         content = _BOX.decrypt(fields.get("kept", "").encode(), encoder=URLSafeBase64Encoder)
         whose, hidden = msgspec.msgpack.decode(content, type=_Content)
         kept = QueryParams(hidden if whose == owner else [])

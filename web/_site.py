@@ -19,19 +19,19 @@ from ..host import Health
 from ..rules import Case, Purpose, total_of
 from ..schema import brief
 from ..words import span
-from ._words import isolated, short
+from ._labels import isolated, short
 
 PageData: TypeAlias = dict[str, object]
 """The variables of a template."""
 
 PAYMENTS = (Purpose.farmer, Purpose.extend_paid)
 """The purposes for which farmers confirm the payment of time."""
-LATER = (Purpose.extend, Purpose.extend_paid)
-"""The purposes that are about a later end."""
-CHANGING = (Purpose.change, Purpose.change_paid)
+EXTENDING = (Purpose.extend, Purpose.extend_paid)
+"""The purposes that are about an extension."""
+REVISING = (Purpose.change, Purpose.change_paid)
 """The purposes that are about a revision."""
-EVERYBODY = 100_000
-"""The limit for lists of all people and nodes that have to act."""
+NO_LIMIT = 100_000
+"""The ``limit`` that makes `reservations_attention` return everybody."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,8 +69,8 @@ def sign_path(reservation_id: int, purpose: str, tid: int | str, revision: int =
 
 
 def task_path(case: Case, purpose: Purpose, tid: int) -> str:
-    """Return the path of the page with the signature that a reservation waits for now."""
-    revision = case.proposal.number if case.proposal and purpose in CHANGING else 0
+    """Return the path of the page for a signature that a reservation waits for now."""
+    revision = case.proposal.number if case.proposal and purpose in REVISING else 0
     return sign_path(case.reservation.id, purpose, tid, revision)
 
 
@@ -80,25 +80,25 @@ def node_path(node_id: str) -> str:
 
 
 def path_of(request: HttpRequest) -> str:
-    """Return the path of a request as it was sent, as the id of a node can have an encoded slash or question mark."""
+    """Return the raw path of a request. A node id can contain an encoded slash or question mark."""
     return quote(request.scope.get("raw_path") or request.scope["path"], safe="/%")
 
 
 class Redirect(Exception):
-    """Redirects the browser to the path in it."""
+    """Raised by a page to redirect the browser to the path in its argument."""
 
 
 @dataclass
 class Download(Exception):
-    """Sends a file, which the browser saves, instead of a page."""
+    """Raised by a page to send a file instead of HTML."""
 
     name: str
     text: str
     media_type: str = "text/csv"
 
 
-class Place(NamedTuple):
-    """The farm, town and farmer's threebot id of a node. Unknown is empty or 0."""
+class Location(NamedTuple):
+    """The farm, town and farmer of a node. Unknown values are empty or 0."""
 
     farm: str = ""
     town: str = ""
@@ -106,7 +106,10 @@ class Place(NamedTuple):
 
 
 class PageRequest:
-    """A request for a page, with its form if one was sent. It caches names and places while the page is rendered."""
+    """A request for a page: its caller, its form, and caches that last while it is rendered.
+
+    Code and templates call it ``page``.
+    """
 
     def __init__(self, site: Site, request: HttpRequest, form: QueryParams | None) -> None:
         self.site = site
@@ -115,8 +118,8 @@ class PageRequest:
         self.caller = site.who(request)
         self.now = site.context.clock()
         self.seen = origin_name(site.context.feed.number)  # the page shows at least the changes up to this one
-        self.person, self.place, self._age = cache(self._person), cache(self._place), cache(self._age_of)
-        self._offline = cache(self._offline_for)
+        self.person, self.location, self._age = cache(self._person), cache(self._location), cache(self._age_of)
+        self._offline = cache(self._stored_offline_for)
         self._names: dict[str, str] = {}
 
     @cached_property
@@ -126,7 +129,7 @@ class PageRequest:
 
     @cached_property
     def tasks(self) -> Sequence[Any]:
-        """What waits for the user herself, an entry for each kind of task."""
+        """The user's own tasks, one entry for each kind."""
         return self.call("reservations_attention", who=str(self.caller.tid)).actors if self.caller.tid else ()
 
     @cached_property
@@ -137,11 +140,11 @@ class PageRequest:
 
     @cached_property
     def urgent(self) -> frozenset[int]:
-        """The reservations that need a look."""
+        """The ids of the reservations that need attention."""
         return frozenset(each.reservation_id for each in self.attention.waiting if each.urgent)
 
     @cached_property
-    def silences(self) -> Mapping[str, int]:
+    def poll_ages(self) -> Mapping[str, int]:
         """The seconds since each node's last poll; empty if the user may not see them."""
         if not self.sees_nodes:
             return {}
@@ -166,10 +169,10 @@ class PageRequest:
         return self.site.context.deadline_time()
 
     def has_missed(self, seen: str) -> bool:
-        """Return whether a reservation may have changed since an earlier visit, by what that had ``seen``."""
+        """Return whether a reservation may have changed since a page with this ``seen`` was rendered."""
         try:
             return seen != origin_name(self.site.context.feed.catch_up())
-        except WorkloadManagerError:  # the store is away
+        except WorkloadManagerError:  # the store is unavailable
             return True
 
     def connect(self, *, needs_login: bool = False) -> str:
@@ -197,10 +200,10 @@ class PageRequest:
         """Return how much time is left until a deadline."""
         return span(until - self.deadline_time)
 
-    def command(self, words: str, tid: int, *, needs_login: bool = False) -> PageData:
-        """Return a command that does the same as a page, for a user, and whether it works only beside the server."""
+    def command(self, arguments: str, tid: int, *, needs_login: bool = False) -> PageData:
+        """Return the command line that does what a page does, and whether it works only on the server's machine."""
         address, is_closed = self.site.command_address(self.request)
-        text = f"workloadmanager {words}{f' --connect {address}' if address else ''}"
+        text = f"workloadmanager {arguments}{f' --connect {address}' if address else ''}"
         text += f" --role user:{tid} --login KEY" if is_closed or (address and needs_login) else ""
         return {"command": text, "is_near": not address or parse_address(address).is_local}
 
@@ -209,10 +212,7 @@ class PageRequest:
         return self.site.ask(name, Request(arguments, self.caller))
 
     def cases(self, ids: Iterable[int]) -> list[Case]:
-        """Return reservations in the order of their ids here, with the results that the user may read.
-
-        Missing ones are left out.
-        """
+        """Return reservations in the order of ``ids``, with the results that the user may read. Skips missing ones."""
         context = self.site.context
         with context.store.read() as reader:
             found = map(context.documents.readable, reader.get_each(ids))
@@ -229,16 +229,16 @@ class PageRequest:
         except NotFound:
             return ""
 
-    def _place(self, node_id: str) -> Place:
-        """Return the place of a node."""
+    def _location(self, node_id: str) -> Location:
+        """Return the location of a node."""
         directory = self.site.context.directory
         try:
             farm: Any = directory.get_farm(directory.get_node(node_id).farm_id)
         except NotFound:
-            return Place()
+            return Location()
         location = getattr(farm, "location", None)  # the host's own directory may have no locations
         town = ", ".join(filter(None, (location.city, location.country))) if location else ""
-        return Place(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
+        return Location(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
 
     def nodes(self, node_ids: Sequence[str]) -> Mapping[str, str]:
         """Return the names of nodes by id. Nodes without a name have a short id instead."""
@@ -251,17 +251,20 @@ class PageRequest:
         """Return the name of a node, or its short id."""
         return self.nodes([node_id])[node_id]
 
-    def silence(self, node_id: str) -> int:
-        """Return for how many seconds a node has been silent; 0 if it is not. Users learn of it once it is offline."""
+    def offline_for(self, node_id: str) -> int:
+        """Return for how many seconds a node has been offline, or 0.
+
+        The operator sees it after `POLL_SILENCE`. Users see it only once `offline_nodes` lists the node.
+        """
         if not self.sees_nodes:
             return self._offline(node_id)
-        if (seconds := self.silences.get(node_id)) is not None:
+        if (seconds := self.poll_ages.get(node_id)) is not None:
             return seconds if seconds > POLL_SILENCE else 0
-        # No poll is known after a day, or after a start of the server.
+        # Polls are forgotten after a day, and at a restart of the server.
         return age if (age := self._age(node_id)) > ENTRY_SILENCE else self._offline(node_id)
 
-    def _offline_for(self, node_id: str) -> int:
-        """Return for how many seconds a node has been offline; 0 if it is not."""
+    def _stored_offline_for(self, node_id: str) -> int:
+        """Return for how many seconds a node has been offline according to the store, or 0."""
         return self.now - offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
 
     def _age_of(self, node_id: str) -> int:
@@ -280,7 +283,7 @@ class PageRequest:
         return f"{path_of(self.request)}?{text}" if text else path_of(self.request)
 
     def number(self, name: str, fields: QueryParams | None = None) -> int:
-        """Return a parameter, or one of some fields; 0 without it. Raise `InputError` if it is not a whole number."""
+        """Return a query parameter or one of ``fields`` as a whole number; 0 if absent. Else raise `InputError`."""
         text = (self.request.query_params if fields is None else fields).get(name) or "0"
         if not is_number(text):
             raise InputError("must be a whole number", path=name)
@@ -288,5 +291,5 @@ class PageRequest:
 
 
 def is_number(text: str) -> bool:
-    """Return whether a text is a whole number that the store can hold."""
+    """Return whether a string is a whole number that fits into 64 bits."""
     return text.isascii() and text.isdecimal() and len(text) < 19

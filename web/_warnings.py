@@ -1,26 +1,26 @@
-"""The warnings of an app, in the words of pages."""
+"""The warnings of a reservation, with the nouns that customers' pages use."""
 
 from dataclasses import dataclass
 
 from ..actors import warnings_for
 from ..rules import Case, Gwid, Wording
 from ..words import date
+from ._labels import isolated, noun_of, part_label
 from ._site import PageRequest
-from ._words import isolated, noun_of, part_label
 
 _NOUNS = {"node": "machine", "interactive": "the option “interactive”"}
 
 
-def warnings_in(visit: PageRequest, case: Case) -> list[str]:
-    """Return the warnings that the status of an app has. It need not be stored yet."""
-    return warnings_for(visit.site.context, case, _OfPages(visit, case))
+def warnings_in(page: PageRequest, case: Case) -> list[str]:
+    """Return the warnings of a reservation, which need not be stored yet."""
+    return warnings_for(page.site.context, case, _OfPages(page, case))
 
 
 @dataclass
 class _OfPages(Wording):
-    """The words on a page about one app."""
+    """The nouns and names for the page of one app."""
 
-    visit: PageRequest
+    page: PageRequest
     own: Case
 
     def noun(self, word: str) -> str:
@@ -35,15 +35,15 @@ class _OfPages(Wording):
 
     def disk(self, gwid: Gwid) -> str:
         is_own = gwid.reservation_id == self.own.reservation.id
-        for case in [self.own] if is_own else self.visit.cases([gwid.reservation_id]):
+        for case in [self.own] if is_own else self.page.cases([gwid.reservation_id]):
             return self.label(case, gwid.workload_id)
         return super().disk(gwid)
 
     def node(self, node_id: str, name: str) -> str:
-        return isolated(name) or self.visit.node(node_id)
+        return isolated(name) or self.page.node(node_id)
 
     def person(self, tid: int) -> str:
-        return self.visit.person(tid)
+        return self.page.person(tid)
 
     def time(self, seconds: int) -> str:
         return date(seconds)

@@ -16,13 +16,13 @@ if shutil.which("chromium") is None and "CI" not in os.environ:
 
 from playwright.sync_api import expect, sync_playwright
 
-PATIENCE = 60_000  # milliseconds; a busy machine may take its time
+TIMEOUT = 60_000  # milliseconds; a busy machine may take its time
 LEVELS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"]
 WIDTHS = (320, 390, 768, 1024, 1920)
 PHONE = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True}
 AXE, READER = ("axe-core@4", "axe.min.js"), ("jsqr@1", "dist/jsQR.js")
 
-expect.set_options(timeout=PATIENCE)
+expect.set_options(timeout=TIMEOUT)
 
 
 @contextmanager
@@ -54,7 +54,7 @@ def open_page(browser):
 
     def opened(address, path="/", *, width=1440, **options):
         context = browser.new_context(base_url=address, **{"viewport": {"width": width, "height": 900}, **options})
-        context.set_default_timeout(PATIENCE)
+        context.set_default_timeout(TIMEOUT)
         contexts.append(context)
         page = context.new_page()
         page.sent = []

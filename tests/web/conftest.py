@@ -1,6 +1,9 @@
 """A dashboard over a world of people and nodes, whose pages are asked for without a socket."""
 
+import re
 from contextlib import contextmanager
+from functools import cached_property
+from html import unescape
 from html.parser import HTMLParser
 
 import pytest
@@ -8,26 +11,38 @@ from support.http_app import SECRET, Server
 
 from workloadmanager.signing import Key
 
+_URLS = ("href", "src", "action")
 
-class Page(HTMLParser):
-    """A page as somebody reads it: its words, where it leads, and what its elements say."""
 
-    def __init__(self, response):
+class _Elements(HTMLParser):
+    """Collects the start tags of a page."""
+
+    def __init__(self, text):
         super().__init__()
-        self.response = response
-        self.words = []
-        self.links = []
-        self.elements = []
-        self.feed(response.text)
+        self.found = []
+        self.feed(text)
 
     def handle_starttag(self, tag, attrs):
-        """Note an element."""
-        self.elements.append((tag, dict(attrs)))
-        self.links += [value for name, value in attrs if name in ("href", "src", "action") and value]
+        """Record an element."""
+        self.found.append((tag, dict(attrs)))
 
-    def handle_data(self, data):
-        """Note words."""
-        self.words += data.split()
+
+class Page:
+    """A page as somebody reads it: its words, its links, and its elements."""
+
+    def __init__(self, response):
+        self.response = response
+        self.words = unescape(re.sub("<[^>]*>", " ", response.text)).split()
+
+    @cached_property
+    def elements(self):
+        """Each element as ``(tag, attributes)``. Parsing is slow, and most tests need only the words."""
+        return _Elements(self.response.text).found
+
+    @property
+    def links(self):
+        """All URLs that the page leads to or loads."""
+        return [url for _, each in self.elements for name, url in each.items() if name in _URLS and url]
 
     def __repr__(self):
         return " ".join(self.words)

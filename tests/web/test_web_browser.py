@@ -261,7 +261,7 @@ def test_an_order_is_extended_from_the_request_to_the_payment(world, visit):
     add_key(page, world.grace)
     page.get_by_label("Why, for the customer").fill("sold")
     page.get_by_role("button", name="Decline as grace.3bot").click()
-    expect(page.locator("#history")).to_contain_text("grace.3bot declined the later end: sold")
+    expect(page.locator("#history")).to_contain_text("grace.3bot declined the extension: sold")
     with world.manager.store.read() as reader:
         case = world.context().documents.case(reader.get(made.id))
     assert case.terms.ends == {world.frank.tid: NOW + 3 * 86400}

@@ -4,6 +4,8 @@ import json
 import re
 import time
 from html import unescape
+from operator import attrgetter
+from types import SimpleNamespace
 
 import pytest
 from support.http_app import SECRET
@@ -11,6 +13,7 @@ from support.world import NOW, key_of
 
 from workloadmanager.schema import to_dict
 from workloadmanager.signing import unseal
+from workloadmanager.web._draft_manager import calls_of
 
 DAY = 86400
 ONE = {"image": "https://hub.example/shop.flist", "cpu": "2", "memory": "4", "disk": "10"}
@@ -18,9 +21,8 @@ ONE |= {"variables": "", "secrets": ""}
 FORM = {"customer": "alice.3bot", "name": "", "time": "30", "farm": "", "country": "", "connect": "", **ONE}
 
 
-@pytest.fixture
-def priced(new_world):
-    """A world in which the farm of north is cheaper than that of south, and both have room for an order or two."""
+def set_up_farms(new_world):
+    """Make the farm of north cheaper than that of south. Both have capacity for an order or two."""
     for farm_id, machine, core, city in ((1, new_world.north, 3, "Oslo"), (2, new_world.south, 5, "Rome")):
         location = {"city": city, "country": {"Oslo": "Norway", "Rome": "Italy"}[city]}
         total = {"cru": 16, "mru": 32, "sru": 500}
@@ -29,6 +31,18 @@ def priced(new_world):
         new_world.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "cru": core, "sru": 0.1}])
     new_world.call("nodes_add", node={"node_id": new_world.named.node_id, "farm_id": 3, "total_resources": {"cru": 1}})
     return new_world
+
+
+@pytest.fixture
+def priced(new_world):
+    """A world with these farms, for one test."""
+    return set_up_farms(new_world)
+
+
+@pytest.fixture(scope="module")
+def unchanged(world):
+    """The same for all tests that store nothing."""
+    return set_up_farms(world)
 
 
 @pytest.fixture
@@ -161,14 +175,15 @@ def test_who_leaves_the_deletion_to_others_reads_that_before_signing(send):
         ("signer", "nobody", "nobody"),
     ],
 )
-def test_a_mistake_is_told_at_its_field_and_everything_typed_stays(priced, send, field, typed, why):
-    page = send(**{field: typed}, name="Choir")
-    place = "" if field in ("time", "customer") else "-1"
-    told = re.search(rf'<small id="wrong-{field}{place}" class="alert">([^<]*)</small>', page.text)
+def test_a_mistake_is_told_at_its_field_and_everything_typed_stays(unchanged, ask, field, typed, why):
+    page = ask("POST", "/order", data={**FORM, "do": "review", field: typed, "name": "Choir"})
+    assert page.status_code == 200
+    index = "" if field in ("time", "customer") else "-1"
+    told = re.search(rf'<small id="wrong-{field}{index}" class="alert">([^<]*)</small>', page.text)
     assert why in unescape(told[1])
     assert 'value="Choir"' in page.text
     assert unescape(page.text).count(typed) >= 1
-    assert orders(priced) == []
+    assert orders(unchanged) == []
 
 
 def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
@@ -219,7 +234,8 @@ def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, se
         made = kept(priced, send, new_server, room="5", node=named)
         assert [each["amount"] for each in json.loads(made.json)["prices"]] == ["15.00"]
     assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in words(send(disk="51"))
-    assert "No machine" in words(send(machines="1", ssh_keys="ssh-ed25519 AAAA alice"))
+    cluster = words(send(machines="1", ssh_keys="ssh-ed25519 AAAA alice"))
+    assert ("No machine offers" in cluster, "Leave out what needs that." in cluster) == (True, True)
 
 
 def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get_new_page):
@@ -338,3 +354,12 @@ def test_a_cheap_place_that_is_silent_for_a_day_is_not_chosen(priced, send, monk
         priced.call("nodes_uptime_update", node_id=node_id, uptime=1)
     containers = {name: [value] * len(cores) for name, value in ONE.items()} | {"cpu": cores}
     assert "EUR to grace.3bot" in words(send(**containers))
+
+
+@pytest.mark.parametrize("wanted", [{}, {"farm_id": 2}, {"country": "Italy"}, {"cpu": 2, "ssd": 9}, {"gateways": True}])
+def test_the_form_finds_the_same_nodes_as_the_call(unchanged, wanted):
+    """The form answers ``nodes_find`` itself, for speed."""
+    page = SimpleNamespace(site=SimpleNamespace(context=unchanged.manager._runtime.context), call=unchanged.call)
+    fields = attrgetter("node_id", "farm_id", "known", "approved", "paused", "seen", "free.cpu", "free.ssd")
+    own, real = calls_of(page).nodes_find(**wanted), unchanged.call("nodes_find", **wanted)
+    assert list(map(fields, own.nodes)) == list(map(fields, real.nodes))

@@ -57,6 +57,12 @@ def grid(new_world):
     return build(new_world)
 
 
+@pytest.fixture(scope="module")
+def unchanged(world):
+    """The same for all tests that store nothing."""
+    return build(world)
+
+
 @pytest.fixture
 def send(grid, new_server):  # noqa: ARG001 - the form is about it
     """Send a form, and return the page."""
@@ -229,10 +235,12 @@ def test_up_finds_the_app_of_a_pasted_file_and_keeps_its_disks_and_its_password(
     ],
     ids=lambda each: each[:20],
 )
-def test_what_cannot_be_pasted_is_refused_with_its_line(grid, send, lines, why):
-    page = send(FILE, file=f"services:\n  web:\n    image: nginx\n    {lines}\n")
+def test_what_cannot_be_pasted_is_refused_with_its_line(unchanged, ask, lines, why):
+    file = f"services:\n  web:\n    image: nginx\n    {lines}\n"
+    page = Page(ask("POST", "/order", data={**FILE, "do": "review", "file": file}))
+    assert page.response.status_code == 200
     assert (wrong(page), why in page) == (["file"], True), page
-    assert orders(grid) == []
+    assert orders(unchanged) == []
 
 
 def test_a_folder_becomes_a_disk_with_a_note_and_the_server_reads_nothing_of_its_own(

@@ -201,7 +201,7 @@ def test_nobody_says_that_all_runs_while_a_node_is_silent(new_world, get_new_pag
     new_world.clock.now += 3600
     assert "Nobody No signature is missing, and no report of a node is late." in get_new_page("/now")
     listed, page = get_new_page("/reservations"), get_new_page(f"/reservations/{made.id}")
-    assert (", silent for 1 h" in listed, "all run" in listed) == (True, False)
+    assert (", offline for 1 h" in listed, "all run" in listed) == (True, False)
     assert ("Silent" in page, "has not answered for 1 h" in page, "Running" in page) == (True, True, False)
 
 

@@ -148,7 +148,7 @@ def test_everybody_finds_the_tasks_of_a_revision(new_world, shared, read):
     assert "Pay 2.00" not in read(PAGE)
     for person in (new_world.bob, new_world.carol):
         shared.answer("change", person)
-    assert "frank.3bot has to confirm the payment of more room" in read("/now")
+    assert "frank.3bot has to confirm the payment of more resources" in read("/now")
     assert "Did 2.00 EUR from alice.3bot arrive? Look for “order 1 revision 2”" in read("/", "frank")
     assert "Pay 2.00 EUR to frank.3bot" in read("/")
     page = read(PAGE)
@@ -168,7 +168,7 @@ def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(new_world, app, 
     arguments = {"reservation_id": 1, "tid": new_world.frank.tid, "revision": 2, "reason": "no disks left"}
     new_world.call("sign_decline", signature=new_world.frank.key.sign_bytes(signed(decline)).hex(), **arguments)
     page = read(PAGE)
-    assert ("frank.3bot declined version 2" in page, "later end" in page) == (True, False)
+    assert ("frank.3bot declined version 2" in page, "declined the extension" in page) == (True, False)
     assert "declined Change disk data: size 10 GiB → 30 GiB The farmer's reason: no disks left" in page
 
 

@@ -1,4 +1,4 @@
-"""The pages about running orders: later ends, new attempts, and money that has to go back."""
+"""The pages about running orders: extensions, retries, and money that has to go back."""
 
 import pytest
 from support.http_app import SECRET
@@ -48,6 +48,12 @@ def test_a_customer_chooses_an_end_and_reads_what_happens_before_signing(new_wor
     assert "until 2027-03-01 00:00 UTC" in follow(get_new_page, f"{path}/extend?days=&date=2027-03-01")[0]
 
 
+@pytest.fixture(scope="module")
+def unchanged(world):
+    """The path of a running reservation, for the tests that change nothing."""
+    return f"/reservations/{world.bring('deploy', world.order(expiration_reservation=NOW + 10 * DAY)).id}"
+
+
 @pytest.mark.parametrize(
     ("asked", "why"),
     [
@@ -58,8 +64,8 @@ def test_a_customer_chooses_an_end_and_reads_what_happens_before_signing(new_wor
         ("days=9999", "is too far away: the latest is"),
     ],
 )
-def test_an_end_that_cannot_be_is_refused_beside_the_form(get_new_page, path, asked, why):
-    assert why in get_new_page(f"{path}/extend?{asked}")
+def test_an_end_that_cannot_be_is_refused_beside_the_form(get_page, unchanged, asked, why):
+    assert why in get_page(f"{unchanged}/extend?{asked}")
 
 
 def test_a_later_end_is_shown_with_those_for_whom_it_waits(new_world, get_new_page, running, path):
@@ -68,12 +74,12 @@ def test_a_later_end_is_shown_with_those_for_whom_it_waits(new_world, get_new_pa
     assert "until 25 Jan : 10 more days." in page
     assert "alice.3bot asks to run it until 2027-02-14 08:00 UTC Waits for 2 of bob.3bot, carol.3bot, dave" in page
     assert "2 of bob.3bot, carol.3bot, dave.3bot to sign" in get_new_page("/reservations")
-    assert "bob.3bot is asked to agree to a later end" in get_new_page("/now?all=1")
+    assert "bob.3bot is asked to agree to an extension" in get_new_page("/now?all=1")
     assert f"{path}/sign?purpose=extend&as={new_world.bob.tid}" in get_new_page(f"/remind?person={new_world.bob.tid}")
     assert follow(get_new_page, f"{path}/extend?days=20")[1] == path, "it is asked for already"
     new_world.extend(running, NOW + 30 * DAY, new_world.frank)
     assert "Waits for grace.3bot to confirm payment." in get_new_page(path)
-    assert "grace.3bot has to confirm the payment of a later end" in get_new_page("/now")
+    assert "grace.3bot has to confirm the payment of an extension" in get_new_page("/now")
     new_world.answer("extend-paid", running, new_world.grace, until=NOW + 30 * DAY)
     page = get_new_page(path)
     assert "until 14 Feb : 30 more days." in page
@@ -95,7 +101,7 @@ def test_a_farmer_declines_before_or_after_the_start(new_world, get_new_page, ru
     assert decline in get_new_page(pay).links
     assert f"What runs on your machines ends {END}, as before." in get_new_page(decline)
     new_world.answer("decline", running, new_world.frank, reason="sold")
-    assert "frank.3bot declined the later end: sold" in get_new_page(path)
+    assert "frank.3bot declined the extension: sold" in get_new_page(path)
     waiting = new_world.bring("pay")
     page = f"/reservations/{waiting.id}"
     assert "It never runs." in get_new_page(f"{page}/sign?purpose=decline&as={new_world.frank.tid}")
@@ -124,7 +130,7 @@ def test_a_failed_disk_is_tried_again_after_a_word_about_its_data(new_world, get
         answer = new_server("POST", retry, data={"id": str(running.id)}, **operator)
         assert (answer.status_code, answer.headers["location"]) == (303, path)
     assert [each.to_delete for each in new_world.polled(new_world.north, running)] == [True]
-    assert "the operator wanted a failed part to be tried again" in get_new_page(path)
+    assert "the operator retried a failed part" in get_new_page(path)
 
 
 def test_a_container_is_tried_again_without_questions(new_world, get_new_page, new_server):

@@ -10,7 +10,7 @@ from support.images import busybox
 from support.node_grids import podman
 from support.real_node import until
 
-from .browsers import PATIENCE, PHONE, download, expect, join
+from .browsers import TIMEOUT, PHONE, download, expect, join
 
 __all__ = ["podman"]
 pytestmark = pytest.mark.slow
@@ -30,7 +30,7 @@ def grid(podman):  # noqa: ARG001 - it has to be there
 def front_page(browser, **device):
     """Open the front page in a browser that knows nothing."""
     page = browser.new_context(**device).new_page()
-    page.set_default_timeout(PATIENCE)
+    page.set_default_timeout(TIMEOUT)
     page.goto(URL)
     return page
 
@@ -51,7 +51,7 @@ def fill(page, fields):
 
 def shows(page, state):
     """Wait until the page of the app says how it is doing. It finds that out by itself."""
-    expect(page.get_by_role("heading", level=1)).to_contain_text(state, timeout=3 * PATIENCE)
+    expect(page.get_by_role("heading", level=1)).to_contain_text(state, timeout=3 * TIMEOUT)
 
 
 def offer_a_gateway(grid, farmer):

@@ -27,13 +27,13 @@ async function secretOf({id, key}) {
   return localStorage[`order ${id} ${key}`] || (known === key && secret) || (ordered && await publicHalf(ordered).catch(() => "") === key && ordered);
 }
 
-async function showFile(place) {
-  const secret = place.dataset.file && await secretOf(place.dataset);
+async function showFile(section) {
+  const secret = section.dataset.file && await secretOf(section.dataset);
   if (!secret) return;
-  const file = place.dataset.file.replace("PrivateKey = \n", `PrivateKey = ${secret}\n`);
-  $("a[download]", place).href = URL.createObjectURL(new Blob([file]));
-  await draw($("canvas", place), file).catch(() => { $("canvas", place).hidden = true; });  // the file of a large network fits no code
-  place.hidden = false;
+  const file = section.dataset.file.replace("PrivateKey = \n", `PrivateKey = ${secret}\n`);
+  $("a[download]", section).href = URL.createObjectURL(new Blob([file]));
+  await draw($("canvas", section), file).catch(() => { $("canvas", section).hidden = true; });  // the file of a large network fits no code
+  section.hidden = false;
   $("#elsewhere").hidden = true;
 }
 

@@ -22,8 +22,8 @@ async function keyOf(name) {
 const library = file => import($("link[rel=stylesheet]").href.replace("page.css", file));
 const signed = async (key, text) => hex(await crypto.subtle.sign("Ed25519", key, new TextEncoder().encode(text)));
 
-const SILENT = "The server does not answer. Try again in a moment.";
-const REASONS = {NotSupportedError: "This browser cannot sign with Ed25519. Use a terminal.", TypeError: SILENT, SyntaxError: SILENT, NotAllowedError: "The camera cannot be used here."};  // as fetch() and json() fail
+const NO_ANSWER = "The server does not answer. Try again in a moment.";
+const REASONS = {NotSupportedError: "This browser cannot sign with Ed25519. Use a terminal.", TypeError: NO_ANSWER, SyntaxError: NO_ANSWER, NotAllowedError: "The camera cannot be used here."};  // as fetch() and json() fail
 
 // Do something once at a time, and say why that failed.
 async function attempt(button, act) {
@@ -36,9 +36,9 @@ const on = (form, act) => form?.addEventListener("submit", event => { event.prev
 
 async function send(method, path, body, but = "", more = {}) {
   const reply = await fetch(`${root}api/v2/${path}`, {method, headers: {"content-type": "application/json", ...more}, body: JSON.stringify(body)});
-  const told = await reply.json();
-  if (!reply.ok) throw Object.assign(new Error(`${but}${told.detail}.`), {status: reply.status});
-  return told;
+  const answer = await reply.json();
+  if (!reply.ok) throw Object.assign(new Error(`${but}${answer.detail}.`), {status: reply.status});
+  return answer;
 }
 
 // Read a key from a link, the content of a key file, or its 64 digits.
@@ -148,7 +148,7 @@ async function scan() {
 // List the keys, each with buttons: to log in with it, or to show and to remove it.
 async function list() {
   const names = await keys("readonly", all => all.getAllKeys()), found = await keys("readonly", all => all.getAll());
-  const lines = names.map((name, place) => [name, found[place]]).filter(([, {of}]) => of || !$("#enter"));
+  const lines = names.map((name, index) => [name, found[index]]).filter(([, {of}]) => of || !$("#enter"));
   $("#keys").hidden = !lines.length;
   $("#keys ul").replaceChildren(...lines.map(([name, {seed, key, isNew, of = `${name.slice(0, 16)}…`}]) => {
     const line = document.createElement("li"), acts = {};
@@ -163,11 +163,11 @@ async function list() {
         await list();
       };
     }
-    line.append(of, ...Object.entries(acts).map(([words, act]) => {
+    line.append(of, ...Object.entries(acts).map(([label, act]) => {
       const button = document.createElement("button");
-      button.textContent = words;
+      button.textContent = label;
       button.className = $("#enter") && !$("#more[open]") ? "first" : "";
-      button.setAttribute("aria-label", `${words} ${$("#enter") ? "as" : "the key of"} ${of}`);
+      button.setAttribute("aria-label", `${label} ${$("#enter") ? "as" : "the key of"} ${of}`);
       button.onclick = () => attempt(button, act);
       return button;
     }));

@@ -1,6 +1,6 @@
 // Puts a Compose file of this device into the form for an order.
 "use strict";
-const MOST_BYTES = 256 * 1024;  // as the server takes
+const MAX_BYTES = 256 * 1024;  // the server's limit
 
 function offerUpload() {
   const button = $("#upload");
@@ -9,7 +9,7 @@ function offerUpload() {
   $("input", button).onchange = async ({target}) => {
     const [file] = target.files;
     if (!file) return;
-    if (file.size > MOST_BYTES) return say(`This file is larger than ${MOST_BYTES / 1024} KiB, the most for a Compose file.`);
+    if (file.size > MAX_BYTES) return say(`This file is larger than ${MAX_BYTES / 1024} KiB, the limit for a Compose file.`);
     const content = new Uint8Array(await file.arrayBuffer());
     $("#file").value = new TextDecoder({255: "utf-16le", 254: "utf-16be"}[content[0]] ?? "utf-8").decode(content);
     target.value = "";  // so that the same file can be chosen again

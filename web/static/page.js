@@ -12,25 +12,25 @@ function say(text) {
 // Convert times from UTC to local time.
 function localize() {
   const today = new Date();
-  for (const place of $$("time")) {
-    const moment = new Date(place.dateTime);
+  for (const element of $$("time")) {
+    const moment = new Date(element.dateTime);
     const form = moment.toDateString() === today.toDateString() ? {hour: "2-digit", minute: "2-digit"} : {day: "numeric", month: "short"};
     if (moment.getFullYear() !== today.getFullYear()) form.year = "numeric";
-    place.textContent = moment.toLocaleString("en-GB", form);
+    element.textContent = moment.toLocaleString("en-GB", form);
   }
 }
 
-Idiomorph.defaults.callbacks.beforeAttributeUpdated = (name, place) => name !== "value" && !(name === "open" && place.matches(".stays"));  // updates keep typed text, what was opened,
-Idiomorph.defaults.callbacks.beforeNodeMorphed = place => !place.matches?.(".output");  // and what only this browser knows
+Idiomorph.defaults.callbacks.beforeAttributeUpdated = (name, element) => name !== "value" && !(name === "open" && element.matches(".stays"));  // updates keep typed text, what was opened,
+Idiomorph.defaults.callbacks.beforeNodeMorphed = element => !element.matches?.(".log");  // and what only this browser knows
 
 // Browsers have six connections for a server. So one window has the stream, and tells the others what it notices.
 const others = new BroadcastChannel(`events of ${root}`);
 
-const live = {stream: null, turn: null, wait: 1, timer: 0, lost: "", pause: 400,
-  // Reload the page after a pause, once for several events. A list under the mouse pointer does not change.
+const live = {stream: null, turn: null, backoff: 1, timer: 0, lost: "", delay: 400,
+  // Reload the page after a delay, once for several events. A list under the mouse pointer does not change.
   refresh(event) {
     if (event && $("[data-hold]:hover") && !document.hidden) return this.hold();
-    this.timer ||= setTimeout(() => { this.timer = 0; this.began = performance.now(); htmx.trigger("#main", "refresh"); }, this.pause);
+    this.timer ||= setTimeout(() => { this.timer = 0; this.began = performance.now(); htmx.trigger("#main", "refresh"); }, this.delay);
   },
   hold() {
     const first = $("[data-hold]");
@@ -53,18 +53,18 @@ const live = {stream: null, turn: null, wait: 1, timer: 0, lost: "", pause: 400,
   },
   listen(waited) {  // changes between two streams are missed
     this.stream = new EventSource(`${root}api/v2/events`);
-    this.stream.onopen = () => { this.wait = 1; if (this.lost || waited) this.refresh(); else this.check(); this.lost = ""; this.tell(); };
+    this.stream.onopen = () => { this.backoff = 1; if (this.lost || waited) this.refresh(); else this.check(); this.lost = ""; this.broadcast(); };
     this.stream.onerror = () => {
       this.close();
       this.lost ||= new Date().toLocaleTimeString("en-GB", {hour: "2-digit", minute: "2-digit"});
-      this.tell();
-      setTimeout(() => { this.open(); this.refresh(); }, this.wait * 1000);
-      this.wait = Math.min(this.wait * 2, 30);
+      this.broadcast();
+      setTimeout(() => { this.open(); this.refresh(); }, this.backoff * 1000);
+      this.backoff = Math.min(this.backoff * 2, 30);
     };
-    for (const name of ["reservation", "work", "node", "refresh"]) this.stream.addEventListener(name, event => { this.refresh(event); this.tell(); });
+    for (const name of ["reservation", "work", "node", "refresh"]) this.stream.addEventListener(name, event => { this.refresh(event); this.broadcast(); });
   },
   close() { this.stream?.close(); this.turn?.abort(); this.stream = this.turn = null; },
-  tell() { this.show(); others.postMessage(this.lost); },
+  broadcast() { this.show(); others.postMessage(this.lost); },
   show() {
     $("#live").hidden = false;
     $("#live").classList.toggle("lost", !!this.lost);
@@ -82,7 +82,7 @@ document.body.addEventListener("htmx:beforeSwap", event => {
   const {xhr} = event.detail;
   const isAway = xhr.status === 503;  // for a moment: keep the page, and try again later
   event.detail.shouldSwap = !isAway && !$("#held") && xhr.responseText.includes('id="main"');  // also pages that refuse, but not those of a proxy
-  if (isAway) { live.pause = 10000; live.refresh(event); }
+  if (isAway) { live.delay = 10000; live.refresh(event); }
   if (new URL(xhr.responseURL).pathname !== `${root}login`) return;
   event.detail.shouldSwap = false;  // the session has ended
   if ($("#order")) say("You are logged out. Log in in another window, and go on here."); else location.reload();
@@ -90,7 +90,7 @@ document.body.addEventListener("htmx:beforeSwap", event => {
 document.body.addEventListener("htmx:afterSwap", () => {
   localize();
   dispatchEvent(new Event("page"));
-  live.pause = Math.min(Math.max(400, 5 * (performance.now() - live.began)), 10000);  // slow pages reload less often
+  live.delay = Math.min(Math.max(400, 5 * (performance.now() - live.began)), 10000);  // slow pages reload less often
 });
 
 function theme() {
@@ -111,10 +111,10 @@ addEventListener("click", async event => {
 
 addEventListener("keydown", event => {
   if (event.target.matches("input, textarea, select") || event.ctrlKey || event.metaKey || event.altKey || $("dialog[open]")) return;
-  const places = $$("nav.main a, nav.grid a"), rows = $$("a.res"), at = rows.indexOf(document.activeElement);
+  const links = $$("nav.main a, nav.grid a"), rows = $$("a.res"), at = rows.indexOf(document.activeElement);
   if (event.key === "/") { event.preventDefault(); $("#search") ? $("#search").focus() : location.assign(`${root}reservations#search`); }
   if (event.key === "?") $("#help").showModal();
-  if (places[event.key - 1]) places[event.key - 1].click();
+  if (links[event.key - 1]) links[event.key - 1].click();
   if (event.key === "j" || event.key === "k") rows[Math.max(0, Math.min(rows.length - 1, at + (event.key === "j" ? 1 : -1)))]?.focus();
 });
 

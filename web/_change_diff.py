@@ -1,4 +1,4 @@
-"""What the revision that waits does, in words, for the parties of its reservation. Secrets have only their names."""
+"""The diff between the current revision and a pending one, for the parties. Secrets are shown by name only."""
 
 import json
 from collections.abc import Iterable, Iterator, Sequence
@@ -10,9 +10,10 @@ from ..errors import printable
 from ..rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
 from ..schema import to_dict
 from ..words import count, date
-from ._words import as_typed, isolated, noun_of, option_lines, site_in_words
+from ._labels import as_typed, describe_site, isolated, noun_of, option_lines
 
-_MAX_STAYING = 6
+_MAX_STAYING = 6  # unchanged parts that are listed by name
+_ADDRESSES, _DEVICES = "Web addresses", "Devices"
 _HIDDEN = "It differs in a part that only the exact text has."
 _OPTIONS = (
     "aliases",
@@ -31,7 +32,7 @@ _UNSHOWN = {
     "attempt": ("restart", "it is started again"),
     "pull": ("image", "its tag is looked up again, and can lead to another image"),
 }
-"""The words for fields whose values say nothing."""
+"""The label and the text for fields whose values mean nothing to a reader."""
 
 
 class Row(NamedTuple):
@@ -40,11 +41,11 @@ class Row(NamedTuple):
     label: str
     before: str = ""
     after: str = ""
-    note: str = ""  # what happens to it, if it has only one of them
+    note: str = ""  # added, removed or changed, if there is only one value
 
     @property
     def stem(self) -> str:
-        """The start that both have in common, if only the tag of an image differs."""
+        """The common prefix of both images if only the tag differs; else empty."""
         stem = self.after.rpartition(":")[0]
         return f"{stem}:" if self.label == "image" and stem and self.before.rpartition(":")[0] == stem else ""
 
@@ -109,13 +110,13 @@ def _network_changes(
     sites = [
         {each for each in own if f"publish.{each.name}" in step.fields} for own in (case.terms.sites, proposal.sites)
     ]
-    lines = [sorted(site_in_words(case, each) for each in own) for own in sites]
+    lines = [sorted(describe_site(case, each) for each in own) for own in sites]
     if lines[0] != lines[1]:
-        yield Change("network", "Web addresses", "", _compared("public at", *lines))
+        yield Change("network", _ADDRESSES, "", _compared("public at", *lines))
     keys, rows, differing = [{each.public_key for each in own} for own in devices], list[Row](), list[Device]()
-    for found, own, others, note in zip(versions, devices, reversed(keys), ("removed", "added"), strict=True):
+    for ref, own, others, note in zip(versions, devices, reversed(keys), ("removed", "added"), strict=True):
         for device, name in zip(own, device_names(own), strict=True):
-            peers = [each for each in _peers(found) if each.public_key == device.public_key]
+            peers = [each for each in _peers(ref) if each.public_key == device.public_key]
             if peers and device.public_key not in others:
                 ranges = dict.fromkeys(text for each in peers for text in each.allowed_iprange)
                 rows += [
@@ -124,7 +125,7 @@ def _network_changes(
                 ]
                 differing.append(device)
     if rows:
-        yield Change("network", "Devices", "nothing restarts", rows)
+        yield Change("network", _DEVICES, "nothing restarts", rows)
     was, becomes = (_other_peers(each, differing) for each in versions)
     rows = [
         row for label in becomes if was[label] != becomes[label] for row in _compared(label, was[label], becomes[label])
@@ -140,11 +141,11 @@ def _peers(network: WorkloadRef) -> list[Peer]:
 
 
 def _other_peers(network: WorkloadRef, devices: Sequence[Device]) -> dict[str, list[str]]:
-    """Return the peers of each node by a label, without some devices and the ways to them."""
-    keys, ways = {each.public_key for each in devices}, {text for each in devices for text in each.ranges}
+    """Return each node's peers under a label, leaving out some devices and the routes to them."""
+    keys, routes = {each.public_key for each in devices}, {text for each in devices for text in each.ranges}
     return {
         f"who can connect to {resource.iprange}": [
-            _key_for(each.public_key, [text for text in each.allowed_iprange if text not in ways])
+            _key_for(each.public_key, [text for text in each.allowed_iprange if text not in routes])
             + f", at {printable(each.endpoint)}" * bool(each.endpoint)
             for each in resource.peers
             if each.endpoint or each.public_key not in keys
@@ -158,7 +159,7 @@ def _key_for(public_key: str, ranges: Iterable[str]) -> str:
 
 
 def device_names(devices: Sequence[Device]) -> list[str]:
-    """Return what pages call some devices. Those that came with the order have no name."""
+    """Return a display name for each device. Those of the first revision have no name of their own."""
     unnamed = [each for each in devices if not each.name]
     return [
         isolated(printable(each.name)) or ("First device" if len(unnamed) == 1 else f"Device {unnamed.index(each) + 1}")
@@ -167,22 +168,22 @@ def device_names(devices: Sequence[Device]) -> list[str]:
 
 
 def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change]) -> str:
-    """Return the parts of an app that a revision leaves alone, as a sentence."""
+    """Return a sentence that lists what a revision does not change."""
     touched = {each.workload_id for each in rules.plan_of(case, proposal)}
-    found = [
+    refs = [
         each for each in rules.workloads_of(proposal.data, proposal.options) if each.kind is not WorkloadKind.network
     ]
-    parts = [name_of(case, each.workload.workload_id) for each in found if each.workload.workload_id not in touched]
+    parts = [name_of(case, each.workload.workload_id) for each in refs if each.workload.workload_id not in touched]
     parts = parts if len(parts) <= _MAX_STAYING else [f"{len(parts)} other parts"]
     names = {each.name for each in changes if each.icon == "network"}
-    if proposal.sites and "Web addresses" not in names:
+    if proposal.sites and _ADDRESSES not in names:
         parts.append("the web addresses" if len(proposal.sites) > 1 else "the web address")
-    parts += ["the devices"] * bool(rules.client_peers(proposal.data) and "Devices" not in names)
+    parts += ["the devices"] * bool(rules.client_peers(proposal.data) and _DEVICES not in names)
     return f"The rest stays: {', '.join(parts)}{' and ' * bool(parts)}the end on {date(case.ends)}."
 
 
 def name_of(case: Case, number: int) -> str:
-    """Return what pages call a part of an app: ``web``, ``disk data`` or ``service 7-4``."""
+    """Return the display name of a workload: ``web``, ``disk data`` or ``service 7-4``."""
     kind = next(WorkloadKind(each.kind).name for each in case.placements if each.workload_id == number)
     return _part(case, kind, number, next((each.name for each in case.options if each.workload_id == number), ""))
 
@@ -194,7 +195,7 @@ def _part(case: Case, kind: str, number: int, name: str) -> str:
 
 
 def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
-    """Return the line of a plan about a workload, with what people call its kind."""
+    """Return a step of a revision's plan with the pages' noun for the kind of workload."""
     if fields and all(each.startswith("peers.") for each in fields):
         return "change the devices"
     return text.replace(kind, noun_of(kind), 1).replace("docker.io/library/", "")
@@ -214,12 +215,12 @@ def losses_of(case: Case, proposal: Proposal) -> list[str]:
     return lines
 
 
-def room_in_words(room: Resources, names: int = 0) -> str:
-    """Return an amount of room, as ``1 core, 20 GiB of hard disk, 2 web addresses``."""
-    parts = (count(room.cpu, "core"), f"{_memory(room.memory)} of memory")
-    disks = (f"{room.hdd:,} GiB of hard disk", f"{room.ssd:,} GiB of SSD")
-    listed = zip((*room, names), (*parts, *disks, f"{names} web address{'es' * (names > 1)}"), strict=True)
-    return ", ".join(words for amount, words in listed if amount)
+def describe_resources(resources: Resources, names: int = 0) -> str:
+    """Describe resources, as ``1 core, 20 GiB of hard disk, 2 web addresses``."""
+    parts = (count(resources.cpu, "core"), f"{_memory(resources.memory)} of memory")
+    disks = (f"{resources.hdd:,} GiB of hard disk", f"{resources.ssd:,} GiB of SSD")
+    listed = zip((*resources, names), (*parts, *disks, f"{names} web address{'es' * (names > 1)}"), strict=True)
+    return ", ".join(text for amount, text in listed if amount)
 
 
 def _memory(size: int) -> str:
@@ -235,13 +236,13 @@ def _label(case: Case, step: Difference) -> str:
     return f"{gwid} ({printable(step.name)})" if step.name else gwid
 
 
-def _name_of(case: Case, found: WorkloadRef) -> str:
-    gwid = rules.format_gwid(case.reservation.id, found.workload.workload_id)
-    return f"{gwid} ({found.options.name})" if found.options and found.options.name else gwid
+def _name_of(case: Case, ref: WorkloadRef) -> str:
+    gwid = rules.format_gwid(case.reservation.id, ref.workload.workload_id)
+    return f"{gwid} ({ref.options.name})" if ref.options and ref.options.name else gwid
 
 
 def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[Row]:
-    """Return the rows for the lines of a field that differ, or whose order does."""
+    """Return rows for the lines that were added, removed or replaced; one row if only their order changed."""
     gone, new = [each for each in before if each not in after], [each for each in after if each not in before]
     if len(gone) == len(new) == 1:
         return [Row(label, *gone, *new)]
@@ -250,7 +251,7 @@ def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[R
 
 
 def _differing(field: str, was: _Field | None, becomes: _Field | None, old: WorkloadRef, new: WorkloadRef) -> list[Row]:
-    """Return the rows of a field that changes. There is one even if its lines do not tell the values apart."""
+    """Return the rows of a changed field. There is at least one, even if both values are displayed alike."""
     if field in _UNSHOWN:
         return [Row(_UNSHOWN[field][0], after=_UNSHOWN[field][1])]
     before, after = was.lines if was else (), becomes.lines if becomes else ()
@@ -265,34 +266,34 @@ def _differing(field: str, was: _Field | None, becomes: _Field | None, old: Work
 
 
 def _other_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
-    """Return the names of the sealed options that differ, as their customer's digests say."""
+    """Return the names of the sealed options that changed, according to the customer's digests."""
     before, after = (each.options.secrets if each.options else {} for each in (old, new))
     variables = {*old.workload.secret_environment, *new.workload.secret_environment}
     names = [name for name in {**before, **after} if before.get(name) != after.get(name)]
     return [printable(name) for name in names if name.removeprefix("environment.") not in variables]
 
 
-def _fields_of(found: WorkloadRef, disks: dict[str, str]) -> dict[str, _Field]:
+def _fields_of(ref: WorkloadRef, disks: dict[str, str]) -> dict[str, _Field]:
     """Return the fields of a workload that are set, by the names that `Difference.fields` has."""
-    workload, options = found.workload, found.options or WorkloadOptions()
+    workload, options = ref.workload, ref.options or WorkloadOptions()
     fields: list[tuple[str, str, Sequence[str]]] = [("name", "name", [options.name] * bool(options.name))]
-    if found.kind is WorkloadKind.container:
-        fields += [*_container(found, options, disks), *_options(found, options)]
+    if ref.kind is WorkloadKind.container:
+        fields += [*_container(ref, options, disks), *_options(ref, options)]
     else:
         fields.append(("size", "size", [f"{workload.size:,} GiB"]))
     return {field: _Field(label, [*map(printable, lines)]) for field, label, lines in fields if lines}
 
 
 def _container(
-    found: WorkloadRef, options: WorkloadOptions, disks: dict[str, str]
+    ref: WorkloadRef, options: WorkloadOptions, disks: dict[str, str]
 ) -> Iterator[tuple[str, str, list[str]]]:
     """Yield the name, the label and the lines of each field of a container's model."""
-    container = found.workload
-    room = rules.container_resources(to_dict(container.capacity), options.millicores)
+    container = ref.workload
+    resources = rules.container_resources(to_dict(container.capacity), options.millicores)
     yield "flist", "image", [as_typed(container.flist)]
     yield "hub_url", "hub", [container.hub_url] * bool(container.hub_url)
-    yield "cpu", "cores", [f"{room.cpu:g}"]
-    yield "memory", "memory", [_memory(room.memory)]
+    yield "cpu", "cores", [f"{resources.cpu:g}"]
+    yield "memory", "memory", [_memory(resources.memory)]
     mounts = [f"disk {disks.get(each.volume_id, each.volume_id)} at {each.mountpoint}" for each in container.volumes]
     yield "volumes", "mounts", mounts
     addresses = [each.ipaddress + ", and a public one" * each.public_ip6 for each in container.network_connection]
@@ -305,11 +306,11 @@ def _container(
         yield f"secret_environment.{name}", "password", [name]
 
 
-def _options(found: WorkloadRef, options: WorkloadOptions) -> Iterator[tuple[str, str, list[str]]]:
-    """Yield the same for its options."""
+def _options(ref: WorkloadRef, options: WorkloadOptions) -> Iterator[tuple[str, str, list[str]]]:
+    """Yield the name, the label and the lines of each option of a container."""
     alone = {"entrypoint": WorkloadOptions(entrypoint=options.entrypoint)}
     alone |= {field: WorkloadOptions(**{field: getattr(options, field)}) for field in _OPTIONS}
     alone |= {f"files.{path}": WorkloadOptions(files={path: file}) for path, file in options.files.items()}
     for field, option in alone.items():
-        if lines := option_lines(option, found.workload.entrypoint * (field == "entrypoint")):
+        if lines := option_lines(option, ref.workload.entrypoint * (field == "entrypoint")):
             yield field, lines[0][0], [text for _, text in lines]

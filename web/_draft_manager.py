@@ -1,4 +1,9 @@
-"""What drafts need of a workload manager, made as the user of a page."""
+"""The object that pages give to `drafts` in place of a workload manager.
+
+Its calls are made with the rights of the page's user. Only ``nodes_find`` is answered here, without its actor: the
+order form asks it several times after each keystroke, and the real call reads all nodes and builds a typed reply each
+time. Everybody who can open a page may make that call.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping
@@ -14,33 +19,33 @@ from ..rules import Resources, cores_of
 from ._site import PageRequest
 
 MAX_NODES = 8
-"""The nodes that are looked at in each farm, if several farms are compared."""
+"""The candidates from each farm when several farms are compared."""
 
 _CALLS = ["nodes_resolve", "reservation_change", "reservation_get", "reservation_list"]
 _CALLS += ["reservation_register", "reservation_revisions"]
 
 
-def calls_of(visit: PageRequest) -> Any:  # noqa: ANN401 - what drafts call a manager
-    """Return the manager for the drafts of one page. The actors check the user's rights in each call."""
-    context = visit.site.context
+def calls_of(page: PageRequest) -> Any:  # noqa: ANN401 - what drafts call a manager
+    """Return the manager for the drafts of one page request."""
+    context = page.site.context
     return SimpleNamespace(
         directory=context.directory,
         phonebook=context.phonebook,
         registry=context.registry,
         nodes_find=cache(partial(_nodes_find, cache(partial(_nodes_by_farm, context)))),
-        **{name: partial(visit.call, name) for name in _CALLS},
+        **{name: partial(page.call, name) for name in _CALLS},
     )
 
 
 def _nodes_by_farm(context: Context) -> dict[int, list[NodeCapacity]]:
-    """Return the nodes of each farm: first those that take orders and answer, and of these the emptiest."""
+    """Return the nodes of each farm: those that take orders and are online first, then the least reserved."""
     farms = defaultdict[int, list[NodeCapacity]](list)
-    for node in sorted(capacity_of_nodes(context), key=_promise):
+    for node in sorted(capacity_of_nodes(context), key=_sort_key):
         farms[node.farm_id].append(node)
     return farms
 
 
-def _promise(node: NodeCapacity) -> tuple[bool, bool, bool, float]:
+def _sort_key(node: NodeCapacity) -> tuple[bool, bool, bool, float]:
     offer, cores = node.availability, node.total_resources.cru
     return offer.waits or offer.paused, not cores, node.is_silent, node.reserved.cpu / (cores or 1)
 
@@ -53,10 +58,13 @@ def _nodes_find(
     millicores: int = 0,
     containers: int = 0,
     gateways: bool = False,
-    **room: int,
+    **amounts: int,
 ) -> SimpleNamespace:
-    """Do what the call of this name does, in a tenth of its time: of several farms, with a few nodes of each."""
-    wanted = Resources(**room)._replace(cpu=cores_of(millicores)) if millicores else Resources(**room)
+    """Answer ``nodes_find`` from one snapshot of the nodes, with the same ranking as the call.
+
+    Without ``farm_id``, it returns each farm's gateways and up to `MAX_NODES` of its other nodes.
+    """
+    wanted = Resources(**amounts)._replace(cpu=cores_of(millicores)) if millicores else Resources(**amounts)
     chosen = list[NodeCapacity]()
     for nodes in [farms().get(farm_id, [])] if farm_id else farms().values():
         located = [each for each in nodes if is_located(each.location, "", country)] if country else nodes
@@ -68,6 +76,6 @@ def _nodes_find(
 
 def _as_found(node: NodeCapacity) -> SimpleNamespace:
     offer, free = node.availability, Resources._make(max(amount, 0) for amount in node.total.minus(node.reserved))
-    facts = asdict(offer) | {"approved": not offer.waits, "seen": node.seen}
-    facts |= {"node_id": node.node_id, "farm_id": node.farm_id, "location": node.location}
-    return SimpleNamespace(known=any(node.total), total=node.total, free=free, **facts)
+    fields = asdict(offer) | {"approved": not offer.waits, "seen": node.seen}
+    fields |= {"node_id": node.node_id, "farm_id": node.farm_id, "location": node.location}
+    return SimpleNamespace(known=any(node.total), total=node.total, free=free, **fields)

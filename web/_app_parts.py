@@ -1,4 +1,4 @@
-"""The parts of an app on their machines: services, disks and networks."""
+"""The workloads of an app as rows: services, disks and networks."""
 
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
@@ -8,17 +8,17 @@ from ..actors import sees_secrets
 from ..rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
 from ..schema import NOT_SET
 from ..words import count
+from ._labels import contents_of, image_of, noun_of, one_line, part_name
 from ._site import PageData, PageRequest
-from ._state import DONE, FAILED, RUNNING, State, service_state
-from ._words import contents_of, image_of, in_a_line, noun_of, part_name
+from ._state import FAILED, State, service_state
 
-_MAX_IMAGE = 120  # characters in the list of services
+_MAX_IMAGE_LENGTH = 120
 
 
 class Item(NamedTuple):
     """A workload on one node."""
 
-    found: WorkloadRef
+    ref: WorkloadRef
     status: WorkloadStatus
     state: State
     name: str  # its own, or else its kind and id
@@ -32,12 +32,12 @@ class Item(NamedTuple):
     @property
     def number(self) -> int:
         """Its id within the reservation."""
-        return int(self.found.workload.workload_id)
+        return int(self.ref.workload.workload_id)
 
     @property
     def kind(self) -> str:
         """The name of its `WorkloadKind`."""
-        return self.found.kind.name
+        return self.ref.kind.name
 
     @property
     def node_id(self) -> str:
@@ -46,12 +46,12 @@ class Item(NamedTuple):
 
     @property
     def message(self) -> str:
-        """What its node says."""
+        """The message of its node."""
         return self.status.message
 
     @property
     def word(self) -> str:
-        """What happened to it, for a sentence."""
+        """Its state as a verb, such as ``failed``."""
         return "went back" if self.status.reverted else self.state.word.lower()
 
     @property
@@ -67,14 +67,14 @@ class Item(NamedTuple):
     @property
     def what(self) -> str:
         """Its size; for a network, its subnet on this node."""
-        workload, kind = self.found.workload, self.found.kind
+        workload, kind = self.ref.workload, self.ref.kind
         if kind is WorkloadKind.network:
             return str(next(each.iprange for each in workload.network_resources if each.node_id == self.node_id))
         if kind is WorkloadKind.kubernetes:
             return f"{'worker' if workload.master_ips else 'master'}, size {workload.size}"
         if kind is not WorkloadKind.container:
             return f"{workload.size:,} GiB"
-        cpu = rules.cores_of(self.found.options.millicores if self.found.options else 0) or workload.capacity.cpu
+        cpu = rules.cores_of(self.ref.options.millicores if self.ref.options else 0) or workload.capacity.cpu
         cores = count(cpu, "core") if 0 < cpu < NOT_SET else ""
         memory = _memory(workload.capacity.memory) if 0 < workload.capacity.memory < NOT_SET else ""
         return ", ".join(filter(None, (cores, memory)))
@@ -84,7 +84,7 @@ def _memory(mebibytes: int) -> str:
     return f"{mebibytes:,} MiB" if mebibytes % 1024 else f"{mebibytes // 1024:,} GiB"
 
 
-def items_of(visit: PageRequest, case: Case) -> list[Item]:
+def items_of(page: PageRequest, case: Case) -> list[Item]:
     """Return every workload on each of its nodes, with its status there."""
     workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
     found = {each.workload.workload_id: each for each in workloads}
@@ -92,7 +92,7 @@ def items_of(visit: PageRequest, case: Case) -> list[Item]:
         Item(
             found[placement.workload_id],
             status,
-            service_state(visit, case, status),
+            service_state(page, case, status),
             part_name(case, status),
             result.epoch if result else 0,
         )
@@ -107,24 +107,23 @@ def first_failure(items: Sequence[Item]) -> Item | None:
     return next(failed, None) or next((each for each in items if each.status.reverted), None)
 
 
-def part_facts(visit: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
-    """Return the lists of services and disks. Only parties see images, and all else that a container runs."""
+def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
+    """Return the lists of services and disks. Only parties see images, options and variables."""
     containers = [each for each in items if each.kind == "container"]
-    seen = containers if sees_secrets(visit.caller, case) else []
+    seen = containers if sees_secrets(page.caller, case) else []
     return {
         "services": [each for each in items if each.kind not in ("network", "volume")],
         "disks": [
             (each, _kind_of_disk(each), _mounts(case, each, containers)) for each in items if each.kind == "volume"
         ],
-        "images": {each.id: in_a_line(image_of(each.found), _MAX_IMAGE) for each in seen},
-        "contents": [(each, contents_of(each.found, _digest(each.status))) for each in seen],
-        "well": (RUNNING, DONE),
+        "images": {each.id: one_line(image_of(each.ref), _MAX_IMAGE_LENGTH) for each in seen},
+        "contents": [(each, contents_of(each.ref, _digest(each.status))) for each in seen],
         "failed": [each for each in items if each.state.word == FAILED and case.state is NextAction.deploy],
     }
 
 
 def _kind_of_disk(disk: Item) -> str:
-    return "SSD" if str(disk.found.workload.type) == "SSD" else "hard disk"
+    return "SSD" if str(disk.ref.workload.type) == "SSD" else "hard disk"
 
 
 def _mounts(case: Case, disk: Item, containers: Iterable[Item]) -> list[tuple[str, str]]:
@@ -132,12 +131,12 @@ def _mounts(case: Case, disk: Item, containers: Iterable[Item]) -> list[tuple[st
     return [
         (mount.mountpoint, each.name)
         for each in containers
-        for mount in each.found.workload.volumes
+        for mount in each.ref.workload.volumes
         if mount.volume_id in (f"-{disk.number}", disk.id) and each.number not in case.removed
     ]
 
 
 def _digest(status: WorkloadStatus) -> str:
-    """Return the digest of the image that runs, unless that is of an earlier version than the one that counts."""
+    """Return the digest of the running image; empty if that belongs to an earlier revision."""
     is_earlier = status.reverted or (status.revision > 1 and status.status == "pending")
     return "" if is_earlier else status.image_digest

@@ -1,4 +1,7 @@
-"""The routes of the dashboard. Each page is rendered in a thread."""
+"""The routes of the dashboard: each URL with its template and the function that collects its data.
+
+Pages are rendered in worker threads, as they make blocking calls.
+"""
 
 import asyncio
 import hashlib
@@ -24,32 +27,33 @@ from ..actors import Role
 from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
 from ..words import date, span
-from ._apps import apps_page
+from ._actions import delete_page, retry_page, returned_page
+from ._app_list import apps_page
+from ._app_page import app_page
 from ._change import change_page, rollback_page
-from ._decide import delete_page, retry_page, returned_page
 from ._devices import device_page
-from ._farm import earnings_file, farm_page, first_farm_page
 from ._farm_accept import accept_page, unaccept_page
 from ._farm_form import edit_page
-from ._front import ServerState, entrance_of
+from ._farm_page import earnings_file, farm_page, first_farm_page
+from ._front import FrontPage, entrance_of
 from ._health import health_page
+from ._labels import in_page_words
 from ._machines import approve_page, pause_page, remove_page
 from ._menu import menu_of, plain_menu
 from ._nodes import node_page, nodes_page
 from ._notifications import confirm_page, notify_page
-from ._now import now_page, people_page
+from ._now import now_page
 from ._offer import offer_page
 from ._order import order_page
 from ._order_secrets import after_login
-from ._person import person_page
-from ._reservation import reservation_page
-from ._reservations import find, reservations_page
+from ._people import people_page, person_page
+from ._reservation_list import find, reservations_page
 from ._sign import extend_page, remind_page, sign_page
 from ._site import Download, PageData, PageRequest, Redirect, Site, path_of
-from ._words import in_page_words
+from ._state import DONE, ENDED, RUNNING, SILENT
 
 _SLASH = "\0"
-"""Stands for an encoded slash while a path is matched. No path has it otherwise, as no name has it."""
+"""Stands for an encoded slash while a path is matched. No name can contain this character."""
 
 
 class NameRoute(Route):
@@ -85,19 +89,19 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
     """Return the routes of all pages and static files."""
     pages = _Pages(site)
     return [
-        pages.route("/", "front", ServerState(site).page),
+        pages.route("/", "front", FrontPage(site).data),
         pages.route("/apps", "apps", apps_page),
         pages.route("/now", "now", now_page),
         pages.route("/reservations", "reservations", reservations_page),
-        pages.route("/reservations/{id}", "reservation", reservation_page),
+        pages.route("/reservations/{id}", "app", app_page),
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
         pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
         pages.route("/reservations/{id}/device", "device", device_page, post=True),
-        pages.route("/reservations/{id}/delete", "decide", delete_page, post=True),
-        pages.route("/reservations/{id}/retry", "decide", retry_page, post=True),
-        pages.route("/reservations/{id}/returned", "decide", returned_page, post=True),
+        pages.route("/reservations/{id}/delete", "action", delete_page, post=True),
+        pages.route("/reservations/{id}/retry", "action", retry_page, post=True),
+        pages.route("/reservations/{id}/returned", "action", returned_page, post=True),
         pages.route("/remind", "remind", remind_page),
         pages.route("/nodes", "nodes", nodes_page),
         pages.route("/nodes/{id}", "node", node_page),
@@ -106,7 +110,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/people/{id}", "person", person_page),
         pages.route("/order", "order", order_page, post=True),
         pages.route("/health-checks", "health", health_page),
-        pages.route("/account", "account", lambda _visit: {}),
+        pages.route("/account", "account", lambda _page: {}),
         pages.route("/notifications", "notify", notify_page, post=True),
         Route("/notifications/confirm", pages.confirm, methods=["GET", "POST"]),
         Route("/login", pages.log_in, methods=["GET", "POST"]),
@@ -117,7 +121,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
 
 
 def _farmers_routes(pages: "_Pages") -> list[Route]:
-    """Return the routes on which farmers look after their farms and machines."""
+    """Return the routes of the pages on which farmers manage their farms and nodes."""
     return [
         pages.route("/offer", "offer", offer_page, post=True),
         pages.route("/farm", "farm", first_farm_page),
@@ -134,16 +138,16 @@ def _farmers_routes(pages: "_Pages") -> list[Route]:
 
 
 def missing_page(site: Site) -> Callable[[Request], Awaitable[Response]]:
-    """Return the handler for a path without a page, such as one that was mistyped."""
+    """Return the handler that renders the 404 page."""
 
-    def make(visit: PageRequest) -> PageData:
-        raise NotFound(f"there is no page at {brief(visit.request.url.path)}")
+    def make(page: PageRequest) -> PageData:
+        raise NotFound(f"there is no page at {brief(page.request.url.path)}")
 
     return _Pages(site).handler("refused", make)
 
 
 class _Cached(StaticFiles):
-    """Static files that browsers can cache forever, as their path contains a digest."""
+    """Static files that browsers may cache forever, because their path contains a digest of the content."""
 
     def file_response(self, *arguments: Any, **options: Any) -> Response:  # noqa: ANN401 - as Starlette calls it
         """Return the response for a file."""
@@ -158,11 +162,11 @@ class _Pages:
     def __init__(self, site: Site) -> None:
         self._site = site
 
-    def _render(self, template: str, facts: PageData) -> str:
-        return _templates().get_template(f"{template}.html").render(facts, grid=self._site.title)
+    def _render(self, template: str, data: PageData) -> str:
+        return _templates().get_template(f"{template}.html").render(data, grid=self._site.title)
 
     def route(self, path: str, template: str, make: _Page, *, post: bool = False) -> Route:
-        """Return the route of a page. With ``post``, it takes a form, too."""
+        """Return the route of a page. With ``post``, it also accepts a form."""
         return NameRoute(path, self.handler(template, make), methods=["GET", "POST"] if post else ["GET"])
 
     def handler(self, template: str, make: _Page) -> Callable[[Request], Awaitable[Response]]:
@@ -186,59 +190,59 @@ class _Pages:
         return self._login_page(after, problem, by_key=request.query_params.get("by") == "key")
 
     async def confirm(self, request: Request) -> Response:
-        """Show the page on which an address agrees to messages, or confirm it."""
+        """Show the page that confirms an address for notifications, or confirm the address."""
         is_pressed = request.method == "POST"
         link = await _form(request) if is_pressed else request.query_params
-        facts = await asyncio.to_thread(confirm_page, self._site, link, is_pressed=is_pressed)
-        text = self._render("confirm", facts)
-        return HTMLResponse(text, 400 if facts["problem"] else 200, _HEADERS)
+        data = await asyncio.to_thread(confirm_page, self._site, link, is_pressed=is_pressed)
+        text = self._render("confirm", data)
+        return HTMLResponse(text, 400 if data["problem"] else 200, _HEADERS)
 
     def _login_page(
         self, after: str, problem: str, typed: Sequence[tuple[str, str]] = (), *, by_key: bool = False
     ) -> Response:
         """Return the login page. After a login with a key, it sends the ``typed`` fields to the page ``after``."""
-        facts = {"problem": problem, "after": after, "typed": typed, "by_key": by_key, **entrance_of(self._site)}
-        return HTMLResponse(self._render("login", facts), 403 if problem else 200, _HEADERS)
+        data = {"problem": problem, "after": after, "typed": typed, "by_key": by_key, **entrance_of(self._site)}
+        return HTMLResponse(self._render("login", data), 403 if problem else 200, _HEADERS)
 
     def _answer(self, request: Request, form: QueryParams | None, template: str, make: _Page) -> Response:
         try:
-            visit = PageRequest(self._site, request, form)
+            page = PageRequest(self._site, request, form)
         except WorkloadManagerError:  # a wrong secret, or too many failed logins
             return _to_login(request)
-        if visit.caller.role is Role.stranger and template != "front":
+        if page.caller.role is Role.stranger and template != "front":
             if form and template == "order" and "hx-request" not in request.headers:
                 typed = after_login(form)
                 return self._login_page("/order", "You were logged out. Log in to go on with your order.", typed)
             return _to_login(request)
         if seen := request.headers.get("page-seen"):  # an open page asks whether it has to reload
-            return Response(None, 205 if visit.has_missed(seen) else 204, _HEADERS)
-        return self._page(visit, template, make)
+            return Response(None, 205 if page.has_missed(seen) else 204, _HEADERS)
+        return self._page(page, template, make)
 
-    def _page(self, visit: PageRequest, template: str, make: _Page) -> Response:
+    def _page(self, page: PageRequest, template: str, make: _Page) -> Response:
         status = 200
         try:
-            facts = dict(make(visit))
-            if "menu" not in facts:
-                facts["menu"] = menu_of(visit)
+            data = dict(make(page))
+            if "menu" not in data:
+                data["menu"] = menu_of(page)
         except Download as file:
             disposition = f"attachment; filename*=UTF-8''{quote(file.name, safe='')}"
             return Response(file.text, 200, {**_HEADERS, "content-disposition": disposition}, file.media_type)
         except Redirect as redirect:
             return RedirectResponse(str(redirect), 303, _HEADERS)
         except WorkloadManagerError as error:
-            template, facts, status = "refused", {"error": error}, _STATUS.get(error.kind, 503)
+            template, data, status = "refused", {"error": error}, _STATUS.get(error.kind, 503)
         except Exception:
             logger.exception("a page could not be rendered")
             fault = Internal("This is a bug, not your mistake. The server's log has the details.")
-            template, facts, status = "refused", {"error": fault}, 500
-        facts.setdefault("menu", plain_menu(visit))
+            template, data, status = "refused", {"error": fault}, 500
+        data.setdefault("menu", plain_menu(page))
         # Browsers keep what was typed into a form only if they may store its page.
-        storing = {"cache-control": "private, no-cache"} if facts.pop("may_store", False) else {}
+        storing = {"cache-control": "private, no-cache"} if data.pop("may_store", False) else {}
         headers = {**_HEADERS, **storing}
-        if frames := " ".join(cast("list[str]", facts.get("frames", []))):
+        if frames := " ".join(cast("list[str]", data.get("frames", []))):
             headers["content-security-policy"] += f"; connect-src 'self' {frames}; frame-src {frames}"
-        template = str(facts.pop("template", template))
-        text = self._render(template, {"visit": visit, "now": visit.now, **facts})
+        template = str(data.pop("template", template))
+        text = self._render(template, {"page": page, "now": page.now, **data})
         return HTMLResponse(text, status, headers)
 
 
@@ -248,9 +252,9 @@ async def _form(request: Request) -> QueryParams:
 
 
 def _own_path(target: str) -> str:
-    """Return a path of this site with its query, encoded; ``/`` if a browser or a proxy could read it as another site.
+    """Return a redirect target on this site, URL-encoded; ``/`` if it could be an open redirect.
 
-    Browsers drop tabs and line breaks, and read a backslash as a slash. Proxies may resolve dots, and decode.
+    Browsers drop tabs and line breaks, and read a backslash as a slash. Proxies may decode a path and resolve its dots.
     """
     path = unquote(target.partition("?")[0].partition("#")[0])
     is_plain = target.isprintable() and path.isprintable() and not _DETOUR.search(path)
@@ -265,12 +269,12 @@ def _to_login(request: Request) -> Response:
 
 @cache
 def _templates() -> Environment:
-    """Return the templates, which all servers of a process share."""
+    """Return the Jinja environment. All servers of a process share it, so each template is compiled once."""
     loader = PackageLoader("workloadmanager.web")
     found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
     found.filters.update(number="{:,}".format, time=_time, span=span, date=date, in_page_words=in_page_words)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
-    found.globals["static"] = f"/static/{_digest()}"
+    found.globals.update(static=f"/static/{_digest()}", ENDED=ENDED, SILENT=SILENT, RUNNING=RUNNING, DONE=DONE)
     return found
 
 
@@ -290,9 +294,9 @@ def _digest() -> str:
 
 
 def _time(seconds: int, now: int = 0) -> Markup:
-    """Return a time element in UTC: the hour of today, or a date, with its year if that is another one.
+    """Return a ``<time>`` element in UTC, which ``page.js`` converts to local time.
 
-    The browser shows local time.
+    It shows the hour for today, and otherwise the date. The year is left out for the current year.
     """
     moment, today = datetime.fromtimestamp(seconds, UTC), datetime.fromtimestamp(now, UTC)
     form = "%H:%M" if moment.date() == today.date() else "%-d %b" if moment.year == today.year else "%-d %b %Y"

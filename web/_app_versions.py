@@ -1,4 +1,4 @@
-"""The versions on the page of an app: the one that waits, what became of the others, and what went back."""
+"""The card "Versions" of an app, its pending revision, and the workloads that were reverted."""
 
 import json
 from collections.abc import Iterator, Sequence
@@ -7,42 +7,42 @@ from typing import Any
 from .. import rules
 from ..actors import sees_secrets
 from ..rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
+from ._app_parts import Item
+from ._change_diff import in_short, losses_of
+from ._labels import as_typed
 from ._money import payments_in, sum_of
-from ._parts import Item
-from ._revision_words import in_short, losses_of
 from ._site import PageData, PageRequest, sign_path
-from ._words import as_typed
 
 _OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did not finish", "reverted": "failed"}
 """The outcomes that pages word differently."""
 _BAD = ("declined", "reverted", "failed")
 
 
-def revision_facts(visit: PageRequest, case: Case, ahead: Case, items: Sequence[Item]) -> PageData:
-    """Return the revision that waits, and all revisions, newest first. Only parties see what they do.
+def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[Item]) -> PageData:
+    """Return the pending revision, and all revisions, newest first. Only parties see what they change.
 
-    ``ahead`` is the reservation with what the rules of its farmers will accept.
+    ``ahead`` is the result of `foreseen`.
     """
-    is_party, revisions = sees_secrets(visit.caller, case), []
+    is_party, revisions = sees_secrets(page.caller, case), []
     if is_party and case.state not in SIGNING and case.state is not NextAction.invalid:
-        revisions = visit.call("reservation_revisions", reservation_id=case.reservation.id).revisions
+        revisions = page.call("reservation_revisions", reservation_id=case.reservation.id).revisions
     is_running = case.state is NextAction.deploy
     proposal, reverted = case.proposal if is_running else None, [each for each in items if each.status.reverted]
     counted = [each for each in revisions if each.number < case.revision and (each.since or each.number == 1)]
     good = max((each.number for each in counted if each.outcome == "ok"), default=0)
     runs = good if any(each.status.revision == case.revision for each in reverted) else case.revision
     return {
-        "waiting": proposal and _waiting(visit, case, ahead, proposal, is_party=is_party),
+        "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),
         "versions": [_listed(case, each, runs if is_running else 0) for each in reversed(revisions)],
         "reverted": reverted if is_running else [],
-        "earlier_images": dict(_earlier_images(visit, counted, reverted)),
+        "earlier_images": dict(_earlier_images(page, counted, reverted)),
         "has_earlier": bool(counted),
         "last_good": good,
     }
 
 
-def _earlier_images(visit: PageRequest, counted: Sequence[Any], reverted: Sequence[Item]) -> Iterator[tuple[str, str]]:
-    """Yield the image to which each container went back, where the revisions leave no doubt about it."""
+def _earlier_images(page: PageRequest, counted: Sequence[Any], reverted: Sequence[Item]) -> Iterator[tuple[str, str]]:
+    """Yield the image that each reverted container runs, if the revisions determine it."""
     texts = dict[int, Any]()
     for item in reverted:
         for revision in reversed(counted):
@@ -53,7 +53,7 @@ def _earlier_images(visit: PageRequest, counted: Sequence[Any], reverted: Sequen
                 continue
             if revision.outcome == "ok" and item.kind == "container":
                 if revision.number not in texts:
-                    reply = visit.call("reservation_revisions", reservation_id=visit.path_id, number=revision.number)
+                    reply = page.call("reservation_revisions", reservation_id=page.path_id, number=revision.number)
                     texts[revision.number] = json.loads(reply.revisions[0].json)
                 for each in texts[revision.number].get("containers") or ():
                     if each.get("workload_id") == item.number:
@@ -61,9 +61,9 @@ def _earlier_images(visit: PageRequest, counted: Sequence[Any], reverted: Sequen
             break
 
 
-def _waiting(visit: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:
+def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:
     """Return what a revision waits for, what it does, and what it costs."""
-    payments, tid = payments_in(visit, ahead, 0, revision=proposal.number), visit.caller.tid
+    payments, tid = payments_in(page, ahead, 0, revision=proposal.number), page.caller.tid
     if price := sum_of(payments):
         cost = f"The added room costs {price}."
     elif any(each.state is not PaymentState.free for each in payments):
@@ -73,7 +73,7 @@ def _waiting(visit: PageRequest, case: Case, ahead: Case, proposal: Proposal, *,
     may_decline = case.growth and tid in rules.quorum(case, Purpose.change_paid).missing
     return {
         "number": proposal.number,
-        "waits_for": rules.who_signs(case.agreed_on(requests=()), visit.person),
+        "waits_for": rules.who_signs(case.agreed_on(requests=()), page.person),
         "cost": cost,
         "plan": [in_short(each.kind, str(each), each.fields) for each in rules.plan_of(case, proposal) if is_party],
         "losses": losses_of(case, proposal) if is_party else [],
@@ -92,7 +92,7 @@ def _listed(case: Case, revision: Any, runs: int) -> PageData:  # noqa: ANN401 -
     return {
         "number": revision.number,
         "at": revision.epoch,
-        "look": "bad" if outcome in _BAD else "moved" if revision.number == runs else "",
+        "style": "bad" if outcome in _BAD else "moved" if revision.number == runs else "",
         "word": word,
         "lines": lines + [f"The farmer's reason: {revision.reason}"] * bool(revision.reason),
     }
