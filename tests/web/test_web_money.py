@@ -131,7 +131,7 @@ def test_a_free_order_that_a_rule_will_accept_waits_only_for_its_co_signers(new_
     assert PAYING.findall(main_of(read("/reservations/1"))) == []
     new_world.sign(made, "provision", new_world.bob, new_world.carol)
     page = read("/reservations/1")
-    assert "accepted the order by a rule: the farmer accepts all orders that cost nothing" in page
+    assert "accepted the order by a rule: the farmer accepts whatever costs nothing" in page
     assert PAYING.findall(main_of(page)) == []
 
 

@@ -10,7 +10,7 @@ from support.images import busybox
 from support.node_grids import podman
 from support.real_node import until
 
-from .browsers import TIMEOUT, PHONE, download, expect, join
+from .browsers import PHONE, TIMEOUT, download, expect, join
 
 __all__ = ["podman"]
 pytestmark = pytest.mark.slow

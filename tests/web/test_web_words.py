@@ -91,4 +91,4 @@ def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_it
     assert {word for found in found_in(pages, glossary).values() for word in found} <= {"farmer"}, "pages say that, too"
     assert found_in(pages, PROTOCOL) == {}
     told = "\n".join(new_world.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
-    assert re.search(rf"container {db} \(db\) has no disk.*\nthreebot {new_world.frank.tid} declined.*\nnode ", told)
+    assert re.search(rf"container {db} \(db\) has no volume.*\nthreebot {new_world.frank.tid} declined.*\nnode ", told)
