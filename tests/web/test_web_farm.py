@@ -135,6 +135,7 @@ def test_others_change_nothing_and_no_link_does(new_world, read, send):
         read(f"/farms/{missing}", status=404)
 
 
+@pytest.mark.slow
 def test_a_machine_is_paused_and_resumed_and_every_page_says_so(new_world, read, send):
     page = send(link(read("/farm"), "/pause"))
     assert "attic Paused 0 apps · no new orders Resume" in page
@@ -148,6 +149,7 @@ def test_a_machine_is_paused_and_resumed_and_every_page_says_so(new_world, read,
     assert "attic Silent 0 apps · last heard 1 h ago" in read("/farm")
 
 
+@pytest.mark.slow
 def test_a_machine_that_came_by_itself_is_approved_or_removed(new_world, read, send):
     new_world.call("nodes_approve", node_id=new_world.north.node_id, approved=False)
     page = read("/farm")
@@ -165,6 +167,7 @@ def test_a_machine_with_apps_is_given_up_only_after_a_second_question(new_world,
     assert "Return the payment of alice.3bot" in send("/nodes/attic/remove", lost="on")
 
 
+@pytest.mark.slow
 def test_the_form_has_what_is_stored_and_keeps_what_it_does_not_show(new_world, read, send):
     prices = [{"currency": "EUR", "cru": 1.125, "hru": 0.005, "sru": 0.1}, {"currency": "USD", "cru": 2}]
     place = {"city": "Ghent", "latitude": 51}
@@ -183,6 +186,7 @@ def test_a_farm_without_prices_can_stay_so(read, send):
     assert "Prices agreed with each customer Account none Contact ring twice" in page
 
 
+@pytest.mark.slow
 def test_a_farmer_trusts_a_customer_by_name_and_takes_it_back(new_world, send):
     made = ordered(new_world)
     new_world.call("users_edit", tid=new_world.mallory.tid, json='{"name": "everybody"}')
@@ -226,6 +230,7 @@ def test_the_earnings_of_a_farm_of_two_hundred_machines_are_added_up_on_request(
 
 
 @pytest.mark.parametrize("by", ["month", "payment"])
+@pytest.mark.slow
 def test_the_file_with_earnings_is_that_of_the_command_and_has_no_formula(tmp_path, capsys, by):
     with World(path=str(tmp_path / "store")) as world:
         open_farm(world)

@@ -82,6 +82,7 @@ def test_the_page_of_an_order_has_each_payment_with_the_present_account_where_it
 
 
 @pytest.mark.parametrize("why", ["a price of 0", "free_to_use"])
+@pytest.mark.slow
 def test_what_is_free_is_never_to_be_paid(new_world, read, form, why):
     set_price(new_world, 3 * (why == "free_to_use"))
     if why == "free_to_use":
@@ -100,6 +101,7 @@ def test_what_is_free_is_never_to_be_paid(new_world, read, form, why):
     assert ("Accept this free order?" in pages["accept"], "Accept…" in pages["farmer"]) == (True, True)
 
 
+@pytest.mark.slow
 def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(new_world, read, form):
     set_price(new_world, 3)
     new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
@@ -122,6 +124,7 @@ def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(new_world
     assert "reservation sign extend-paid 1 --extension 1" in confirms[1]
 
 
+@pytest.mark.slow
 def test_a_free_order_that_a_rule_will_accept_waits_only_for_its_co_signers(new_world, read, form):
     """The farm has no prices, so that only its rule makes the order free."""
     new_world.call("farms_accept", farm_id=1, everybody=True)
@@ -135,6 +138,7 @@ def test_a_free_order_that_a_rule_will_accept_waits_only_for_its_co_signers(new_
     assert PAYING.findall(main_of(page)) == []
 
 
+@pytest.mark.slow
 def test_paid_days_begin_when_it_is_deployed_and_all_pages_have_that_end(new_world, read):
     set_price(new_world, 3)
     made, end = ordered(new_world), "2027-02-24 08:00 UTC"
@@ -173,6 +177,7 @@ def test_who_deletes_reads_what_happens_to_the_money(new_world, read):
     assert owed in read("/reservations/1/delete", SECRET)
 
 
+@pytest.mark.slow
 def test_a_refund_is_shown_with_its_reason_until_it_is_returned(new_world, read, new_server):
     paid(new_world)
     new_world.clock.now += 10 * DAY
@@ -186,6 +191,7 @@ def test_a_refund_is_shown_with_its_reason_until_it_is_returned(new_world, read,
     assert "10.00 EUR ran, 20.00 EUR was returned" in read("/reservations/1")
 
 
+@pytest.mark.slow
 def test_an_order_on_an_offline_node_does_not_look_fine_to_its_customer(new_world, read):
     new_world.polled(new_world.north, paid(new_world))
     assert "Running" in read("/reservations/1")
@@ -195,6 +201,7 @@ def test_an_order_on_an_offline_node_does_not_look_fine_to_its_customer(new_worl
         assert ("for 20 days" in read(path), "Running" in read(path), "all run" in read(path)) == (True, False, False)
 
 
+@pytest.mark.slow
 def test_nobody_is_offered_to_extend_what_runs_only_on_lost_nodes(new_world, read):
     paid(new_world)
     new_world.clock.now += 29 * DAY

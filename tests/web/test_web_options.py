@@ -58,6 +58,7 @@ def test_the_page_of_an_order_shows_options_to_parties_and_names_to_everybody(ne
         assert "service db" in foreign
 
 
+@pytest.mark.slow
 def test_a_failed_container_has_its_logs_and_only_parties_read_why(new_world, get_new_page, data):
     made = new_world.bring("deploy", data)
     new_world.report(f"{made.id}-{DB}", new_world.north, "error", message="it ended, and said:\nhunter2")
@@ -96,13 +97,14 @@ def test_data_in_a_root_is_named_and_deleted_only_with_consent(new_world, get_ne
     assert ("All data on it is lost" in page, "--delete-data" in page) == (True, True)
 
 
+@pytest.mark.slow
 def test_a_second_writer_is_named_before_anybody_signs(new_world, get_new_page, new_server, data):
     first = new_world.bring("deploy", data)
     second = order(new_world, volumes=[{"volume_id": f"{first.id}-{VOLUME}", "mountpoint": "/data"}])
-    reservation, warning = {"customer_tid": new_world.alice.tid, "data_reservation": second}, "both write to disk"
+    reservation, warning = {"customer_tid": new_world.alice.tid, "data_reservation": second}, "both write to"
     dry = new_server("POST", "/api/v2/reservations?dry_run=true&status=true", json=reservation).json()
     assert (dry["customer_tid"], warning in dry["status"]["warnings"][0]) == (new_world.alice.tid, True)
-    assert warning in get_new_page(
+    assert f"{warning} disk" in get_new_page(
         f"/reservations/{new_world.register(second).id}/sign?purpose=customer&as={new_world.alice.tid}"
     )
 

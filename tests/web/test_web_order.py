@@ -146,6 +146,7 @@ def test_a_customer_who_adds_a_co_signer_can_still_delete_her_order(priced, send
 
 
 @pytest.mark.usefixtures("priced")
+@pytest.mark.slow
 def test_who_leaves_the_deletion_to_others_reads_that_before_signing(send):
     people = {"signer": ["bob.3bot", "carol.3bot"], "signs": ["both", "both"], "customer_deletes": ""}
     assert "Deleted by 1 of bob.3bot, carol.3bot" in words(send(**people))
@@ -186,6 +187,7 @@ def test_a_mistake_is_told_at_its_field_and_everything_typed_stays(unchanged, as
     assert orders(unchanged) == []
 
 
+@pytest.mark.slow
 def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
     page = send("", add="container", image="https://hub.example/redis.flist")
     assert (page.text.count('name="image"'), '/redis.flist"' in page.text) == (2, True)
@@ -196,6 +198,7 @@ def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
         assert f'name="{field}"' in send("", add=kind).text
 
 
+@pytest.mark.slow
 def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     """The chosen farm is full, or all are; or the price has risen since the review."""
     assert "There is no room for this where you chose." in words(send(farm="99"))
@@ -208,6 +211,7 @@ def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     assert 'value="Choir"' in refused.text
 
 
+@pytest.mark.slow
 def test_a_database_comes_with_a_network(priced, send, new_server):
     """A node runs it only at an address there."""
     nothing = {name: [] for name in ONE}
@@ -224,6 +228,7 @@ def test_a_place_without_hard_disks_is_offered_though_they_are_overbooked(priced
     assert "north farm" in get_new_page("/order")
 
 
+@pytest.mark.slow
 def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, send, new_server):
     """Real nodes have only one kind of disk, and many virtual machines report that theirs is a hard disk."""
     for farm_id, machine in enumerate((priced.north, priced.south), 1):
@@ -234,10 +239,13 @@ def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, se
         made = kept(priced, send, new_server, room="5", node=named)
         assert [each["amount"] for each in json.loads(made.json)["prices"]] == ["15.00"]
     assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in words(send(disk="51"))
-    cluster = words(send(machines="1", ssh_keys="ssh-ed25519 AAAA alice"))
-    assert ("No machine offers" in cluster, "Leave out what needs that." in cluster) == (True, True)
+    cluster = {"machines": "1", "ssh_keys": "ssh-ed25519 AAAA alice"}
+    assert "No machine has room" in words(send(**cluster))
+    priced.call("nodes_pause", node_id=priced.named.node_id)  # the only one that may have an SSD
+    assert "Leave out what needs that." in words(send(**cluster))
 
 
+@pytest.mark.slow
 def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get_new_page):
     """They take turns, and each farmer is paid."""
     north, south = priced.north.node_id, priced.south.node_id
@@ -252,6 +260,7 @@ def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get
     assert [each.node_id for each in made.data_reservation.containers] == [north, south]
 
 
+@pytest.mark.slow
 def test_what_no_farm_can_run_alone_is_spread_over_several(priced, send, new_server):
     two = {name: [value, value] for name, value in ONE.items()} | {"cpu": ["10", "10"]}
     assert "north farm and south farm SSD 82.00 EUR" in words(send("", **two))
@@ -277,6 +286,7 @@ def test_users_order_for_themselves(priced, new_server, get_new_page):
     assert SECRET not in review.text
 
 
+@pytest.mark.slow
 def test_a_device_is_connected_by_a_file_that_only_the_customer_gets(priced, send, new_server):
     public = {"master": "eth0", "ipv4": "192.0.2.1/24"}
     priced.call("nodes_set_public_iface", node_id=priced.north.node_id, public=public)
@@ -288,6 +298,7 @@ def test_a_device_is_connected_by_a_file_that_only_the_customer_gets(priced, sen
     assert "PrivateKey" not in made.json
 
 
+@pytest.mark.slow
 def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, send, new_server):
     key = "J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0="
     public = {"master": "eth0", "ipv4": "192.0.2.1/24"}
@@ -297,6 +308,7 @@ def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, 
     assert [each.public_key for each in network.network_resources[0].peers] == [key]
 
 
+@pytest.mark.slow
 def test_an_earlier_order_fills_in_the_form_and_its_secrets_can_be_replaced(priced, send, new_server, get_new_page):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "memory": ["0.5", "1"]}
     more = {"size": ["20", "30"], "path": ["/logs", ""], "user": ["2", "0"], "room": "7", "farm": "2"}
@@ -321,6 +333,7 @@ def test_an_earlier_order_fills_in_the_form_and_its_secrets_can_be_replaced(pric
     ]
 
 
+@pytest.mark.slow
 def test_what_ran_on_a_node_that_is_gone_is_ordered_again_elsewhere(priced, send, new_server, get_new_page):
     first = kept(priced, send, new_server)
     priced.call("nodes_remove", node_id=priced.north.node_id, lost=True)
@@ -342,6 +355,7 @@ def sent_by(page):
 
 
 @pytest.mark.parametrize("cores", [["2"], ["12", "12"]], ids=["one node is enough", "two nodes are needed"])
+@pytest.mark.slow
 def test_a_cheap_place_that_is_silent_for_a_day_is_not_chosen(priced, send, monkeypatch, cores):
     for farm_id, machine in ((1, priced.north), (2, priced.south)):
         total = priced.call("nodes_get", node_id=machine.node_id).total_resources

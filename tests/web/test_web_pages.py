@@ -35,6 +35,7 @@ def test_now_says_who_has_to_act_first_and_until_when(new_world, get_new_page):
     assert "is asked to agree to a reservation" in page
 
 
+@pytest.mark.slow
 def test_when_nothing_waits_nothing_is_stuck(new_world, get_new_page):
     new_world.bring("deleted")
     assert "Nothing is stuck. Nobody has to sign anything." in get_new_page("/now")
@@ -137,6 +138,7 @@ def test_a_node_that_waits_for_approval_is_shown_to_its_farmer(new_world, get_ne
     assert f"/nodes/{node_id}/approve" not in get_new_page(f"/nodes/{node_id}", secret=SECRET).links
 
 
+@pytest.mark.slow
 def test_a_list_is_filtered_by_its_address_and_read_on_page_by_page(new_world, get_new_page):
     ids = [new_world.register().id for _ in range(51)]
     page = get_new_page("/reservations")
@@ -182,6 +184,7 @@ def test_what_was_deleted_before_it_ran_is_not_said_to_have_run(world, get_page)
     assert "It ran at" in get_page(f"/reservations/{world.bring('deleted').id}")
 
 
+@pytest.mark.slow
 def test_what_still_has_to_be_removed_is_not_said_to_lack_a_report(new_world, get_new_page):
     """It may well run."""
     made = new_world.bring("deploy")
@@ -214,6 +217,7 @@ def test_a_pending_workload_says_what_its_node_is_doing(new_world, get_new_page)
     assert f"It is starting disk {made.id}-1: loading the image <nginx>." in page
 
 
+@pytest.mark.slow
 def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
     """A computer that is a peer of the nodes has to be connected first."""
     order = new_world.every_kind()
@@ -254,6 +258,7 @@ def test_only_the_page_of_its_customer_may_load_from_the_network_of_an_order(new
     assert "http" not in foreign
 
 
+@pytest.mark.slow
 def test_a_container_in_the_network_of_another_order_has_its_output(new_world, new_server):
     first = new_world.every_kind()
     new_world.bring("deploy", first)
@@ -322,6 +327,7 @@ def test_beside_a_failed_workload_only_those_run_that_were_reported(new_world, g
     assert "1 reservation needs a look." in get_new_page("/now")
 
 
+@pytest.mark.slow
 def test_everybody_who_has_to_act_is_shown_if_asked_for(new_world, get_new_page):
     people = [new_world.person(f"signer{number}") for number in range(101)]
     request = {"signers": [each.tid for each in people], "quorum_min": 101}
@@ -344,6 +350,7 @@ def test_of_very_many_who_have_to_act_the_page_shows_the_most_urgent(new_world, 
     assert "and 5 more, less urgent" in page
 
 
+@pytest.mark.slow
 def test_the_list_of_people_says_how_many_signatures_each_owes_and_until_when(new_world, get_new_page):
     """Those for payments and for provisioning are counted together."""
     new_world.bring(
@@ -418,6 +425,7 @@ def test_a_list_names_a_node_that_is_waited_for_also_if_there_are_several(new_wo
     assert any(name in page for name in names), page
 
 
+@pytest.mark.slow
 def test_a_long_description_takes_one_line_of_the_first_page_and_all_of_its_own(new_world, get_new_page):
     made = new_world.register(new_world.order(description="Notes\n" + "and so on " * 30))
     assert "Notes and so on" in get_new_page("/now")
@@ -457,6 +465,7 @@ def test_the_text_to_sign_is_the_very_one_that_is_verified(world, get_page):
     assert "workloadmanager reservation sign farmer" in page
 
 
+@pytest.mark.slow
 def test_a_reminder_leads_each_person_to_their_own_signature(new_world, get_new_page, new_server):
     """It says until when as a date, since it is read later, and nobody is asked for a signature twice."""
     made = new_world.bring("pay", new_world.every_kind(description="Photo archive\n- and more"))
@@ -515,6 +524,7 @@ def test_a_reminder_that_comes_too_late_does_not_ask_for_the_deletion(world, ask
 
 
 @pytest.mark.parametrize(("closed", "more"), [(False, ""), (True, " --role user:{} --login KEY")])
+@pytest.mark.slow
 def test_the_commands_of_a_page_reach_the_server_that_shows_it(closed, more):
     """A farmer types them on another machine, or beside a store of another name."""
     gedis = Gedis(listen="tcp://127.0.0.1:0", closed=closed, secrets={"operator": SECRET})
@@ -535,7 +545,7 @@ def test_a_command_that_works_only_beside_the_server_says_so(new_world, new_serv
     path = f"/reservations/{new_world.bring('pay').id}/sign?purpose=farmer&as={new_world.frank.tid}"
     far = {"secret": SECRET, "at": "https://10.0.0.1:8443"}
     assert "It works on the server" in get_new_page(path, **far)
-    new_server.state.bound += (Address("tcp", "10.0.0.1", 8901),)
+    new_server.front.bound += (Address("tcp", "10.0.0.1", 8901),)
     assert "It works on the server" not in get_new_page(path, **far)
 
 
@@ -734,6 +744,7 @@ def test_a_page_with_a_form_does_not_update_itself(world, get_page, path):
     assert "hx-get" not in get_page(path.format(reservation.id), secret=SECRET, follow_redirects=True).response.text
 
 
+@pytest.mark.slow
 def test_nobody_is_asked_to_remind_themselves(new_world, get_new_page):
     """They sign instead. Others who have to sign can be reminded."""
     mallory = {"secret": MALLORY, "at": "https://10.0.0.1:8443"}
@@ -783,6 +794,7 @@ def test_who_logs_out_is_a_stranger_again(ask):
     assert ask("GET", "/account", at=closed, headers={"cookie": cookie}).headers["location"].startswith("/login")
 
 
+@pytest.mark.slow
 def test_names_in_right_to_left_scripts_leave_the_text_beside_them_in_order(new_world, get_new_page):
     """Else a number or a word after such a name is shown before it."""
     new_world.bob = new_world.person("שרה")

@@ -20,6 +20,9 @@ WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines"
 PROTOCOL = re.compile(r"\b\d+ d\b|\b\d+(?:-\d+)? \([\w-]+\)|\bthreebot\b|\b[Cc]ontainers? \d|\b[Nn]ode \S+ has\b")
 """As in ``30 d``, ``7-2 (db)``, ``threebot 5``, ``container 7-2`` and ``node attic has``."""
 
+EVERYDAY = ("order", "operator", "sealed", "lost", "3Bot")
+"""Words of the glossary that pages use on purpose. The last one is in the names of the tests' users."""
+
 
 def found_in(pages, pattern):
     """What a pattern finds, for each page on which it finds something."""
@@ -28,10 +31,11 @@ def found_in(pages, pattern):
 
 @pytest.fixture(scope="module")
 def glossary(repository):
-    """The words that the glossary explains, also in the plural."""
+    """The words that the glossary explains, also in the plural. Only the test node is called ``node-1``."""
     text = (repository / "docs/glossary.md").read_text(encoding="utf-8")
     words = [word for names in re.findall(r"^\| (.+?) \|", text, re.MULTILINE)[1:] for word in names.split(", ")]
     assert "workload" in words
+    words = [word for word in words if word not in EVERYDAY]
     return re.compile(rf"\b(?:{'|'.join((*words, 'reservation', 'volume', 'node'))})s?\b(?!-1)", re.IGNORECASE)
 
 
