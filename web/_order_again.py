@@ -4,7 +4,6 @@ Each part of the form has a field ``like`` with the id of the workload that it c
 removed.
 """
 
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, NamedTuple
@@ -19,6 +18,7 @@ from ..rules import (
     WorkloadKind,
     WorkloadRef,
     container_resources,
+    extras_of,
     format_gwid,
     options_of,
     sites_of,
@@ -64,7 +64,7 @@ class Earlier:
         workloads, self._sites = workloads_of(self._data, options_of(text)), sites_of(text)
         self.id, self.name = (
             reservation_id,
-            self._data.description or (json.loads(text).get("name", "") if text else ""),
+            self._data.description or extras_of(text).name,
         )
         self._refs = {str(each.workload.workload_id): each for each in workloads}
         self._volumes = {

@@ -13,6 +13,6 @@ CLOSED = Address("tcp", "10.0.0.1", 8901)
 
 @pytest.mark.parametrize("path", ["/nodes?farm=99"])
 def test_only_who_may_set_up_an_empty_grid_gets_the_commands_for_it(new_server, get_new_page, path):
-    new_server.front.bound += (CLOSED,)
+    new_server.state.bound += (CLOSED,)
     assert "WORKLOADMANAGER_SECRET=SECRET" in get_new_page(path, secret=SECRET)
     assert "workloadmanager " not in unescape(get_new_page(path, secret=MALLORY).response.text).partition("<main")[2]

@@ -21,7 +21,7 @@ MACHINE = key_of("new").node_id
 @pytest.fixture
 def send(new_server):
     """Send a form as mallory, who has no farm, to a server that machines can reach."""
-    new_server.front.bound += (Address("tcp", "10.0.0.1", 8901),)
+    new_server.state.bound += (Address("tcp", "10.0.0.1", 8901),)
 
     def sent(path="/offer?new=1", secret=MALLORY, **changes):
         headers = {"authorization": f"Bearer {secret}"}

@@ -545,7 +545,7 @@ def test_a_command_that_works_only_beside_the_server_says_so(new_world, new_serv
     path = f"/reservations/{new_world.bring('pay').id}/sign?purpose=farmer&as={new_world.frank.tid}"
     far = {"secret": SECRET, "at": "https://10.0.0.1:8443"}
     assert "It works on the server" in get_new_page(path, **far)
-    new_server.front.bound += (Address("tcp", "10.0.0.1", 8901),)
+    new_server.state.bound += (Address("tcp", "10.0.0.1", 8901),)
     assert "It works on the server" not in get_new_page(path, **far)
 
 

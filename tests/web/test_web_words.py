@@ -20,7 +20,7 @@ WRONG = {**ORDER, "image": "My shop", "cpu": "few", "variables": "A", "machines"
 PROTOCOL = re.compile(r"\b\d+ d\b|\b\d+(?:-\d+)? \([\w-]+\)|\bthreebot\b|\b[Cc]ontainers? \d|\b[Nn]ode \S+ has\b")
 """As in ``30 d``, ``7-2 (db)``, ``threebot 5``, ``container 7-2`` and ``node attic has``."""
 
-EVERYDAY = ("order", "operator", "sealed", "lost", "3Bot")
+EVERYDAY = ("order", "extension", "operator", "sealed", "lost", "3Bot")
 """Words of the glossary that pages use on purpose. The last one is in the names of the tests' users."""
 
 
