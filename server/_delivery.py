@@ -8,7 +8,7 @@ from zlib import crc32
 import msgspec
 
 from ..bcdb import Key, Reader, Transaction
-from ..directory import Wishes, normal_form
+from ..directory import Preferences, normal_form
 from ..words import DAY, HOUR
 
 _DELIVERIES, _ADDRESSES = "notification_sent", "notification_address"  # collections
@@ -59,13 +59,13 @@ class DeliveryState(msgspec.Struct, frozen=True, array_like=True):
     failed_address: int = 0  # its `address_checksum`; another address is tried without backoff
     news: tuple[News, ...] = ()  # not sent yet, oldest first
 
-    def allows_message(self, prefs: Wishes, now: int) -> bool:
+    def allows_message(self, prefs: Preferences, now: int) -> bool:
         """Return whether backoff, lease and rate limit allow the next message."""
         may_retry = self.retry_at <= now or self.failed_address != address_checksum(prefs)
         return may_retry and self.claimed_until <= now and USER_RATE.allows(self.rate_state, now)
 
 
-def address_checksum(prefs: Wishes) -> int:
+def address_checksum(prefs: Preferences) -> int:
     """Return the CRC-32 of a user's service and address."""
     return crc32(f"{prefs.service} {prefs.address}".encode())
 

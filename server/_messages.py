@@ -6,7 +6,7 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from ..actors import APPROVE, Context, NodeTask, payments_for
-from ..directory import Wishes
+from ..directory import Preferences
 from ..rules import (
     PURPOSE_OF,
     Case,
@@ -210,7 +210,7 @@ def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     return parts[0].title if len(parts) == 1 else several, "\n\n".join(texts)
 
 
-def confirmation_request(parts: Sequence[Part], url: str, grid: str, tid: int, prefs: Wishes) -> tuple[str, str]:
+def confirmation_request(parts: Sequence[Part], url: str, grid: str, tid: int, prefs: Preferences) -> tuple[str, str]:
     """Return a message with the facts of some parts, and a link to confirm the address.
 
     It contains no user input, so it cannot be abused to send spam.

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ..actors import Context
 from ..bcdb import Filter, Reader, Record, Transaction
-from ..directory import Wishes
+from ..directory import Preferences
 from ..rules import SIGNING, Case, NextAction, changes_of, outcome_of, statuses_of
 from ..web import revisions_in
 from ..words import HOUR
@@ -45,7 +45,7 @@ class _Cursor(msgspec.Struct, frozen=True, array_like=True):
     commit: int | None = None  # for `Reader.changed_since`
 
 
-def collect_news(context: Context, preferences: Mapping[int, Wishes]) -> None:
+def collect_news(context: Context, preferences: Mapping[int, Preferences]) -> None:
     """Queue the news for each user, from the commits since any server last called this."""
     now = context.clock()
     with context.store.read() as reader:

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ..actors import OFFLINE, POLL_SILENCE, Context, NodeTask, NodeTasks, RateLimit, current_tasks, paying_tasks
 from ..bcdb import Reader, Transaction
-from ..directory import WISHES, Wishes, wishes_in
+from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
 from ..rules import Case, NextAction, reverted, tasks_of
 from ..web import TASK_WORDS
@@ -65,7 +65,7 @@ class _Due(NamedTuple):
     nodes: Mapping[Topic, NodeTask]  # what the person has to do about nodes
 
 
-def _wants(prefs: Wishes, does: str) -> bool:
+def _wants(prefs: Preferences, does: str) -> bool:
     """Return whether a user's preferences include a task."""
     return _CATEGORY_OF.get(does, "waits") in prefs.about
 
@@ -78,7 +78,7 @@ def _topic(reservation_id: int, does: str, case: Case | None) -> Topic:
     return reservation_id, f"{does} {requests}" if requests > 1 and does in (*_ANSWERS, "pay") else does
 
 
-def _topics_of(context: Context, preferences: Mapping[int, Wishes]) -> dict[int, set[Topic]]:
+def _topics_of(context: Context, preferences: Mapping[int, Preferences]) -> dict[int, set[Topic]]:
     """Return the topics of the current tasks, for each user with a confirmed address who subscribed to them."""
     with current_tasks(context) as tasks:
         found = {
@@ -141,7 +141,7 @@ class Notifier(pykka.ThreadingActor):
         """Find the users who are due a message, and start a thread for each service that is idle."""
         context, now = self._context, self._context.deadline_time()
         with context.store.read() as reader:
-            preferences = wishes_in(reader)
+            preferences = preferences_in(reader)
         if not preferences:
             return
         if abs(now - self._pruned_at) >= DAY:
@@ -156,7 +156,7 @@ class Notifier(pykka.ThreadingActor):
                 self.threads[service] = Thread(target=self._notify_all, args=arguments, name="Notify", daemon=True)
                 self.threads[service].start()
 
-    def _find_due(self, preferences: Mapping[int, Wishes], now: int) -> dict[int, _Due]:
+    def _find_due(self, preferences: Mapping[int, Preferences], now: int) -> dict[int, _Due]:
         """Return the people who can get a message now, and for whom something has changed."""
         topics = _topics_of(self._context, preferences)  # first, as it applies the deadlines that have passed
         collect_news(self._context, preferences)
@@ -179,7 +179,7 @@ class Notifier(pykka.ThreadingActor):
         return found
 
     def _node_topics(
-        self, tasks: Iterable[NodeTask], prefs: Wishes, delivery: DeliveryState, now: int
+        self, tasks: Iterable[NodeTask], prefs: Preferences, delivery: DeliveryState, now: int
     ) -> dict[Topic, NodeTask]:
         """Return a farmer's tasks about nodes. Just after a start, no node is newly offline: it may not have polled."""
         is_early = 0 <= now - self._started_at < POLL_SILENCE
@@ -190,7 +190,7 @@ class Notifier(pykka.ThreadingActor):
             if not (is_early and task.does == OFFLINE) or topic in delivery.topics
         }
 
-    def _notify_all(self, waiting: Mapping[int, _Due], preferences: Mapping[int, Wishes]) -> None:
+    def _notify_all(self, waiting: Mapping[int, _Due], preferences: Mapping[int, Preferences]) -> None:
         """Send the messages of one service."""
         try:
             for tid, due in waiting.items():
@@ -205,7 +205,7 @@ class Notifier(pykka.ThreadingActor):
         except WorkloadManagerError as error:
             self._warn(error)
 
-    def _request_confirmation(self, tid: int, prefs: Wishes) -> None:
+    def _request_confirmation(self, tid: int, prefs: Preferences) -> None:
         """Send the confirmation link, with the reservations that somebody else has ended."""
         with self._context.store.read() as reader:
             delivery = read_deliveries(reader, [tid])[tid]
@@ -215,7 +215,7 @@ class Notifier(pykka.ThreadingActor):
             message = confirmation_request(parts, self._http.url, self._http.title, tid, prefs)
             self._deliver(tid, prefs, delivery, message, delivery.topics, news)
 
-    def _notify(self, tid: int, prefs: Wishes, due: _Due) -> bool:
+    def _notify(self, tid: int, prefs: Preferences, due: _Due) -> bool:
         """Send the next message to a user, and return whether there are more.
 
         It reads the reservations again, as they can change while a service is slow.
@@ -238,7 +238,7 @@ class Notifier(pykka.ThreadingActor):
         topics, news = known | (current.keys() & chosen.keys()), [*stale, *(rendered.keys() & chosen.keys())]
         return self._deliver(tid, prefs, delivery, message, topics, news) and len(items) > len(chosen)
 
-    def _current(self, tid: int, prefs: Wishes, due: _Due) -> dict[Topic, Part]:
+    def _current(self, tid: int, prefs: Preferences, due: _Due) -> dict[Topic, Part]:
         """Return the current tasks that a user subscribed to."""
         context, now = self._context, self._context.deadline_time()
         current = {topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids}
@@ -263,7 +263,7 @@ class Notifier(pykka.ThreadingActor):
     def _deliver(
         self,
         tid: int,
-        prefs: Wishes,
+        prefs: Preferences,
         delivery: DeliveryState,
         message: tuple[str, str] | None,
         topics: frozenset[Topic],
@@ -316,12 +316,12 @@ class Notifier(pykka.ThreadingActor):
             self._warn(f"{prefs.service} did not take a message to user {tid} ({failure}); retrying in {backoff} s")
         return not failure
 
-    def _record_request(self, transaction: Transaction, tid: int, prefs: Wishes, *, is_sent: bool) -> None:
+    def _record_request(self, transaction: Transaction, tid: int, prefs: Preferences, *, is_sent: bool) -> None:
         """Record that the confirmation link was sent. If it was not, refund the address's rate limit."""
         if not is_sent:
             return_allowance(transaction, prefs.address)
-        elif (stored := WISHES.get(transaction, tid)).token == prefs.token:
-            WISHES.put(transaction, tid, replace(stored, asked=self._context.clock()))
+        elif (stored := PREFERENCES.get(transaction, tid)).token == prefs.token:
+            PREFERENCES.put(transaction, tid, replace(stored, asked=self._context.clock()))
 
     def _warn(self, reason: object) -> None:
         """Log why people are not notified, once a minute."""
@@ -329,8 +329,8 @@ class Notifier(pykka.ThreadingActor):
             logger.warning("notifications wait: %s", reason)
 
 
-def _may_send(reader: Reader, tid: int, prefs: Wishes, delivery: DeliveryState, now: int) -> bool:
+def _may_send(reader: Reader, tid: int, prefs: Preferences, delivery: DeliveryState, now: int) -> bool:
     """Return whether a user's preferences and delivery state are unchanged, and the limits allow a message."""
-    is_unchanged = WISHES.get(reader, tid) == prefs and read_deliveries(reader, [tid])[tid] == delivery
+    is_unchanged = PREFERENCES.get(reader, tid) == prefs and read_deliveries(reader, [tid])[tid] == delivery
     is_allowed = prefs.confirmed or has_allowance(reader, prefs.address, now)
     return is_unchanged and is_allowed and delivery.allows_message(prefs, now)

@@ -31,6 +31,7 @@ def registered(manager, world, **options):
     return manager.reservation_register(reservation=reservation, **options)
 
 
+@pytest.mark.slow
 def test_what_one_corrects_the_other_finds(world, other):
     """And neither removes what the other needs."""
     node = world.machine("wandering", world.frank)
@@ -63,6 +64,7 @@ def test_a_key_makes_one_reservation_at_whatever_server(world, other):
     assert ids == ids[:5] * 8
 
 
+@pytest.mark.slow
 def test_what_is_reserved_is_right_whoever_registers_and_deletes(world, other):
     """Both at once, on the same node; two of three reservations are deleted, by either."""
     both = (world.manager, other)

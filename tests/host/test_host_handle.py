@@ -160,6 +160,7 @@ def test_packages_ask_each_other_through_their_context(start, write_package):
         manager.count_reservations(node="node-1")
 
 
+@pytest.mark.slow
 def test_the_loop_goes_on_while_a_call_is_under_way(start, gated, gate):
     """The loop itself opens the gate that the call waits for; a loop that stood still never would."""
     manager = start(packages=[gated])
@@ -184,6 +185,7 @@ class Full(Actor):
     _inbox_limit = 0
 
 
+@pytest.mark.slow
 def test_everything_of_a_stopped_manager_is_freed():
     """Programs start and stop it many times, for example in their own tests."""
     manager = workloadmanager.start(":memory:")

@@ -92,6 +92,7 @@ def test_where_one_address_cannot_be_had_none_is_listened_at(serve, tmp_path, li
     assert not (tmp_path / "s").exists()
 
 
+@pytest.mark.slow
 def test_a_start_at_an_address_that_is_taken_leaves_nothing_running(host, manager):
     actors, threads = len(pykka.ActorRegistry.get_all()), len(server_threads())
     with pytest.raises(Conflict, match="is already in use; stop the other program") as refusal:

@@ -97,6 +97,7 @@ def test_a_check_of_the_configuration_finds_an_expired_certificate(log):
     assert "the TLS certificate has expired" in log.lines[-1]
 
 
+@pytest.mark.slow
 def test_new_connections_get_a_renewed_certificate(host, connect, log, tmp_path):
     """One that cannot be used is reported, and changes nothing; open connections go on."""
     files = {"tls_certificate": tmp_path / "certificate.pem", "tls_key": tmp_path / "key.pem"}

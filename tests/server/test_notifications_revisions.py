@@ -77,6 +77,7 @@ def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_ru
     assert told() == []
 
 
+@pytest.mark.slow
 def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(grid, running, told):
     app = running(**with_bob(grid))
     app.change(app.edited(4, entrypoint="serve"))
@@ -88,6 +89,7 @@ def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(
     assert told() == []
 
 
+@pytest.mark.slow
 def test_customer_and_farmer_get_the_payment_of_the_added_room_alone(grid, running, told):
     app = running()
     app.change(app.edited(2, size=30))
@@ -154,6 +156,7 @@ def test_a_customer_hears_that_a_container_went_back_but_not_what_it_wrote(runni
     assert ("Data does not go back." in text, "hunter2" in text) == (True, False)
 
 
+@pytest.mark.slow
 def test_ten_deployments_that_need_nobody_are_no_message(running, told):
     app, texts = running(), []
     for version in range(2, 12):

@@ -80,6 +80,7 @@ def samples(manager):
     }
 
 
+@pytest.mark.slow
 def test_what_goes_in_and_out_is_counted(manager, connect):
     """Connections, commands and bytes, and what is refused by its call; names that are made up are one."""
     before, client = samples(manager), connect(manager)

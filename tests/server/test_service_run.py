@@ -68,6 +68,7 @@ def test_the_end_of_its_terminal_stops_it_in_order_unless_it_runs_under_nohup(ca
     assert f"stopping after {stops}" in caplog.text
 
 
+@pytest.mark.slow
 def test_it_is_ready_when_its_dashboard_has_read_what_waits(tmp_path, monkeypatch):
     with World(path=str(tmp_path)) as world:
         world.clock.now = now = int(time.time())
@@ -153,6 +154,7 @@ PASSWORD = "Zebra?Zebra:Zebra&Zebra=Zebra#Zebra"  # noqa: S105 - of a database o
 
 @pytest.mark.parametrize("systemd", ["file"], indirect=True)
 @pytest.mark.parametrize("options", [[], ["--json"], ["--log-format", "json", "--log-level", "debug"]])
+@pytest.mark.slow
 def test_a_service_never_shows_the_password_of_its_database(options, new_database, capfd, monkeypatch, systemd):
     """Not on stdout, in the log, or to systemd."""
     address = new_database().replace("postgresql:///", f"postgresql://postgres:{PASSWORD}@/")

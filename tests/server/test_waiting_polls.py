@@ -105,6 +105,7 @@ def test_a_node_that_has_work_does_not_wait(new_world):
     assert len(start_poll(new_world, new_world.north).get(timeout=0).workloads) == 1
 
 
+@pytest.mark.slow
 def test_no_work_is_missed_that_comes_while_a_poll_begins(new_world):
     actor = new_world.manager.actors["workloads_list"]
     start_poll(new_world, new_world.south)

@@ -26,6 +26,7 @@ UNUSED = {
 
 
 @pytest.mark.parametrize("program", UNUSED)
+@pytest.mark.slow
 def test_what_is_not_used_is_not_imported(program):
     """A program that waits for it would wait for nothing."""
     program += "; import sys; print('modules:', *sys.modules)"

@@ -26,6 +26,7 @@ def test_the_original_way_to_start_works():
     assert not manager.running
 
 
+@pytest.mark.slow
 def test_one_runs_for_all_packages_until_somebody_stops_it(packages):
     """A second start returns what runs; with options it can not be what was asked for."""
     manager = packages.workloadmanager.start(":memory:")
@@ -85,6 +86,7 @@ def test_a_package_whose_manifest_breaks_later_is_listed_as_failed(packages, wri
     ]
 
 
+@pytest.mark.slow
 def test_a_package_that_was_added_after_the_start_runs_from_the_next_one_on(packages, write_echo):
     """Its start says so, and what runs goes on."""
     manager = packages.workloadmanager.start(":memory:")
@@ -96,6 +98,7 @@ def test_a_package_that_was_added_after_the_start_runs_from_the_next_one_on(pack
     assert added.start(":memory:").greeter_echo() == ["greeter", {}]
 
 
+@pytest.mark.slow
 def test_starting_a_package_that_fails_says_why_and_leaves_nothing_running(packages, write_package):
     """The others can still be started by their own names."""
     broken = packages.add(write_package("broken", {"actors/greet.py": "1 / 0"}))

@@ -7,7 +7,7 @@ import zlib
 from itertools import pairwise
 
 import hiredis
-from support.wire import Wire, make_front
+from support.wire import Wire, make_state
 
 from workloadmanager.server import Gedis, Limits
 from workloadmanager.server._access import LOGIN, Login
@@ -30,7 +30,7 @@ class Server(FuzzedManager):
         self.actors[LOGIN] = Login.start()
         secrets = {"user:1": "secret-of-the-customer", "node:node-3": "secret-of-the-third-node"}
         calls = Calls(self.actors, timeout=SECONDS)
-        self.front = make_front(self.context, calls, Gedis(secrets=secrets, limits=LIMITS))
+        self.state = make_state(self.context, calls, Gedis(secrets=secrets, limits=LIMITS))
 
 
 servers = []
@@ -55,7 +55,7 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
 def talk(sent, places, *, is_open):
     """Send bytes in pieces, and return the replies without the parts that differ between connections."""
     server = servers.pop() if servers else Server()
-    wire = Wire(server.front, is_open=is_open)
+    wire = Wire(server.state, is_open=is_open)
     wire.send(*(sent[begin:end] for begin, end in pairwise([0, *places, len(sent)])), LITTLE_MORE)
     values = read(bytes(wire.replies))
     if server.content() == server.before:

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 from support.world import Clock
 
-from .epochs import EPOCHS
+from .epochs import E1, E4, EPOCHS
 from .grid import NOW, GoldenFarm, Server
 
 LATER = 7200
@@ -59,9 +59,11 @@ def grid(clock, server):
     assert server.manager.store.check() == []
 
 
-@pytest.fixture(params=EPOCHS, ids=str)
+@pytest.fixture(
+    params=[pytest.param(each, marks=[pytest.mark.slow] * (each not in (E1, E4))) for each in EPOCHS], ids=str
+)
 def epoch(request):
-    """Each of the five clients."""
+    """Each of the five clients. The quick tests take two that differ in most respects."""
     return request.param
 
 

@@ -81,6 +81,7 @@ def test_a_whole_day(grid, client):
     _live_a_day(grid, client)
 
 
+@pytest.mark.slow
 def test_a_whole_day_at_a_closed_server(open_grid, epoch):
     """The same with a secret of the node in its address, by which it is known: it may do all that a node does."""
     secrets = {"node:" + payloads.NODE_ID: "the-secret-of-the-node"}

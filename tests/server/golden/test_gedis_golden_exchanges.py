@@ -67,6 +67,7 @@ def test_a_wrong_secret_fails_the_call_with_a_reason(grid, epoch):
         client.poll("node-1")
 
 
+@pytest.mark.slow
 def test_all_of_them_are_served_at_the_same_time(grid):
     """The daemons of one node share five connections; nodes of different years poll and ask at once."""
     client = grid.client(E5)
@@ -257,6 +258,7 @@ def test_what_is_wanted_deleted_is_reported_and_nothing_else(grid, epoch):
         (E4, 0, 64, False),
     ],
 )
+@pytest.mark.slow
 def test_a_node_is_known_by_where_it_polled(grid, epoch, seconds, others, is_known):
     """The nodes of a network do not say who reports: it was asked for on the same connection, or from the same host."""
     data = {**grid.network(), "expiration_reservation": grid.clock() + 10_000}

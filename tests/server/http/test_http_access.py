@@ -9,7 +9,7 @@ from support.revisions import offer_change
 from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
-from workloadmanager.directory import WISHES, Wishes
+from workloadmanager.directory import PREFERENCES, Preferences
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.rules import WorkloadKind, digest_of
 from workloadmanager.server import Gedis
@@ -263,8 +263,8 @@ def to_return(world):
 
 def to_confirm(world):
     """An address that has got its link."""
-    wishes = Wishes("mail", about=("ends",)).at("dave@example.org", agreed=False)
-    world.manager.store.write(lambda store: WISHES.put(store, world.dave.tid, wishes))
+    wishes = Preferences("mail", about=("ends",)).at("dave@example.org", agreed=False)
+    world.manager.store.write(lambda store: PREFERENCES.put(store, world.dave.tid, wishes))
     return {"tid": world.dave.tid, "token": wishes.token}
 
 

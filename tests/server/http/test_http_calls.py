@@ -214,6 +214,7 @@ def test_what_is_known_already_is_not_sent_again(ask, world):
     assert (again.status_code, again.content, again.headers["etag"]) == (304, b"", tag)
 
 
+@pytest.mark.slow
 def test_twenty_requests_at_once_with_one_key_make_one_reservation():
     """As from a client whose connection breaks again and again."""
     with (

@@ -82,6 +82,7 @@ def test_data_that_are_no_json_stay_a_text(legacy, world):
     assert (shown["data_json"], shown["signature"]) == ("up and running", result["signature"])
 
 
+@pytest.mark.slow
 def test_a_list_comes_whole(legacy, world):
     """Whatever the server's own pages are; there is no second page."""
     made = [world.register().id for _ in range(101)]
@@ -178,6 +179,7 @@ def test_a_node_signs_from_another_machine_that_a_workload_is_gone(legacy, world
     assert world.state(made) == "deleted"
 
 
+@pytest.mark.slow
 def test_nobody_adds_a_user_if_the_operator_keeps_newcomers_out():
     with (
         workloadmanager.start(":memory:", http=Http(listen="127.0.0.1:0", legacy=True), newcomers=False) as manager,
