@@ -192,6 +192,7 @@ def test_a_change_by_another_server_counts_at_once_and_nothing_else_is_read(new_
         assert read == [ids[1]]
 
 
+@pytest.mark.slow
 def test_after_catching_up_a_page_has_nothing_left_to_read_or_write(world, read):
     context = world.context()
     for _ in range(251):  # the sums of room wait for more than 250

@@ -686,6 +686,7 @@ def test_a_key_is_known_after_a_restart(tmp_path):
         assert again.reservation_register(reservation=reservation, idempotency_key="order-7").id == first.id
 
 
+@pytest.mark.slow
 def test_a_key_is_forgotten_after_thirty_days(new_world):
     for number in range(150):
         new_world.register(new_world.order(), idempotency_key=f"order-{number}")

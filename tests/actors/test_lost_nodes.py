@@ -88,6 +88,7 @@ def test_a_reservation_that_waits_only_for_a_lost_node_is_deleted(new_world):
     assert new_world.state(deleting) == "deleted"
 
 
+@pytest.mark.slow
 def test_a_lost_node_that_polls_again_goes_on(new_world):
     """Many reservations are changed in several parts."""
     running = [new_world.register(new_world.order(signing_request_provision={})) for _ in range(70)]

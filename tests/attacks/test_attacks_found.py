@@ -8,12 +8,17 @@ TARGETS = import_module("fuzz.targets").TARGETS
 
 
 def inputs():
-    """Return each stored input, with its target."""
+    """Return each stored input, with its target. The first of each folder is a quick test, the others are slow."""
     return [
-        pytest.param(target, file, id=f"{target.name}-{folder.parent.name}-{file.name[:40]}")
+        pytest.param(
+            target,
+            file,
+            id=f"{target.name}-{folder.parent.name}-{file.name[:40]}",
+            marks=[pytest.mark.slow] if index else [],
+        )
         for target in TARGETS.values()
         for folder in (target.corpus, target.found)
-        for file in sorted(folder.iterdir() if folder.is_dir() else ())
+        for index, file in enumerate(sorted(folder.iterdir() if folder.is_dir() else ()))
     ]
 
 

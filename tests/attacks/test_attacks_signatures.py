@@ -106,7 +106,11 @@ def test_what_was_made_of_a_good_signature_registers_nothing(world):
         assert (error.kind in ("permission", "input"), error.path) == (True, "customer_signature"), name
 
 
-@pytest.mark.parametrize("point", SMALL_ORDER, ids=lambda point: point.hex()[:8] + point.hex()[-2:])
+@pytest.mark.parametrize(
+    "point",
+    [*SMALL_ORDER[:2], *[pytest.param(each, marks=pytest.mark.slow) for each in SMALL_ORDER[2:]]],
+    ids=lambda point: point.hex()[:8] + point.hex()[-2:],
+)
 def test_a_key_of_small_order_signs_nothing(world, monkeypatch, point):
     """It is a key for which R = A, S = 0 and the like verify nearly any text where nobody looks at its order."""
     one, entry = world.register(), json.dumps({"name": "everybody", "pubkey": point.hex()})
