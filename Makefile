@@ -14,7 +14,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo demo-gedis demo-web shell test slow trials long crash failover soak fuzz mutants coverage
-.PHONY: lint types lowest newest format states stubs released bench clean
+.PHONY: lint types lowest newest format docs stubs released bench clean
 
 help:  ## this list
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */  make \1\t/' | expand -t 20
@@ -45,7 +45,7 @@ $(VENV)/tests: setup.cfg | $(BIN)/python
 test: install  ## run the quick tests
 	$(TEST) -n $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -m "not slow" $(ARGUMENTS)
 
-slow: install  ## run the tests that take over a second: whole processes, and every command of the docs
+slow: install  ## run the other tests: whole processes, real nodes, broad sweeps, and every command of the docs
 	$(TEST) -m slow $(ARGUMENTS)
 
 trials: install  ## run the trials for a short time: crashes, random calls, faults, fuzzing
@@ -104,9 +104,10 @@ format: install  ## format the code, and fix what ruff can fix
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
-states: $(BIN)/python  ## update the state diagram in docs/states.md
-	@$(call install,)
+docs: install  ## write the generated parts of the manual: the state diagram, calls, names and commands
 	$(BIN)/python scripts/draw_states.py
+	$(BIN)/python scripts/write_reference.py
+	$(BIN)/python scripts/write_commands.py
 
 stubs: install  ## write the types of documents for type checkers, after a change of the models
 	$(BIN)/python scripts/write_stubs.py

@@ -46,10 +46,10 @@ from ._changes import HOLD_RELEASED, expire_due
 from ._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
 from ._documents import Documents, History
 from ._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
-from ._lost_nodes import give_up_node as give_up_node  # for the directory alone
+from ._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
 from ._lost_nodes import offline_nodes
 from ._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
-from ._metrics import POLL_SILENCE as POLL_SILENCE  # for the server and the dashboard
+from ._metrics import POLL_OFFLINE_AFTER as POLL_OFFLINE_AFTER  # for the server and the dashboard
 from ._node_tasks import APPROVE as APPROVE  # for the server alone
 from ._node_tasks import OFFLINE as OFFLINE
 from ._node_tasks import NodeTask as NodeTask

@@ -21,7 +21,7 @@ def offline_nodes(context: Context, node_ids: Collection[str]) -> dict[str, int]
     return {node_id: seen for node_id, seen in context.last_polls(node_ids).items() if seen < before}
 
 
-def give_up_node(context: Context, node_id: str, who: str) -> None:
+def mark_node_lost(context: Context, node_id: str, who: str) -> None:
     """Mark a node as lost in all its reservations."""
 
     def mark(transaction: Transaction) -> None:
@@ -32,7 +32,7 @@ def give_up_node(context: Context, node_id: str, who: str) -> None:
     context.store.write(mark)  # again, as it may have polled meanwhile
 
 
-def hear_of_node(context: Context, node_id: str, call: str, *, is_proved: bool) -> None:
+def mark_node_found(context: Context, node_id: str, call: str, *, is_proved: bool) -> None:
     """Store a node's sign of life: at its first poll, then once an hour, and when a lost one reports.
 
     Only the node itself can clear the mark as lost: ``is_proved`` says that it logged in, or signed.

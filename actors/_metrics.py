@@ -20,7 +20,7 @@ _BUCKETS = (
 _KINDS = ("input", "not_found", "permission", "conflict", "overloaded", "unavailable", "internal")
 _OTHER = "other"
 _MAX_NAME_LENGTH = 128
-POLL_SILENCE = 600  # seconds without a poll after which pages and events flag a node
+POLL_OFFLINE_AFTER = 600  # seconds without a poll after which pages and events flag a node
 
 
 class Meter:

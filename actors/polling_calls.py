@@ -19,7 +19,7 @@ from ._access import (
 from ._call import CallActor
 from ._changes import case_of
 from ._context import Context
-from ._lost_nodes import hear_of_node
+from ._lost_nodes import mark_node_found
 from ._reading import Page, check_numbers, reading
 from ._waiting import MAX_WAIT, WaitingPolls, WaitingRequest
 
@@ -83,7 +83,7 @@ class WorkloadsList(CallActor):
             _check_wait(wait, node_id)
         if node_id and caller.role not in (Role.operator, Role.user):
             if context.meters.polls.note(node_id, context.clock()):  # health checks name offline nodes
-                hear_of_node(context, node_id, self._call.name, is_proved=caller.role in (Role.node, Role.host))
+                mark_node_found(context, node_id, self._call.name, is_proved=caller.role in (Role.node, Role.host))
             if context.timekeeper:
                 context.timekeeper.note_poll()
 

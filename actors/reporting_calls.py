@@ -12,7 +12,7 @@ from ..errors import InputError, printable
 from ..schema import NOT_SET
 from ._access import Access, Role, acting_node, own_node, reports_unsigned
 from ._changes import ChangingCall, case_of, current_case, record_of
-from ._lost_nodes import hear_of_node
+from ._lost_nodes import mark_node_found
 
 ASSUMED = "deletion_assumed"
 """The call in the history if the server reports for an old node, which does not report deletions."""
@@ -95,7 +95,7 @@ class SetWorkloadResult(_ReportingCall):
             # Anybody can send a stored result again.
             is_new = all(each.signature != result.signature for each in case.reservation.results)
             is_proved = self._caller.role is Role.node or (is_new and self._context.node_key_of(node_id) is not None)
-            hear_of_node(self._context, node_id, self._call.name, is_proved=is_proved)
+            mark_node_found(self._context, node_id, self._call.name, is_proved=is_proved)
         event = rules.ResultReported(gwid.workload_id, node_id, result)
         return self._change(gwid.reservation_id, event, self._by(node_id), self._state)
 

@@ -25,7 +25,7 @@ from ._currencies import MODEL_CURRENCIES as MODEL_CURRENCIES
 from ._currencies import digits_of as digits_of
 from ._directory import Directory
 from ._earnings import Earnings as Earnings
-from ._find_calls import ENTRY_SILENCE as ENTRY_SILENCE
+from ._find_calls import ENTRY_OFFLINE_AFTER as ENTRY_OFFLINE_AFTER
 from ._find_calls import NodeCapacity, capacity_of_nodes, total_capacity
 from ._find_calls import best_nodes as best_nodes
 from ._phonebook import Phonebook
@@ -53,8 +53,6 @@ PHONEBOOK_CALLS = calls_in(_user_calls, _notification_calls)
 CALLS = MappingProxyType({**DIRECTORY_CALLS, **PHONEBOOK_CALLS})
 """The actors of all these calls."""
 
-Wishes = Preferences
-WISHES, wishes_in = PREFERENCES, preferences_in
 
 # Released names, which go on working.
 __all__ += ["NodeRoom", "rooms_of_nodes", "rooms_together"]

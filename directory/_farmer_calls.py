@@ -3,7 +3,7 @@
 from concurrent.futures import Future
 from shlex import quote
 
-from ..actors import expire_due, give_up_node
+from ..actors import expire_due, mark_node_lost
 from ..bcdb import Transaction
 from ..models.documents import NodeEntry, PublicInterface
 from ..rules import with_fields
@@ -147,7 +147,7 @@ class NodesRemove(EntryCall):
             self._check_owner(self._directory.get_farm(former.farm_id).threebot_id, "node_id")
         expire_due(context)
         if lost:
-            give_up_node(context, node_id, str(self._caller.tid or self._caller))
+            mark_node_lost(context, node_id, str(self._caller.tid or self._caller))
 
         def change(transaction: Transaction) -> NodeEntry:
             node = former or nodes.existing(transaction, node_id)

@@ -18,7 +18,7 @@ from ._calls import EntryCall, is_located
 from ._checks import MAX_NODE_ID_LENGTH
 from ._entries import AVAILABILITY
 
-ENTRY_SILENCE = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so an offline one missed two
+ENTRY_OFFLINE_AFTER = 20 * 60  # seconds. Nodes report their uptime every ten minutes, so an offline one missed two
 _NODE_BYTES = 300  # the approximate size of a node in the reply, in bytes
 
 
@@ -69,7 +69,7 @@ def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
         if kept := reserved.get(node.node_id):
             node.reserved = kept.with_roots(node.root) if node.availability.root_size else kept.room
         node.seen = max(node.updated, node.availability.seen, polled.get(node.node_id, 0))
-        node.is_silent = now - node.seen > ENTRY_SILENCE
+        node.is_silent = now - node.seen > ENTRY_OFFLINE_AFTER
     return nodes
 
 

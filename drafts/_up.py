@@ -100,7 +100,7 @@ class App:
             raise InputError("is needed, as the file has no name, and its folder gives none", path="--name")
 
     @property
-    def has_mistakes(self) -> bool:
+    def has_errors(self) -> bool:
         """Whether the file is invalid as a new reservation, regardless of free capacity."""
         return bool(self._file.problems or self._secrets.refusals())
 

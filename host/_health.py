@@ -126,7 +126,7 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         sentence = f"{vitals.waiting:,} of at most {vitals.most_waiting:,} changes wait to be stored"
         yield share_check("changes", sentence, share, "make fewer calls, and check how busy the disk is")
         if vitals.room.most:
-            yield room_check(vitals.room.in_use, vitals.room.most)
+            yield space_check(vitals.room.in_use, vitals.room.most)
         else:
             yield Check("room", State.ok, "the store has no file that could become full")
         yield deadline_check("sweep", vitals.overdue, vitals.oldest_deadline, now)
@@ -236,7 +236,7 @@ def share_check(name: str, sentence: str, share: float, advice: str, *, wrong_fr
     return Check(name, state, f"{sentence}, {share:.0%}", advice)
 
 
-def room_check(in_use: int, limit: int) -> Check:
+def space_check(in_use: int, limit: int) -> Check:
     """Check how much of the store's maximum size is in use."""
     sentence = f"the store uses {in_use:,} of at most {limit:,} bytes"
     advice = "restart it with a larger map_size, before the store refuses changes"

@@ -13,7 +13,7 @@ class User(Protocol):
 
     @property
     def pubkey(self) -> str:
-        """The ed25519 public key, as hex text of 64 digits."""
+        """The ed25519 public key, as 64 hex digits."""
 
 class Node(Protocol):
     """A node in the directory."""
@@ -24,7 +24,7 @@ class Node(Protocol):
 
     @property
     def public_key_hex(self) -> str:
-        """Its ed25519 public key as hex text of 64 digits; empty if it is not known."""
+        """Its ed25519 public key as 64 hex digits; empty if it is not known."""
 
 class Farm(Protocol):
     """A farm in the directory."""
@@ -87,7 +87,7 @@ class Mount(Protocol):
     mountpoint: str
 
 class Connection(Protocol):
-    """A container's place in a network."""
+    """A container's address in a network."""
 
     network_id: str
     ipaddress: str
@@ -182,7 +182,7 @@ class Kubernetes(Protocol):
     farmer_tid: int
 
 class Data(Protocol):
-    """The order of a reservation, which never changes."""
+    """The signed part of a reservation."""
 
     description: str
     signing_request_provision: SigningRequest
@@ -196,7 +196,7 @@ class Data(Protocol):
     expiration_reservation: int
 
 class Reservation(Protocol):
-    """A reservation: the order, and its progress."""
+    """A reservation: its signed data, and its progress."""
 
     json: str
     data_reservation: Data

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from workloadmanager.cli._demo_web import DemoGrid
+from workloadmanager.cli.demo._grid import DemoGrid
 
 FOLDER = Path(__file__).parent.parent / "docs" / "pictures"
 DESK, PHONE = (1280, 1000), (390, 844)

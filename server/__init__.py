@@ -7,7 +7,7 @@ from ..address import DEFAULT_PORT, Address, parse_address
 from ..configuration import ADDRESS, FORMATS, LEVELS, Configuration
 from ._access import read_role
 from ._configuration import Checked, SecretsFile, check, new_secret, read_configuration, read_secrets, require_role
-from ._configuration import send_trial as send_trial  # for the command line alone
+from ._configuration import send_test_message as send_test_message  # for the command line alone
 from ._logs import JsonLines, TextLines, logging_to
 from ._options import Gedis, Http, Limits, read_options
 from ._service import Ready, notify, serve

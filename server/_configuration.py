@@ -158,7 +158,7 @@ def check(configuration: Configuration, found: list[Problem] | None = None) -> C
     return Checked(configuration, gedis, http)
 
 
-def send_trial(http: Http, service: str) -> None:
+def send_test_message(http: Http, service: str) -> None:
     """Send a test message to a target such as ``ntfy:bob``. Without an address, a mail service writes to its sender.
 
     Raises:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ..actors import OFFLINE, POLL_SILENCE, Context, NodeTask, NodeTasks, RateLimit, current_tasks, paying_tasks
+from ..actors import OFFLINE, POLL_OFFLINE_AFTER, Context, NodeTask, NodeTasks, RateLimit, current_tasks, paying_tasks
 from ..bcdb import Reader, Transaction
 from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
@@ -182,7 +182,7 @@ class Notifier(pykka.ThreadingActor):
         self, tasks: Iterable[NodeTask], prefs: Preferences, delivery: DeliveryState, now: int
     ) -> dict[Topic, NodeTask]:
         """Return a farmer's tasks about nodes. Just after a start, no node is newly offline: it may not have polled."""
-        is_early = 0 <= now - self._started_at < POLL_SILENCE
+        is_early = 0 <= now - self._started_at < POLL_OFFLINE_AFTER
         topics = {(0, f"{task.does} {task.node_id}"): task for task in tasks if _wants(prefs, task.does)}
         return {
             topic: task

@@ -10,10 +10,19 @@ from starlette.datastructures import QueryParams
 from starlette.requests import Request as HttpRequest
 from starlette.responses import Response
 
-from ..actors import POLL_SILENCE, Caller, Context, Request, Role, offline_nodes, sees_queues, with_visible_results
+from ..actors import (
+    POLL_OFFLINE_AFTER,
+    Caller,
+    Context,
+    Request,
+    Role,
+    offline_nodes,
+    sees_queues,
+    with_visible_results,
+)
 from ..address import parse_address
 from ..bcdb import origin_name
-from ..directory import ENTRY_SILENCE
+from ..directory import ENTRY_OFFLINE_AFTER
 from ..errors import InputError, NotFound, WorkloadManagerError
 from ..host import Health
 from ..rules import Case, Purpose, total_of
@@ -254,14 +263,14 @@ class PageRequest:
     def offline_for(self, node_id: str) -> int:
         """Return for how many seconds a node has been offline, or 0.
 
-        The operator sees it after `POLL_SILENCE`. Users see it only once `offline_nodes` lists the node.
+        The operator sees it after `POLL_OFFLINE_AFTER`. Users see it only once `offline_nodes` lists the node.
         """
         if not self.sees_nodes:
             return self._offline(node_id)
         if (seconds := self.poll_ages.get(node_id)) is not None:
-            return seconds if seconds > POLL_SILENCE else 0
+            return seconds if seconds > POLL_OFFLINE_AFTER else 0
         # Polls are forgotten after a day, and at a restart of the server.
-        return age if (age := self._age(node_id)) > ENTRY_SILENCE else self._offline(node_id)
+        return age if (age := self._age(node_id)) > ENTRY_OFFLINE_AFTER else self._offline(node_id)
 
     def _stored_offline_for(self, node_id: str) -> int:
         """Return for how many seconds a node has been offline according to the store, or 0."""

@@ -20,7 +20,7 @@ from packaging.version import InvalidVersion, Version
 from ... import bcdb
 from ...actors import History
 from ...errors import WorkloadManagerError, printable
-from ...host import Check, State, backup_check, clock_check, deadline_check, disk_check, room_check, share_check
+from ...host import Check, State, backup_check, clock_check, deadline_check, disk_check, share_check, space_check
 from ...schema import Registry
 from ...words import count, duration
 from .._command import REFUSED
@@ -320,7 +320,7 @@ def _consistency(found: bcdb.Examined, *, pages: str = "", restoring: str) -> It
 
 def _usage(found: bcdb.Examination) -> Iterator[Check]:
     """Report how much of the store and of its file is in use."""
-    yield room_check(found.in_use, found.map_size)
+    yield space_check(found.in_use, found.map_size)
     unused = max(found.size - found.in_use, 0)
     sentence = f"{unused:,} bytes of the file are unused, {unused / found.size:.0%}; the store will reuse them"
     if unused >= max(UNUSED_BYTES, found.size / 2):

@@ -91,7 +91,7 @@ def serve(
     if check_config:
         checked = server.check(configuration, problems)
         if notify:
-            server.send_trial(checked.http, notify)
+            server.send_test_message(checked.http, notify)
         session.say({"fine": True}, f"The configuration is valid{', and a test message was sent' if notify else ''}.")
         return
     if notify:

@@ -137,7 +137,7 @@ class Installation:
             configuration = server.read_configuration(file)[0].with_options(given)
             checked = server.check(replace(configuration, places={}))
         if with_test_mail:
-            server.send_trial(checked.http, "mail")
+            server.send_test_message(checked.http, "mail")
 
     def write(self) -> list[Path]:
         """Write all files, and return them."""

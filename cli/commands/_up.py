@@ -157,7 +157,7 @@ def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.Ne
     try:
         return app.first(run.customer, seconds)
     except (InputError, Unavailable):
-        if ending is None or app.has_mistakes or run.dry_run:
+        if ending is None or app.has_errors or run.dry_run:
             raise
     run.session.note(f"Waiting until reservation {ending.id}, which had this name, is deleted.")
     deadline, manager = monotonic() + (run.timeout or DELETION_TIMEOUT), run.session.manager

@@ -1,4 +1,4 @@
-"""docs/gedis.md is held to the server: its names, its session commands, its errors and its limits."""
+"""The manual is held to the server: names, session commands and errors in gedis.md, and limits in operating.md."""
 
 import json
 import re
@@ -18,10 +18,10 @@ ROUTES = Names().routes.values()
 PREFIXES = sorted({name.rpartition(".")[0] for route in ROUTES for name in route.names})
 
 
-def rows(section):
+def rows(section, page=PAGE):
     """The rows of the tables of a section."""
-    text = PAGE.partition(f"\n## {section}\n")[2].partition("\n## ")[0]
-    assert text, f"docs/gedis.md has no section {section}"
+    text = page.partition(f"\n## {section}\n")[2].partition("\n## ")[0]
+    assert text, f"the page has no section {section}"
     return "\n".join(line for line in text.splitlines() if line.startswith("|"))
 
 
@@ -48,11 +48,10 @@ def test_the_table_of_limits_is_that_of_the_server():
     """Nothing is in it that is no limit, and no other page has one."""
     table = re.compile(r"^\| `(?P<name>\w+)` \| \d+ \|", re.MULTILINE)
     named = [field.name for field in fields(Limits)]
-    assert sorted(table.findall(rows("Limits"))) == sorted(named)
-    elsewhere = [page for page in PAGES if page.name != "gedis.md"]
+    documented = rows("Limits", (REPOSITORY / "docs" / "operating.md").read_text(encoding="utf-8"))
+    assert sorted(table.findall(documented)) == sorted(named)
+    elsewhere = [page for page in PAGES if page.name != "operating.md"]
     found = {page.name: set(table.findall(page.read_text(encoding="utf-8"))) & set(named) for page in elsewhere}
     assert {name for name, limits in found.items() if limits} == set()
     for limit in fields(Limits):  # each with its default, and what happens to who is above it
-        assert re.search(rf"^\| `{limit.name}` \| {limit.default} \| \w.+ \|$", rows("Limits"), re.MULTILINE), (
-            limit.name
-        )
+        assert re.search(rf"^\| `{limit.name}` \| {limit.default} \| \w.+ \|$", documented, re.MULTILINE), limit.name

@@ -2,7 +2,7 @@
 
 import pytest
 
-from workloadmanager.directory import WISHES
+from workloadmanager.directory import PREFERENCES
 
 MALLORY = "mallory-0123456789-abcdef"
 
@@ -44,7 +44,7 @@ def test_only_the_button_behind_the_link_confirms_an_address_and_it_needs_no_log
     headers, tid = {"authorization": f"Bearer {MALLORY}"}, world.mallory.tid
     ask("POST", "/notifications", headers=headers, data={"service": "mail", "address": "n@example.org", "ends": "on"})
     with world.manager.store.read() as reader:
-        link = {"tid": str(tid), "token": WISHES.get(reader, tid).token}
+        link = {"tid": str(tid), "token": PREFERENCES.get(reader, tid).token}
     before, closed = world.content(), "https://10.0.0.1:8443"
     page = get_page("/notifications/confirm", params=link, at=closed)
     assert {mark["name"]: mark["value"] for tag, mark in page.elements if tag == "input"} == link

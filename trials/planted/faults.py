@@ -127,16 +127,16 @@ FAULTS = {
             "test_a_call_that_declares_nothing_is_for_the_operator",
         ),
         "all nodes of a farm have the same share of a payment": Fault(
-            "rules/_payments.py",
-            "_Bill(period, price, rates) for",
-            "_Bill(period, price, dict.fromkeys(rates, Decimal(1))) for",
+            "rules/_bills.py",
+            "Bill(period, price, rates) for",
+            "Bill(period, price, dict.fromkeys(rates, Decimal(1))) for",
             "test_a_lost_node_costs_the_farmer_its_own_share_of_the_rest",
         ),
         "what the operator deletes counts as given up by its customer": Fault(
-            "rules/_payments.py", 'return stopped, "the operator deleted it"', 'return stopped, ""', A_YEAR
+            "rules/_refunds.py", 'return stopped, "the operator deleted it"', 'return stopped, ""', A_YEAR
         ),
         "money that is back is owed again": Fault(
-            "rules/_payments.py", "first - settled, settled - waived", "first - waived, 0", A_YEAR
+            "rules/_refunds.py", "first - settled, settled - waived", "first - waived, 0", A_YEAR
         ),
         "the days for which an order waits are paid and do not run": Fault(
             "rules/_paying.py", "case.agreed_on(delay=waited)", "case.agreed_on(delay=0)", A_YEAR
@@ -253,7 +253,7 @@ FAULTS = {
         ),
         "pages have no maximum size": Fault(
             "server/_state.py",
-            "(number == 0 or number > most)",
+            "(number == 0 or number > maximum)",
             "number == 0",
             "test_a_page_is_no_longer_than_the_limit",
         ),
