@@ -143,10 +143,10 @@ def run(
     options = replace(options, ssh_port=0) if once else options
     key = key_in(options.folder)
     session.with_resource(server.logging_to())
+    _test_containers(session, options.folder, farm)  # before the node is added to its farm
     manager = manager_for_node(session, key, farm)
     here = _address(typed)
     with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, typed.interval) as node:
-        _test_containers(session, options.folder, farm)
         warn_of_nat(session, typed)
         try:
             node.report()

@@ -1,10 +1,12 @@
 """The first steps of the README, typed in two terminals: with a real node, and with a simulated one."""
 
+import json
 import os
 import re
 import subprocess
 from contextlib import contextmanager
 from itertools import pairwise
+from shutil import which
 
 import pytest
 from support.node_grids import application
@@ -86,6 +88,24 @@ def test_each_command_prints_what_the_readme_shows_until_the_page_answers(grid, 
         terminal.type(f"wg-quick down {connect}")
         terminal.type("workloadmanager down --yes")
         terminal.type("workloadmanager reservation watch 1 --until deleted --timeout 60")
+
+
+@pytest.mark.slow
+def test_a_machine_that_cannot_start_containers_is_not_added_to_the_farm(grid, steps):
+    laptop = grid(0).laptop
+    laptop.mount_disk("/var/lib", "16G")
+    podman = laptop.home / "broken" / "podman"
+    podman.parent.mkdir()
+    real = which("podman", path=laptop.environment["PATH"])
+    podman.write_text(f'#!/bin/sh\n[ "$1" = create ] && echo "Error: no cgroups" >&2 && exit 126\nexec {real} "$@"\n')
+    podman.chmod(0o755)
+    terminal = Terminal(laptop.home, laptop)
+    first, second, node, *_ = steps
+    terminal.type(f"{first.text} && {second.text}")
+    server = "tcp://127.0.0.1:8901"
+    with terminal.keep(f"workloadmanager serve --listen {server} --json", 1):
+        assert "no cgroups" in terminal.type(f"! PATH={podman.parent}:$PATH {node.text} --connect {server} 2>&1")
+    assert json.loads(terminal.type("workloadmanager node list --json"))["nodes"] == []
 
 
 @pytest.mark.slow
