@@ -59,13 +59,13 @@ class Health:
     checks: tuple[Check, ...]
 
     @classmethod
-    def of(cls, data: Mapping[str, Any]) -> Self:
+    def of(cls, facts: Mapping[str, Any]) -> Self:
         """Return the health for the result of `as_dict`.
 
         Raises:
-            ValueError: the data has another form.
+            ValueError: the argument has another form.
         """
-        return msgspec.convert(data, cls)
+        return msgspec.convert(facts, cls)
 
     def as_dict(self) -> dict[str, Any]:
         """Return it as plain data."""

@@ -341,11 +341,8 @@ def _embedded(text: str) -> object:
 
 async def _workloads(request: LegacyRequest) -> object:
     """Return the workloads for a polling node."""
-    wanted = {
-        **request.path_params,
-        **request.filters(cursor="from"),
-        "limit": request.server_state.limits.maximum_page,
-    }
+    limit = request.server_state.limits.maximum_page
+    wanted = {**request.path_params, **request.filters(cursor="from"), "limit": limit}
     return (await request.call("workloads_list", wanted)).workloads
 
 
