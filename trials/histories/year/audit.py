@@ -85,6 +85,7 @@ class Audit(Running):
             for each in own
             for node, share in each.shares.items()
             if share.farmer == farmer and (counts_ended or not (farmer in each.stops or node in each.dropped))
+            if each is not order or node not in order.lost
         ]
         rooms += [each.room for each in order.changes.waiting.added.values() if each.farmer == farmer] if grows else []
         end = order.requests[-1].until if order.requests and not grows else order.ends[farmer]
