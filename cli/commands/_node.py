@@ -246,15 +246,18 @@ def simulate(
         if once:
             agent.run_once()
         else:
-            threading.Thread(target=_report_uptime, args=(manager, pair.node_id), daemon=True).start()
-            agent.run(threading.Event())
+            stop = threading.Event()
+            threading.Thread(target=_report_uptime, args=(manager, pair.node_id, stop), daemon=True).start()
+            try:
+                agent.run(stop)
+            finally:
+                stop.set()
 
 
-def _report_uptime(manager: host.WorkloadManager, node_id: str) -> None:
+def _report_uptime(manager: host.WorkloadManager, node_id: str, stop: threading.Event) -> None:
     """Report the uptime of a node regularly, because other processes on the same store do not see its polls."""
     begun = time.monotonic()
-    while True:
-        time.sleep(UPTIME_INTERVAL)
+    while not stop.wait(UPTIME_INTERVAL):
         with suppress(WorkloadManagerError):
             manager.nodes_uptime_update(node_id=node_id, uptime=int(time.monotonic() - begun))
 

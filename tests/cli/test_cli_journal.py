@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import threading
 from contextlib import redirect_stdout
 
 import pytest
@@ -30,6 +31,16 @@ def test_a_node_gives_the_journal_no_hints_for_a_terminal(grid, monkeypatch, is_
         assert main(["node", "simulate", "--farm", "green"]) == 130
     printed = (grid / "log").read_text()
     assert ("polls until" in printed, "Ctrl-C" in printed, "Next" in printed) == (True, not is_journal, not is_journal)
+
+
+@pytest.mark.usefixtures("grid")
+def test_a_simulated_node_that_is_interrupted_stops_its_reports(monkeypatch):
+    monkeypatch.setattr("workloadmanager.client.NodeAgent.run", interrupt)
+    before = set(threading.enumerate())
+    assert main(["node", "simulate", "--farm", "green"]) == 130
+    for thread in set(threading.enumerate()) - before:
+        thread.join(30)
+        assert not thread.is_alive(), thread.name
 
 
 @pytest.mark.slow
