@@ -44,7 +44,7 @@ def test_a_real_node_refuses_an_image_that_the_customer_did_not_sign(grid, monke
         assert "thief" not in node.podman("images", "--format", "{{.Repository}}")
 
     with monkeypatch.context() as server:  # it stores a revision without the customer's signature
-        server.setattr(changing_calls, "_verify", lambda *_: None)
+        server.setattr(changing_calls, "verify_revision", lambda *_: True)
         change_image(world.mallory.key)
     check_refused("is not signed with the key")
 
