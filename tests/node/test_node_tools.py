@@ -217,6 +217,7 @@ def test_a_folder_travels_with_its_owners_and_a_failed_export_leaves_nothing(her
             assert {"./data/in/twin", "./proc"} & {*archive.getnames()} == {"./data/in/twin"}
 
 
+@pytest.mark.usefixtures("ctrl_c")
 def test_logs_usage_forward_and_a_restart_that_connects_the_network_again(here):
     assert typed(here, "logs", "1/web", "-n", "1")[:2] == (0, b"the shop opens\n")
     used = json.loads(typed(here, "usage", "1-3", "--json")[1])
