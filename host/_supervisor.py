@@ -103,6 +103,7 @@ class Supervisor:
         self._all_stopped = all_stopped
         self._interval, self._first_backoff, self._timeout = interval, first_backoff, timeout
         self._stopping = threading.Event()
+        self._seen_down: set[str] = set()  # at the last check
         self.aliases: dict[str, str] = {}  # the names of actors by alias
         self.actors: Mapping[str, ActorRef] = _Actors(self._slots, self._find)
         self._thread = threading.Thread(target=self._run, name="Supervisor", daemon=True)
@@ -163,6 +164,21 @@ class Supervisor:
             self._thread.join()
         self.stop_actors(list(self._slots))
 
+    def check(self) -> None:
+        """Restart the actors that do not run, and send ticks to the others. The supervisor's thread calls this.
+
+        Restarts wait while more actors are down at each check: `pykka.ActorRegistry.stop_all` stops them one by one.
+        """
+        down = set(self.down)
+        is_settled, self._seen_down = down <= self._seen_down, down
+        for name, slot in list(self._slots.items()):
+            if name in down:
+                if is_settled:
+                    self._restart(slot)
+            elif slot.ticks and slot.actor_ref is not None and slot.actor_ref.actor_inbox.empty():
+                with suppress(pykka.ActorDeadError):
+                    slot.actor_ref.tell(None)
+
     def _find(self, name: str) -> ActorRef:
         slot = self._slots[self.aliases.get(name, name)]
         return slot.actor_ref or self._launch_once(slot)
@@ -198,13 +214,7 @@ class Supervisor:
             if actors and not any(actor_ref.is_alive() for actor_ref in actors.values()):
                 self._all_stopped()
                 return
-            for name, actor_ref in actors.items():
-                slot = self._slots.get(name)
-                if slot is not None and not actor_ref.is_alive():
-                    self._restart(slot)
-                elif slot is not None and slot.ticks and actor_ref.actor_inbox.empty():
-                    with suppress(pykka.ActorDeadError):
-                        actor_ref.tell(None)
+            self.check()
 
     def _restart(self, slot: _Slot) -> None:
         """Schedule the restart of an actor that does not run, or restart it if its backoff is over."""

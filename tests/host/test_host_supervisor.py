@@ -129,6 +129,15 @@ def test_stopping_all_actors_is_taken_for_a_stop():
         supervisor.start("two", Mortal)
 
 
+def test_no_actor_is_restarted_while_a_host_stops_all_of_them_one_by_one(caplog):
+    supervisor = Supervisor(interval=1000, first_backoff=0)
+    for actor_ref in [supervisor.start(name, Mortal) for name in ("one", "two", "three")]:
+        supervisor.check()
+        actor_ref.stop()
+    supervisor.stop()
+    assert caplog.messages == []
+
+
 def test_an_actor_keeps_its_class_its_name_and_its_aliases(supervisor):
     """Pykka's registry finds it as before. What a host needs for itself begins with an underscore, and is not shown."""
 
