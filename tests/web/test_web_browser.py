@@ -18,6 +18,8 @@ PATHS += ("/search?q=nobody", "/login", "/people/1", "/people/5", "/order?again=
 PATHS += ("/reservations/4/sign?purpose=delete&as=2", "/reservations/4/extend?days=3")
 PATHS += ("/notifications/confirm?tid=1&token=0f",)
 PATHS += ("/order?image=nginx&size=1&room=1&machines=1&signer=&node=node-1",)
+CLICK_AFTER_SENDING = """selector => document.body.addEventListener(
+    "htmx:beforeSend", () => setTimeout(() => document.querySelector(selector).click()), {once: true})"""
 
 
 @pytest.fixture(scope="module")
@@ -328,6 +330,19 @@ def test_a_place_stays_chosen_while_the_prices_come_and_change_their_order(open_
         expect(page.get_by_label("south farm")).to_be_checked()
         page.get_by_role("button", name="Review the order").click()
         expect(page.get_by_text("4.00 EUR to grace.3bot")).to_be_visible()
+        page.close()
+
+
+def test_prices_that_were_asked_for_before_a_click_do_not_undo_it(open_page):
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        own.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 3}])
+        own.call("farms_edit", farm_id=2, resource_prices=[{"currency": "EUR", "mru": 4}])
+        page = open_page(own.manager.addresses[0], "/order")
+        page.evaluate(CLICK_AFTER_SENDING, "#farm-2")
+        page.get_by_label("Cores").fill("1")
+        expect(page.locator("#place-1")).to_contain_text("3.00 EUR")
+        expect(page.locator("#payee")).to_contain_text("grace.3bot")
+        expect(page.get_by_label("south farm")).to_be_checked()
         page.close()
 
 

@@ -18,3 +18,6 @@ function offerUpload() {
 }
 addEventListener("page", offerUpload);
 offerUpload();
+
+// Prices that are on their way would undo a newer choice. Each input asks for them again.
+addEventListener("input", ({target}) => target.closest("#order") && htmx.trigger("#places", "htmx:abort"));
