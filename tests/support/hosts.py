@@ -97,7 +97,7 @@ class Process(subprocess.Popen):
 
 
 class Computer:
-    """A computer without a cable.
+    """A computer without a network.
 
     Attributes:
         home: its own folder, and the home of its root.
@@ -200,10 +200,12 @@ class Internet(Computer):
         self.set("ipv4/icmp_ratelimit", 0)  # so that nobody waits for an address that is not there
 
     def connect(self, host):
-        """Lay a cable to a computer that has just started."""
-        cable = f"to{secrets.token_hex(4)}"  # the kernel removes the one of before a reboot when it has time
-        run("ip", "link", "add", cable, "netns", self.pid, "type", "veth", "peer", "eth0", "netns", host.pid)
-        self.ip(f"link set {cable} master {host.lan} up")
+        """Connect a computer that has just started, with a veth pair."""
+        veth = host.address
+        # An unfinished connection keeps the network of before a reboot alive for minutes, at the same address.
+        self.run("ip", "link", "delete", veth, check=False)
+        run("ip", "link", "add", veth, "netns", self.pid, "type", "veth", "peer", "eth0", "netns", host.pid)
+        self.ip(f"link set {veth} master {host.lan} up")
 
     def add(self, host):
         """Switch a computer off together with this one, and return it."""
