@@ -129,6 +129,9 @@ def test_one_network_cannot_fill_the_connection_table_of_the_machine(here, launc
     server, limit = here.add_host(81), int(node.get("netfilter/nf_conntrack_max")) // 16
     here.wait(launch())
     pid = node.podman("inspect", "--format", "{{.State.Pid}}", node.podman("ps", "--quiet", "--latest"))
+    lasting = "echo 900 > /proc/sys/net/netfilter/nf_conntrack_udp_timeout"  # expired entries are counted for a while
+    for prefix in ((), *(("ip", "netns", "exec", name) for name in node.namespaces())):
+        node.run(*prefix, "sh", "-c", lasting)
     script = (
         "import socket; sockets = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(100)]\n"
         f"for n in range({limit + 2000}): sockets[n % 100].sendto(b'', ('{server.address}', 1 + n // 100))"
