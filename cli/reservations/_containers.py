@@ -38,10 +38,15 @@ def current_text(session: Session, reply: Record) -> str:
 def _lines(containers: Iterable[Record], text: str) -> Iterator[str]:
     options = {each.workload_id: each for each in rules.options_of(text)}
     volumes = {f"-{number}": each.name for number, each in options.items() if each.name}
-    for container in containers if options else ():
+    for container in containers:
+        has_terminal = container.interactive and rules.image_form(container.flist) == "docker"
+        if not (options or has_terminal):
+            continue
         own = options.get(container.workload_id)
         rows = [("image", container.flist.removeprefix("docker://"))]
         rows += rules.describe_options(own, container.entrypoint)
+        if has_terminal:
+            rows.append(("interactive", "its customer may open a terminal in it alone, with workload exec"))
         for mount in container.volumes:
             rows.append(("volume", f"{volumes.get(mount.volume_id, mount.volume_id)} at {mount.mountpoint}"))
         name = f" ({own.name})" if own and own.name else ""

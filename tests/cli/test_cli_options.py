@@ -92,6 +92,14 @@ def test_everybody_who_signs_sees_the_options(cli):
 
 
 @pytest.mark.slow
+def test_everybody_who_signs_sees_that_the_customer_may_open_a_terminal_alone(cli, shop):
+    assert "terminal" not in cli(*REGISTER, "--dry-run").out
+    shop.write_text(SHOP.replace("command: serve --fast", "interactive: yes"))
+    for command in (REGISTER, ("reservation", "get", "1"), ("reservation", "sign", "farmer", "1", "--key", "farmer")):
+        assert "its customer may open a terminal in it alone, with workload exec" in cli(*command).out
+
+
+@pytest.mark.slow
 @pytest.mark.usefixtures("paid")
 def test_a_second_writer_of_a_volume_is_warned_before_anybody_signs(cli, shop):
     shop.write_text(SHOP.replace("[data:", "[1/data:").replace("volumes: [{name: data, size: 1}]", ""))
