@@ -28,7 +28,7 @@ class Option(NamedTuple):
     table: str  # its table in the configuration file
     takes: str  # "flag", "text", "texts", "file" or "folders"; relative paths begin at the folder of the file
     help: str = ""  # for the command line; empty if only the file has this option
-    words: tuple[str, ...] = ()  # the allowed values, if there are few
+    choices: tuple[str, ...] = ()  # the allowed values, if there are few
 
     @property
     def has_several(self) -> bool:

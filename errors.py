@@ -38,6 +38,12 @@ def in_words(error: BaseException) -> str:
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
+def split_advice(message: str) -> tuple[str, str]:
+    """Return the cause in a message, and what to do about it. Messages have the form ``cause; advice``."""
+    cause, _, advice = message.partition("; ")
+    return cause, advice
+
+
 def _shortened(sentence: str) -> str:
     """Make a sentence printable, and leave out its middle if it is too long. Idempotent."""
     shown, half = printable(sentence), _MAX_MESSAGE_LENGTH // 2

@@ -50,16 +50,16 @@ _UNLIMITED = 2**60
 class Reserved(NamedTuple):
     """What is reserved on a node. Containers are counted, as the node can change the size of their roots."""
 
-    room: Resources = NOTHING
+    resources: Resources = NOTHING
     containers: int = 0
 
     def plus(self, other: "Reserved", times: int = 1) -> "Reserved":
         """Return the sum."""
-        return Reserved(self.room.plus(other.room, times), self.containers + other.containers * times)
+        return Reserved(self.resources.plus(other.resources, times), self.containers + other.containers * times)
 
     def with_roots(self, root: Resources) -> Resources:
         """Return the resources, with a root for each container."""
-        return self.room.plus(root, self.containers)
+        return self.resources.plus(root, self.containers)
 
 
 _encode = msgspec.msgpack.Encoder().encode

@@ -77,7 +77,7 @@ class Polls:
         self.seen.pop(node_id, None)
         self._store_at.pop(node_id, None)
 
-    def silences(self) -> list[tuple[float, str]]:
+    def seconds_since_poll(self) -> list[tuple[float, str]]:
         """Return the seconds since each node's last poll, with its id, unsorted. Nodes are forgotten after a day."""
         now, seen = self._clock(), self.seen.copy()
         for node_id, when in seen.items():

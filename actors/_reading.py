@@ -96,7 +96,7 @@ def catch_up(context: Context) -> None:
 
 def reserved_by_node(context: Context) -> Mapping[str, Resources]:
     """Return the reserved capacity of each node, without the roots of containers. Empty nodes can be absent."""
-    return {node_id: each.room for node_id, each in reserved_on_nodes(context).items()}
+    return {node_id: each.resources for node_id, each in reserved_on_nodes(context).items()}
 
 
 def reserved_on_nodes(context: Context) -> Mapping[str, Reserved]:

@@ -69,7 +69,7 @@ class ReservationsAttention(CallActor):
         """Return the most urgent rows of the table of tasks."""
         check_numbers(limit=limit)
         context, sees_nodes = self._context, sees_queues(self._caller)
-        silences = {node_id: int(silence) for silence, node_id in context.meters.polls.silences()}
+        silences = {node_id: int(silence) for silence, node_id in context.meters.polls.seconds_since_poll()}
         offline, unapproved = self._farmers(who, limit or _MAX_LISTED)
         with current_tasks(context) as tasks:
             found = [

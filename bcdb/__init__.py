@@ -4,7 +4,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from ..released import Counts, Together, once_together
-from ._check import REBUILD as REBUILD  # only for the command line
+from ._check import is_index_problem as is_index_problem  # only for the command line
 from ._clock import Timekeeper, stored_clock
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE

@@ -13,10 +13,8 @@ from ._records import Document, Key, Progress, Record, SignatureUse, counted, de
 from ._tables import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View, WritableView
 from ._transaction import TablesTransaction
 
-REBUILD = "rebuild the indexes"
-"""The suffix of the message of each problem that `Store.rebuild` repairs."""
-
 _log = logging.getLogger(__name__)
+_REBUILD = "; rebuild the indexes"
 
 
 class Indexed(NamedTuple):
@@ -26,6 +24,15 @@ class Indexed(NamedTuple):
     label: str  # its name in messages
     stored: Record | Document | None  # None if it is damaged
     rows: dict[bytes, bytes]
+
+
+def is_index_problem(problem: str) -> bool:
+    """Return whether `Store.rebuild` repairs a problem that a check has found."""
+    return problem.endswith(_REBUILD)
+
+
+def _index_problem(cause: str) -> str:
+    return cause + _REBUILD
 
 
 def check_tables(view: View, reader: TablesReader, progress: Progress | None = None) -> list[str]:
@@ -98,7 +105,7 @@ def _problems_of(view: View, reader: TablesReader, indexed: Indexed) -> list[str
     if stored is None:
         return [f"{what} cannot be read: its stored bytes are damaged"]
     problem = reader.index_problem(stored, rows)
-    found = [f"{what} {problem}; {REBUILD}"] if problem else []
+    found = [_index_problem(f"{what} {problem}")] if problem else []
     if isinstance(stored, Record) and stored.id != key:
         found.append(f"{what} says that it is reservation {stored.id}")
     for prefix, row in ((keys.value_of(row), row) for row, mark in rows.items() if mark == keys.UNIQUE):
@@ -122,12 +129,12 @@ def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
         yield found
     size = view.count(INDEX)
     if size != needed:
-        yield [f"the index has {size:,} rows instead of {needed:,}; {REBUILD}"]
+        yield [_index_problem(f"the index has {size:,} rows instead of {needed:,}")]
     if reader.totals() != dict(states):
-        yield [f"the numbers of reservations in each state are wrong; {REBUILD}"]
+        yield [_index_problem("the numbers of reservations in each state are wrong")]
     for name, lowest in (("reservation", last_id), ("epoch", last_epoch)):
         if (value := reader.number(name)) < lowest:
-            yield [f"the counter {name} is {value}, below the stored {lowest}; {REBUILD}"]
+            yield [_index_problem(f"the counter {name} is {value}, below the stored {lowest}")]
 
 
 def orphan_problems(reader: Reader, what: str, reservation_id: int, node_id: str = "") -> list[str]:

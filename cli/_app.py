@@ -133,7 +133,7 @@ def _refusal(error: Any, arguments: Sequence[str]) -> WorkloadManagerError:  # n
 
 
 def _is_about_home(error: RuntimeError) -> bool:
-    """Tell whether an error comes from a missing home directory: this user's, or that of ``~name``."""
+    """Return whether an error comes from a missing home directory: this user's, or that of ``~name``."""
     has_none = not os.path.isabs(os.path.expanduser("~"))  # noqa: PTH111, PTH117 - pathlib would raise
     return has_none or traceback.extract_tb(error.__traceback__)[-1].name == "expanduser"
 

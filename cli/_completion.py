@@ -137,7 +137,7 @@ def _live(metavar: str, session: Session) -> Items:
 
 
 def _may_ask(session: Session) -> bool:
-    """Tell whether there is a store, or a server that needs no passphrase. The timeout for a server starts here.
+    """Return whether there is a store, or a server that needs no passphrase. The timeout for a server starts here.
 
     A store with an older layout is not opened, because that would upgrade it without a backup.
     """

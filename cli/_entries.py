@@ -31,7 +31,7 @@ def offline_warnings(manager: host.WorkloadManager, node_ids: Collection[str]) -
     with suppress(WorkloadManagerError):  # a server may hide its nodes from strangers
         farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
         for node in [node for farm_id in sorted(farms) for node in manager.nodes_find(farm_id=farm_id).nodes]:
-            if node.node_id in node_ids and drafts.is_silent(node):
+            if node.node_id in node_ids and drafts.is_gone(node):
                 name, since = node.name or node.node_id, duration(int(time.time()) - node.seen)
                 yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."
 

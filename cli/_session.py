@@ -181,7 +181,7 @@ class Session(typer.Context):
         return "operator" if self.server is None else self.client.role
 
     def may_act_as(self, role: str) -> bool:
-        """Tell whether the user may have a role, to decide on a hint. A guest may be anybody."""
+        """Return whether the user may have a role, to decide on a hint. A guest may be anybody."""
         return self.role in (role, "operator", "guest")
 
     def update_login(self) -> None:

@@ -174,7 +174,7 @@ def make_prompt(names: dict[str, Any], *, history: Path | None = None, **termina
 
 
 def _awaits(line: str, flags: int) -> bool:
-    """Tell whether a line awaits something, and so needs an event loop."""
+    """Return whether a line awaits something, and so needs an event loop."""
     try:
         code = compile(line, "<stdin>", "exec", flags=flags, dont_inherit=True)
     except (SyntaxError, ValueError):

@@ -53,12 +53,12 @@ def plain(text: str) -> str:
 
 
 def is_terminal() -> bool:
-    """Tell whether the output is a terminal, or FORCE_COLOR is set."""
+    """Return whether the output is a terminal, or FORCE_COLOR is set."""
     return sys.stdout.isatty() or bool(os.environ.get("FORCE_COLOR"))
 
 
 def is_journal() -> bool:
-    """Tell whether stdout is systemd's journal, where nobody can type. A terminal may have inherited the variable."""
+    """Return whether stdout is systemd's journal, where nobody can type. A terminal may have inherited the variable."""
     try:
         status = os.fstat(sys.stdout.fileno())
     except (OSError, ValueError):  # stdout is no file
@@ -67,7 +67,7 @@ def is_journal() -> bool:
 
 
 def is_unicode(stream: TextIO) -> bool:
-    """Tell whether a stream takes all characters."""
+    """Return whether a stream takes all characters."""
     return (stream.encoding or "utf-8").lower().startswith("utf")
 
 

@@ -58,7 +58,7 @@ _decode = msgspec.msgpack.Decoder(NodeCapacity).decode
 def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
     """Return the capacity of the nodes of a farm, or of all nodes, sorted by id."""
     reserved, now = reserved_on_nodes(context), context.clock()
-    polled = {node_id: now - int(silence) for silence, node_id in context.meters.polls.silences()}
+    polled = {node_id: now - int(silence) for silence, node_id in context.meters.polls.seconds_since_poll()}
     with context.store.read() as reader:
         nodes = [_decode(stored) for _, stored in reader.documents("node")]
         availability = AVAILABILITY.among(reader.documents(AVAILABILITY.collection))
@@ -67,7 +67,7 @@ def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
     for node in nodes:
         node.availability = availability.get(node.node_id, AVAILABLE)
         if kept := reserved.get(node.node_id):
-            node.reserved = kept.with_roots(node.root) if node.availability.root_size else kept.room
+            node.reserved = kept.with_roots(node.root) if node.availability.root_size else kept.resources
         node.seen = max(node.updated, node.availability.seen, polled.get(node.node_id, 0))
         node.is_silent = now - node.seen > ENTRY_OFFLINE_AFTER
     return nodes

@@ -25,13 +25,13 @@ Revisions
 
 from ._build import Sources
 from ._defaults import DATA, DATA_MODEL, PAYING, complete
-from ._devices import MAX_DEVICE_NAME, Device, devices_in
+from ._devices import Device, devices_in
 from ._from_pasted import ProjectDraft
 from ._from_requirements import Draft, draft_of
 from ._images import Logins, check_images
 from ._lookup import farm_of, gwid_of, node_of, user_of
 from ._network import access_of, configuration_of, make_network
-from ._nodes import default_image, farms_with_capacity, is_silent
+from ._nodes import default_image, farms_with_capacity, is_gone
 from ._options import files_in
 from ._order_file import NAMED, OPTIONS, RESERVATION, own_registry
 from ._register import Order
@@ -65,7 +65,7 @@ from .compose import (
 
 # From requirements:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]
-__all__ += ["check_images", "farms_with_capacity", "image_address", "is_silent", "make_network", "ssh_keys_of"]
+__all__ += ["check_images", "farms_with_capacity", "image_address", "is_gone", "make_network", "ssh_keys_of"]
 __all__ += ["variables_of"]
 # From files:
 __all__ += ["DATA_MODEL", "NAMED", "OPTIONS", "RESERVATION", "Logins", "Order", "Sources", "files_in", "format_of"]
@@ -81,7 +81,7 @@ __all__ += ["App", "Change", "Customer", "NewOrder", "Present", "check_order_fil
 __all__ += ["access_of", "data_in"]
 # Changes without a file, and devices:
 __all__ += ["DELETE_DATA", "Edit", "Edits", "Entry", "edit", "may_be_sealed", "seal_for"]
-__all__ += ["MAX_DEVICE_NAME", "Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]
+__all__ += ["Device", "add_device", "configuration_of", "devices_in", "entrance", "remove_device"]
 # Publishing:
 __all__ += ["NO_GATEWAY", "DnsRecord", "Publication", "dns_records", "publication_of", "web_name"]
 # Names:

@@ -30,7 +30,7 @@ class Sources:
     logins: Logins = field(default_factory=Logins)
     asks_registries: bool = False  # whether this computer may ask the registries of the images
     customer: Callable[[], int] = lambda: 0  # returns the customer, if the file names none
-    wish: Requirements = field(default_factory=Requirements)  # node, gateway and network, if the file has none
+    requirements: Requirements = field(default_factory=Requirements)  # node, gateway and network, if the file has none
 
 
 class Finished(NamedTuple):

@@ -23,7 +23,7 @@ class ProjectFile(OrderFile):
         return False
 
     def states(self, kind: str, position: int, field: str) -> bool:
-        """Tell whether the customer set a size, rather than leaving the default."""
+        """Return whether the customer set a size, rather than leaving the default."""
         if kind == "volumes":
             return list(self.project.volumes.values())[position].is_stated
         return field in list(self.project.services.values())[position].stated

@@ -3,18 +3,14 @@
 Their names are in the list ``devices`` of the signed JSON, outside the model.
 """
 
-import json
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable
 from ipaddress import ip_network
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ..models.documents import Data
-from ..rules import client_peers
+from ..rules import client_peers, device_labels
 from ._types import Fields
-
-MAX_DEVICE_NAME = 60
-_MAX_UNIX_TIME = 2**34
 
 
 class Device(NamedTuple):
@@ -33,27 +29,17 @@ class Device(NamedTuple):
 
 def devices_in(data: Data, text: str) -> tuple[Device, ...]:
     """Return the devices in ``data``, with the names that the signed JSON ``text`` gives them."""
-    peers, named = client_peers(data), {each["public_key"]: each for each in _entries(json.loads(text or "{}"))}
+    peers, labels = client_peers(data), device_labels(text)
     subnets = [ip_network(each.iprange, strict=False) for one in data.networks for each in one.network_resources]
     numbers = Counter(each for peer in peers for each in peer.allowed_iprange)
     alone = {each for each, number in numbers.items() if number == 1}
     alone -= {each for each in alone if any(map(ip_network(each, strict=False).overlaps, subnets))}
     found = []
     for peer in peers:
-        entry = named.get(peer.public_key, {})
-        added = entry["added"] if isinstance(entry.get("added"), int) and 0 < entry["added"] < _MAX_UNIX_TIME else 0
+        name, added = labels.get(peer.public_key, ("", 0))
         ranges = tuple(each for each in peer.allowed_iprange if each in alone)
-        name = entry.get("name", "")[:MAX_DEVICE_NAME]
         found.append(Device(peer.public_key, peer.iprange.removesuffix("/32"), ranges, name, added))
     return tuple(found)
-
-
-def _entries(signed: Mapping[str, Any]) -> Iterator[Fields]:
-    """Yield the well-formed entries of ``devices``. The server does not validate this list."""
-    listed = signed.get("devices")
-    for each in listed if isinstance(listed, list) else ():
-        if isinstance(each, dict) and all(isinstance(each.get(field), str) for field in ("name", "public_key")):
-            yield each
 
 
 def remove_peer(networks: Iterable[Fields], device: Device) -> None:

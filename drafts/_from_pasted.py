@@ -27,20 +27,20 @@ class ProjectDraft:
 
     def __init__(self, manager: Manager, project: Project, now: int) -> None:
         self._manager, self._now, self._file = manager, now, ProjectFile(project)
-        with self.placing():
+        with self.locating():
             self._with_defaults = complete(manager.registry, self._file.fields, now)[DATA]
             self._secrets = Secrets(self._file, self._with_defaults, {}, no_files)
             InputError.raise_if_any(self._file.problems)
         self.part = part_of(self._file.fields[DATA], self._with_defaults, self._secrets.options)
 
-    def placing(self) -> AbstractContextManager[None]:
+    def locating(self) -> AbstractContextManager[None]:
         """Add the line in the file to the validation errors that a ``with`` block raises."""
-        return self._file.placing()
+        return self._file.locating()
 
     def make(self, customer_tid: int, requirements: Requirements, more: Fields) -> Draft:
         """Return the complete, sealed draft. ``more`` has extra fields, such as the expiry."""
         manager, written = self._manager, {**self._file.fields[DATA], **more}
-        with self.placing():
+        with self.locating():
             options, defaults = self._secrets.options, Defaults(requirements.network)
             draft = place_workloads(
                 manager, customer_tid, written, self._with_defaults, options, requirements, defaults

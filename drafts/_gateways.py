@@ -10,7 +10,7 @@ from ..rules import is_below
 from ..schema import near_miss
 from ._lookup import node_of
 from ._network import gateway_hosts, is_behind_nat, sealed
-from ._nodes import is_online, is_silent
+from ._nodes import is_gone, is_online
 from ._requirements import NO_GATEWAY
 from ._types import FoundNode, Manager
 
@@ -90,7 +90,7 @@ class Gateways:
     def nodes(self) -> list[NodeEntry]:
         """Return the nodes of a new network, the hub first. Nodes behind NAT get a gateway even without names."""
         if not (self.used or self._is_off) and any(is_behind_nat(self._entry(each)) for each in self._members):
-            alive = [each for each in self._all.values() if each.node_id in self._members or not is_silent(each)]
+            alive = [each for each in self._all.values() if each.node_id in self._members or not is_gone(each)]
             if best := next(self._ranked(alive), None):
                 self._use(best)
         return [self._entry(each) for each in dict.fromkeys([*self.used, *self._members])]
@@ -145,7 +145,7 @@ class Gateways:
         return f"{self.name_of(node.node_id)} {reason}"
 
     def _is_foreign(self, node: FoundNode) -> bool:
-        """Tell whether a gateway has another farmer than the nodes of the network."""
+        """Return whether a gateway has another farmer than the nodes of the network."""
         with suppress(NotFound):  # the registration reports it
             farms = {self._entry(each).farm_id for each in self._members}
             return self._farmer_of(node.farm_id) not in map(self._farmer_of, farms)
@@ -156,7 +156,7 @@ class Gateways:
 
         def rank(node: FoundNode) -> tuple[bool, ...]:
             is_new = node.node_id not in self.used, node.node_id not in self._members
-            risks = is_behind_nat(self._entry(node.node_id)), is_silent(node), not is_online(node)
+            risks = is_behind_nat(self._entry(node.node_id)), is_gone(node), not is_online(node)
             return *is_new, *risks, self._is_foreign(node)
 
         return (each for each in sorted(nodes, key=rank) if not self._refusal(each))

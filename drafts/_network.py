@@ -233,7 +233,7 @@ def _free_address(network: Mapping[str, Any]) -> IPv4Network:
 
 
 def is_behind_nat(node: NodeEntry) -> bool:
-    """Tell whether a node has no address, or only one of a local network."""
+    """Return whether a node has no address, or only one of a local network."""
     return not _global_hosts(node) and all(map(_is_local, _hosts([node.address])))
 
 
@@ -332,7 +332,7 @@ def _hosts(texts: Iterable[str]) -> Iterator[str]:
 
 
 def _is_global(host: str) -> bool:
-    """Tell whether an address or a host name is public."""
+    """Return whether an address or a host name is public."""
     try:
         return ip_address(host).is_global
     except ValueError:
@@ -340,7 +340,7 @@ def _is_global(host: str) -> bool:
 
 
 def _is_local(host: str) -> bool:
-    """Tell whether the host of an endpoint is in a LAN, as that of a node behind NAT."""
+    """Return whether the host of an endpoint is in a LAN, as that of a node behind NAT."""
     try:
         address = ip_address(host.strip("[]"))
     except ValueError:

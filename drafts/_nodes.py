@@ -44,7 +44,7 @@ class Placement(NamedTuple):
     def resources(self) -> Resources:
         """The resources that its workloads reserve and pay for."""
         disks = (Resources(**{kind.lower(): size}) for kind, size in zip(self.types, self.part.disks, strict=True))
-        return reduce(Resources.plus, disks, self.part.room)
+        return reduce(Resources.plus, disks, self.part.resources)
 
     @property
     def is_slower(self) -> bool:
@@ -86,7 +86,7 @@ def farms_with_capacity(
     alive = {
         farm_id: placements
         for farm_id, placements in sure.items()
-        if not any(is_silent(each.node) for each in placements)
+        if not any(is_gone(each.node) for each in placements)
     }
     return {
         farm_id: [(each.node, each.resources) for each in placements]
@@ -94,13 +94,13 @@ def farms_with_capacity(
     }
 
 
-def is_silent(node: FoundNode) -> bool:
-    """Tell whether a node has been offline for a day, and is probably gone."""
+def is_gone(node: FoundNode) -> bool:
+    """Return whether a node has been offline for a day."""
     return bool(time.time() - node.seen > GONE_AFTER)
 
 
 def is_online(node: FoundNode) -> bool:
-    """Tell whether a node was seen recently. Nodes report at least every ten minutes."""
+    """Return whether a node was seen recently. Nodes report at least every ten minutes."""
     return bool(time.time() - node.seen <= OFFLINE_AFTER)
 
 
@@ -120,7 +120,7 @@ def place_on(manager: Manager, node_id: str, part: Part) -> Placement:
 
 
 def can_change(manager: Manager, node_ids: Sequence[str]) -> bool:
-    """Tell whether all these nodes support revisions."""
+    """Return whether all these nodes support revisions."""
     return all("change" in node.features for node in _found(manager, node_ids))
 
 
@@ -143,7 +143,7 @@ def placement_remarks(placements: Iterable[Placement], names: Mapping[str, str])
 def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[FoundNode]:
     """Return the nodes that fit all parts, or else all schedulable nodes; the best first."""
     resources, disks = (
-        reduce(Resources.plus, (part.room for part in parts)),
+        reduce(Resources.plus, (part.resources for part in parts)),
         tuple(size for part in parts for size in part.disks),
     )
     whole = Part(resources, frozenset(_needs(parts)), sum(part.containers for part in parts), disks)
@@ -155,7 +155,7 @@ def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Pa
     found = [
         node
         for node in fitting.values()
-        if _is_schedulable(node) and whole.needs <= _offer_of(node) and not is_silent(node)
+        if _is_schedulable(node) and whole.needs <= _offer_of(node) and not is_gone(node)
         if min(_place(node, whole, _free(node))[1]) >= 0
     ]
     if not any(node.known for node in found):  # several nodes together may have the capacity
@@ -185,7 +185,7 @@ def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], requirements: 
 
 
 def _risks(node: FoundNode) -> tuple[bool, bool]:
-    return is_silent(node), not node.known
+    return is_gone(node), not node.known
 
 
 def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[Placement]:
@@ -224,7 +224,7 @@ def _place(node: FoundNode, part: Part, free: Resources) -> tuple[Placement, Res
 
     Volumes go on SSD while it has capacity, the largest first.
     """
-    left = free.minus(part.room).minus(_roots(node, part))
+    left = free.minus(part.resources).minus(_roots(node, part))
     types = {}
     for number, size in sorted(enumerate(part.disks), key=lambda each: -each[1]):
         types[number] = "HDD" if _has_no_ssd(node.total) or left.ssd < size <= left.hdd else "SSD"
@@ -241,10 +241,10 @@ def _no_offer(nodes: Sequence[FoundNode], part: Part) -> Unavailable:
 
 def _no_capacity(nodes: Sequence[FoundNode], part: Part, largest: Resources) -> Unavailable:
     roots = min(sum(_roots(node, part)) for node in nodes)
-    disk = part.room.hdd + part.room.ssd + sum(part.disks) + roots
-    wanted = _describe(part.room, f"{disk} GiB of disk") + " with the roots of containers" * bool(roots)
+    disk = part.resources.hdd + part.resources.ssd + sum(part.disks) + roots
+    wanted = _describe(part.resources, f"{disk} GiB of disk") + " with the roots of containers" * bool(roots)
     disks = f"{largest.ssd or largest.hdd} GiB of disk"
-    if (largest.ssd or part.room.ssd) and (largest.hdd or part.room.hdd):  # the kind matters
+    if (largest.ssd or part.resources.ssd) and (largest.hdd or part.resources.hdd):  # the kind matters
         disks = f"{largest.ssd} GiB of SSD or {largest.hdd} GiB of hard disk"
     message = f"no node has room for {wanted}; the most that any has left is {_describe(largest, disks)}"
     return Unavailable(message, next_step="node list")
@@ -264,7 +264,7 @@ def _roots(node: FoundNode, part: Part) -> Resources:
 
 
 def _has_no_ssd(total: Resources) -> bool:
-    """Tell whether a node has only hard disks."""
+    """Return whether a node has only hard disks."""
     return total.hdd > 0 and not total.ssd
 
 

@@ -85,7 +85,7 @@ class OrderFile:
         self.published: list[Publication] = []
         self._publications: dict[int, list[Publication]] = {}
         self.problems: list[Problem] = []
-        with self.placing():
+        with self.locating():
             self.fields = self._object(self._registry.get(RESERVATION), self._gathered(), "")
         for position, container in enumerate(self.fields.get(DATA, {}).get("containers") or ()):
             if names := self._publications.get(position):
@@ -109,11 +109,11 @@ class OrderFile:
         return DATA in self.fields and not any(field_path.endswith("]") for field_path in self._no_objects)
 
     def has(self, path: str) -> bool:
-        """Tell whether the file has a field."""
+        """Return whether the file has a field."""
         return path in self._names
 
     def states(self, kind: str, position: int, field: str) -> bool:
-        """Tell whether the file states ``cpu`` or ``memory`` of a container, or ``size`` of a volume."""
+        """Return whether the file states ``cpu`` or ``memory`` of a container, or ``size`` of a volume."""
         workload = self.fields[DATA][kind][position]
         return (workload.get("capacity") or workload).get(field) is not None
 
@@ -132,12 +132,12 @@ class OrderFile:
         paths = {_object_of(path) for path in known}
         for problem in map(self._at_workload, found):
             is_written = self.has(problem.path) and not problem.path.endswith(".quorum_min")
-            is_written |= any(each.place.path == problem.path for each in self.published)
+            is_written |= any(each.origin.path == problem.path for each in self.published)
             if problem.path not in known and (is_written or _object_of(problem.path) not in paths):
                 self.problems.append(problem)
 
     @contextmanager
-    def placing(self) -> Iterator[None]:
+    def locating(self) -> Iterator[None]:
         """Add file name and line to the validation errors that a ``with`` block raises."""
         try:
             yield

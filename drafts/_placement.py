@@ -25,12 +25,12 @@ OptionsAt = Mapping[tuple[str, int], WrittenOptions]
 
 
 def lacks_nodes(written: Fields) -> bool:
-    """Tell whether a workload names no node."""
+    """Return whether a workload names no node."""
     return any(not each.get("node_id") for kind in _KINDS for each in written.get(kind) or ())
 
 
 def lacks_network(written: Fields) -> bool:
-    """Tell whether a network has to be created. A 0-db that names its node needs none."""
+    """Return whether a network has to be created. A 0-db that names its node needs none."""
     needing = _outside({**written, "zdbs": [each for each in written.get("zdbs") or () if not each.get("node_id")]})
     return bool(needing) and not written.get("networks")
 
@@ -114,7 +114,7 @@ def _without_node(whole: Fields) -> Iterator[tuple[str, int, Fields]]:
 
 
 def _takes_any_disk(kind: str, written: Fields, complete: Fields) -> bool:
-    """Tell whether a workload needs storage of a valid size, and leaves the disk type open."""
+    """Return whether a workload needs storage of a valid size, and leaves the disk type open."""
     return kind in _DISK_TYPES and written.get(_DISK_TYPES[kind]) is None and 0 < complete["size"] < NOT_SET
 
 

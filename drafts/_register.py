@@ -44,7 +44,7 @@ class Order:
         self.customer_tid = file.fields.get("customer_tid")
         self.prices: list[dict[str, Any]] = []
         self.access, self.remarks = "", list[str]()
-        with file.placing():
+        with file.locating():
             self._with_defaults = complete(manager.registry, file.fields, now)
             data = {} if file.is_signed else self._with_defaults[DATA]
             self._secrets = Secrets(file, data, self._sources.variables, self._sources.read_file)
@@ -61,7 +61,7 @@ class Order:
         """The argument for `reservation_register`."""
         if self._file.is_signed:
             return self._with_defaults
-        with self._file.placing():
+        with self._file.locating():
             reservation, problems = self._build(asks_registries=self._sources.asks_registries)
             if problems:
                 self._file.problems += problems
@@ -98,7 +98,7 @@ class Order:
         With ``once``, return that earlier one instead of registering a second. One that has ended does not count.
         """
         key = "" if self._with_defaults.get("customer_signature") else self.key  # the server recognises the signature
-        with self._file.placing():
+        with self._file.locating():
             try:
                 found = self._find_by_key(key)
             except InputError as error:
@@ -174,8 +174,8 @@ class Order:
                 raise Conflict("the same was ordered in the last 30 days; log in to see that reservation") from error
             return self._register(dry_run=True), ""
 
-    def _read_prices(self, foreseen: Any) -> None:  # noqa: ANN401 - as above
-        self.prices = [] if self.is_signed else extras_of(foreseen.json).prices or []
+    def _read_prices(self, dry_run: Any) -> None:  # noqa: ANN401 - as above
+        self.prices = [] if self.is_signed else extras_of(dry_run.json).prices or []
 
     def _moments(self) -> dict[str, Any]:
         return {name: self._file.fields[DATA].get(name) for name in MOMENTS}
@@ -184,17 +184,18 @@ class Order:
         """Return what the idempotency key covers: the file with its defaults, before scheduling and sealing."""
         if self.is_signed:
             return self._with_defaults["json"]
-        more = {"options": [*self._secrets.outline(), *self._file.listed_options], "nodes": self._sources.wish.nodes}
-        more |= {"name": self._file.name, "gateway": self._sources.wish.gateway}
+        wanted = self._sources.requirements
+        more = {"options": [*self._secrets.outline(), *self._file.listed_options], "nodes": wanted.nodes}
+        more |= {"name": self._file.name, "gateway": wanted.gateway}
         return {**self._with_defaults[DATA], **self._moments(), **{name: each for name, each in more.items() if each}}
 
     def _build(self, *, asks_registries: bool) -> tuple[dict[str, Any], list[Problem]]:
         """Return the reservation with nodes, network, logins and sealed secrets, and the errors found on the way."""
         manager, file, sources, options = self._manager, self._file, self._sources, self._secrets.options
         ports = image_ports(manager, sources.logins, asks=sources.asks_registries)
-        about = file.fields[DATA], self._with_defaults[DATA], options, sources.wish
+        about = file.fields[DATA], self._with_defaults[DATA], options, sources.requirements
         draft = place_workloads(
-            manager, self.customer_tid or 0, *about, Defaults(file.name or sources.wish.network, ports)
+            manager, self.customer_tid or 0, *about, Defaults(file.name or sources.requirements.network, ports)
         )
         made = finish(
             manager, file, self._secrets, draft.data, replace(sources, asks_registries=asks_registries), self._now

@@ -22,7 +22,7 @@ _SSH_KEY = re.compile(r"(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( |$)")
 class Part(NamedTuple):
     """Workloads that have to be on one node."""
 
-    room: Resources  # without the disks below
+    resources: Resources  # without the disks below
     needs: frozenset[str]  # what the node has to offer, as in `OFFERS`
     containers: int = 0  # how many of them are containers, whose root file systems need storage, too
     disks: tuple[int, ...] = ()  # the GiB of each volume that can be on SSD or HDD

@@ -30,7 +30,7 @@ class Change:
 
     present: Present
     text: str = ""  # the JSON to sign; empty if nothing differs
-    foreseen: Any = None  # the reply of a dry run, with the plan, the prices and the signers
+    dry_run: Any = None  # the reply of a dry run, with the plan, the prices and the signers
     remarks: list[str] = field(default_factory=list)  # notes and warnings for the customer
     postponed: list[str] = field(default_factory=list)  # the volumes that only a further revision can delete
     sites: list[SiteStatus] = field(default_factory=list)  # the names after it; new ones are waiting
@@ -50,13 +50,13 @@ class Change:
 
 def label_of(present: Present, number: int) -> str:
     """Return a workload's label for messages: ``7-2 (db)``."""
-    name = present.counting.options.get(number, {}).get("name")
+    name = present.current.options.get(number, {}).get("name")
     return format_gwid(present.id, number) + (f" ({name})" if name else "")
 
 
 def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[int]) -> set[int]:
     """Resolve ``7-2``, ``2``, ``7/db`` or ``db`` to the ids of containers and volumes. Refuse those in ``staying``."""
-    workloads = present.counting.of("containers") | present.counting.of("volumes")
+    workloads = present.current.of("containers") | present.current.of("volumes")
     known, names = dict[str, int](), list[str]()
     for number, each in workloads.items():
         name = each.options.get("name", "").lower()
@@ -81,7 +81,7 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
     """
     data = data if "devices" in data else with_devices(present, data)
     own = {each["workload_id"] for each in data["volumes"]}
-    lacking = {number: each for number, each in present.counting.of("volumes").items() if number not in own}
+    lacking = {number: each for number, each in present.current.of("volumes").items() if number not in own}
     if present.waiting and present.waiting.delete_data:  # a later run need not repeat --delete-data
         asked = {*deleted, *present.waiting.delete_data}
         if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
@@ -99,9 +99,9 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
 
 def with_devices(present: Present, data: Fields) -> Fields:
     """Return ``data`` with the named devices of the latest revision, which files cannot describe."""
-    latest, networks = present.waiting or present.counting, deepcopy(data["networks"])
+    latest, networks = present.waiting or present.current, deepcopy(data["networks"])
     named, staying = [each for each in latest.devices if each.name], {each.public_key for each in latest.devices}
-    for device in present.counting.devices:
+    for device in present.current.devices:
         if device.name and device.public_key not in staying:
             remove_peer(networks, device)
     for device in named:
@@ -111,7 +111,7 @@ def with_devices(present: Present, data: Fields) -> Fields:
 
 def _kept(present: Present, numbers: Iterable[int]) -> Iterator[str]:
     for number in sorted(numbers):
-        fields, options = present.counting.of("volumes")[number]
+        fields, options = present.current.of("volumes")[number]
         name = options.get("name") or format_gwid(present.id, number)
         use = "" if options.get("name") else f"; to use it, give a volume workload_id: {number}"
         yield (
@@ -124,7 +124,7 @@ def _text(present: Present, data: Fields, lacking: dict[int, Entry], deleted: Co
     kept = [each for number, each in lacking.items() if number not in deleted]
     there = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
     options = [each for each in (*data.get("options", ()), *(each.options for each in kept)) if len(each) > 1]
-    more = {"options": options, "name": present.counting.name, "devices": data["devices"]}
+    more = {"options": options, "name": present.current.name, "devices": data["devices"]}
     more["delete_data"] = sorted({*deleted} - there)
     return {
         **{name: value for name, value in data.items() if name not in ("options", "devices")},
@@ -147,7 +147,7 @@ def _version(manager: Manager, text: Fields) -> Version:
 
 def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
     """Try a revision unsigned. With a signature, the server could apply it before the customer agrees."""
-    if _version(manager, text).orders() == (present.waiting or present.counting).orders():
+    if _version(manager, text).orders() == (present.waiting or present.current).orders():
         return Change(present, remarks=remarks)
     if not present.runs:
         message = f"reservation {present.id} differs from the file, and can only change once it runs"
@@ -155,15 +155,15 @@ def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str
         error.add_note("To order the file as it is now, take that reservation back with down, and run up again.")
         raise error
     try:
-        foreseen = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
+        dry_run = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
     except InputError as error:
         raise InputError.of(map(_with_flag_path, error.problems)) from error
     prices = [
         {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
-        for each in foreseen.prices
+        for each in dry_run.prices
         if each.amount
     ]
-    return Change(present, json_of(text | ({"prices": prices} if prices else {})), foreseen, remarks)
+    return Change(present, json_of(text | ({"prices": prices} if prices else {})), dry_run, remarks)
 
 
 def _with_flag_path(problem: Problem) -> Problem:

@@ -76,7 +76,7 @@ class Present:
     """The state of a reservation that its next revision depends on."""
 
     reply: Any  # of `reservation_get`, with the status and the current data
-    counting: Version  # the current revision
+    current: Version  # the current revision
     waiting: Version | None  # the one that waits for signatures
     next: int  # the number of the next revision
     base: str  # the SHA-256 of the current JSON
@@ -101,19 +101,19 @@ class Present:
 
     def latest(self, kind: str) -> dict[int, Entry]:
         """Return the workloads of a list by id. The pending revision wins over the current one."""
-        return self.counting.of(kind) | (self.waiting.of(kind) if self.waiting else {})
+        return self.current.of(kind) | (self.waiting.of(kind) if self.waiting else {})
 
     def latest_sites(self) -> list[Site]:
         """Return the public names of the containers in `latest`."""
         if not self.waiting:
-            return [*self.counting.sites]
+            return [*self.current.sites]
         names, staying = {each.name for each in self.waiting.sites}, self.waiting.of("containers")
-        earlier = (each for each in self.counting.sites if each.workload_id not in staying and each.name not in names)
+        earlier = (each for each in self.current.sites if each.workload_id not in staying and each.name not in names)
         return [*self.waiting.sites, *earlier]
 
     def ports_of(self, container: Mapping[str, Any]) -> tuple[int, ...]:
         """Return a running container's HTTP ports, or else all its TCP ports; none if its image changes."""
-        old = self.counting.of("containers").get(container["workload_id"])
+        old = self.current.of("containers").get(container["workload_id"])
         for each in self.reply.status.workloads if old and old.fields["flist"] == container.get("flist") else ():
             if parse_gwid(each.workload_id).workload_id == container["workload_id"]:
                 return tuple(each.http_ports) or tcp_ports_in(each.ports)
@@ -121,7 +121,7 @@ class Present:
 
     def versions_of(self, number: int) -> list[Entry]:
         """Return the versions of a container, the latest first."""
-        lists = (each.of("containers") for each in (self.waiting, self.counting) if each)
+        lists = (each.of("containers") for each in (self.waiting, self.current) if each)
         return [each[number] for each in lists if number in each]
 
     def unsuccessful(self) -> set[int]:
@@ -140,25 +140,25 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
     revisions = [*history.revisions]
     if reply.status.waiting:
         revisions += manager.reservation_revisions(reservation_id=reservation_id, number=reply.status.waiting).revisions
-    counting, *waiting = (Version.read(manager, each.json, each.number) for each in revisions)
-    addresses = partial(_addresses, manager, reply, counting)
+    current, *waiting = (Version.read(manager, each.json, each.number) for each in revisions)
+    addresses = partial(_addresses, manager, reply, current)
     is_own = all(is_signed_by(customer, reservation_id, each) for each in revisions if customer and each.signature)
     numbers = history.next, digest_of(revisions[0].json), history.last_id
-    return Present(reply, counting, next(iter(waiting), None), *numbers, addresses, is_own)
+    return Present(reply, current, next(iter(waiting), None), *numbers, addresses, is_own)
 
 
 def is_signed_by(customer: Customer, reservation_id: int, revision: Any) -> bool:  # noqa: ANN401 - a generated type
-    """Tell whether a revision that the server sent is signed with the customer's key."""
+    """Return whether a revision that the server sent is signed with the customer's key."""
     purpose, number = ("change", revision.number) if revision.number > 1 else ("customer", 0)
     about = {"json": revision.json, "reservation_id": reservation_id, "tid": customer.tid, "number": number}
     return bool(verify(customer.key, revision.signature, purpose=purpose, **about))
 
 
-def _addresses(manager: Manager, reply: Any, counting: Version) -> Iterator[tuple[str, str]]:  # noqa: ANN401 - as above
+def _addresses(manager: Manager, reply: Any, current: Version) -> Iterator[tuple[str, str]]:  # noqa: ANN401 - as above
     tid = reply.reservation.customer_tid
     for each in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
         yield from ((member.network_id, member.ipaddress) for member in members_of(each.data_reservation))
-    connections = (each for container in counting.data["containers"] for each in container["network_connection"])
-    networks = {each["network_id"] for each in connections} | {each["name"] for each in counting.data["networks"]}
+    connections = (each for container in current.data["containers"] for each in container["network_connection"])
+    networks = {each["network_id"] for each in connections} | {each["name"] for each in current.data["networks"]}
     pending = (each.address for each in reply.status.workloads if each.status == "pending" and each.address)
     yield from ((network, address) for address in pending for network in networks)

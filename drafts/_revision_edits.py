@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from math import ceil
 
 from ..errors import Conflict, InputError, NotFound
-from ..rules import Site, registry_of
-from ._devices import MAX_DEVICE_NAME, Device, remove_peer
+from ..rules import MAX_DEVICE_NAME, Site, registry_of
+from ._devices import Device, remove_peer
 from ._gateways import Gateways
 from ._network import add_peer, entrance_of, sealed
 from ._placement import members_in
@@ -75,16 +75,16 @@ def seal_for(manager: Manager, container: Entry, text: str) -> str:
 
 
 def may_be_sealed(container: Entry, option: str) -> bool:
-    """Tell whether an option may be among a container's sealed ones. Without digests, only the node knows."""
+    """Return whether an option may be among a container's sealed ones. Without digests, only the node knows."""
     is_unknown = all(label.startswith("environment.") for label in container.digests)
     return "sealed" in container.options and (option in container.digests or is_unknown)
 
 
 def _unchanged(present: Present) -> Fields:
     """Return a copy of the current data, with any extra fields that the customer's program put into the JSON."""
-    counting = present.counting
-    others = {name: value for name, value in json.loads(counting.text).items() if name not in _REWRITTEN}
-    return deepcopy(others | counting.data | {"options": [*counting.options.values()]})
+    current = present.current
+    others = {name: value for name, value in json.loads(current.text).items() if name not in _REWRITTEN}
+    return deepcopy(others | current.data | {"options": [*current.options.values()]})
 
 
 def _listed(sites: Sequence[Site]) -> Fields:
@@ -128,19 +128,19 @@ def _set(options: Fields, name: str, value: object) -> None:
 def _sites(manager: Manager, present: Present, edits: Edits) -> list[Site]:
     """Return the public names after some edits. An existing name keeps its gateway."""
     wanted = {number: each.publish for number, each in edits.containers.items() if each.publish is not None}
-    kept, containers = [each for each in present.counting.sites if each.workload_id not in wanted], list[Fields]()
+    kept, containers = [each for each in present.current.sites if each.workload_id not in wanted], list[Fields]()
     for number, names in wanted.items():
-        left, new = [each for each in present.counting.sites if each.workload_id == number], []
+        left, new = [each for each in present.current.sites if each.workload_id == number], []
         for name in names:
             if site := next((each for each in left if each.name == name.name), None):
                 left.remove(site)
                 kept.append(Site(site.name, name.port or site.port, number, site.node_id))
             else:
                 new.append(name)
-        containers.append({**present.counting.of("containers")[number].fields, "publish": new})
+        containers.append({**present.current.of("containers")[number].fields, "publish": new})
     if any(each["publish"] for each in containers):
-        gateways = Gateways(manager, members_in(present.counting.data), "", _FIXED_NETWORK)
-        publish(containers, gateways, Defaults(present.counting.name, present.ports_of))
+        gateways = Gateways(manager, members_in(present.current.data), "", _FIXED_NETWORK)
+        publish(containers, gateways, Defaults(present.current.name, present.ports_of))
         for container in containers:
             for each in container.get("publish", ()):
                 if any(site.name == each.name for site in kept):
@@ -155,11 +155,11 @@ def entrance(manager: Manager, present: Present) -> tuple[int, str]:
     Raises:
         Conflict: there is no network, or no device can reach it.
     """
-    for network in present.counting.data["networks"]:
+    for network in present.current.data["networks"]:
         endpoint, is_local = entrance_of(network, manager.directory.get_node)
         if endpoint:
             return network["workload_id"], endpoint * is_local
-    if present.counting.data["networks"]:
+    if present.current.data["networks"]:
         raise Conflict("no machine of its network has an address and a key by which a device can reach it")
     raise Conflict("it has no network of its own; add the device to the app that has the network")
 
@@ -171,28 +171,28 @@ def add_device(manager: Manager, present: Present, name: str, public_key: str, n
         InputError: the ``name`` is empty, too long or taken; or the key is in the network already.
         Conflict: no device can reach the network, or it has no free address.
     """
-    name, known = " ".join(name.split()), (present.waiting or present.counting).devices
+    name, known = " ".join(name.split()), (present.waiting or present.current).devices
     if not 0 < len(name) <= MAX_DEVICE_NAME:
         raise InputError(f"give the device a name of up to {MAX_DEVICE_NAME} letters, such as Phone", path="name")
     if any(each.name.casefold() == name.casefold() for each in known):
         raise InputError("another device has this name; choose a new one, or remove that device first", path="name")
     if not public_key:  # the server checks its form
         raise InputError("the device has no key; send the form again, with JavaScript on", path="public_key")
-    if any(each.public_key == public_key for each in (*known, *present.counting.devices)):
+    if any(each.public_key == public_key for each in (*known, *present.current.devices)):
         raise InputError("this device is added already", path="public_key")
     number, data = entrance(manager, present)[0], with_devices(present, _unchanged(present))
     network = next(each for each in data["networks"] if each["workload_id"] == number)
     add_peer(network, public_key, manager.directory.get_node)
     data["devices"].append(Device(public_key, "", (), name, now).as_dict())
-    return propose(manager, present, data | _listed(present.counting.sites), (), now)
+    return propose(manager, present, data | _listed(present.current.sites), (), now)
 
 
 def remove_device(manager: Manager, present: Present, public_key: str, now: int) -> Change:
     """Build the revision that removes a device. Raise `NotFound` if there is no such device."""
-    devices = (*present.counting.devices, *(present.waiting.devices if present.waiting else ()))
+    devices = (*present.current.devices, *(present.waiting.devices if present.waiting else ()))
     if (device := next((each for each in devices if each.public_key == public_key), None)) is None:
         raise NotFound("this app has no such device")
     data = with_devices(present, _unchanged(present))
     remove_peer(data["networks"], device)
     data["devices"] = [each for each in data["devices"] if each["public_key"] != public_key]
-    return propose(manager, present, data | _listed(present.counting.sites), (), now)
+    return propose(manager, present, data | _listed(present.current.sites), (), now)

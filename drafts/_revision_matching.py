@@ -107,7 +107,7 @@ class Matching:
 
     def _choose_node(self, kind: str, workload: Fields) -> None:
         """Put a new workload on the reservation's node. If there are several, the server asks for a ``node_id``."""
-        data = self._present.counting.data  # a gateway that has only the network does not count
+        data = self._present.current.data  # a gateway that has only the network does not count
         nodes = {each["node_id"] for kind in (*_NOUNS, *FIXED_KINDS) for each in data[kind]}
         nodes = nodes or {each.node_id for each in self._present.reply.status.workloads}
         if not workload.get("node_id") and len(nodes) == 1:
@@ -117,7 +117,7 @@ class Matching:
             (workload["type"],) = place_on(self._manager, workload["node_id"], part).types
 
     def _keep_the_rest(self, whole: Fields) -> None:
-        old, data = self._present.counting.data, self.data
+        old, data = self._present.current.data, self.data
         for kind in FIXED_KINDS:
             if sorted(_sizes(whole, kind)) != sorted(_sizes(old, kind)):
                 message = f"cannot change; reservation {self._present.id} keeps the {len(old[kind])} that it has"

@@ -40,10 +40,10 @@ def rollback(
         raise InputError(f"revision {number} never counted: it is {revision.outcome}", path="--to", next_step=history)
     digests = {int(each.partition("=")[0]): each.partition("=")[2] for each in revision.images}
     containers = list(_containers(present, Version.read(manager, revision.json, number), digests))
-    data = {**present.counting.data, "containers": [{**each.fields} for each in containers]}
-    keep(data["containers"], present.counting.sites)
+    data = {**present.current.data, "containers": [{**each.fields} for each in containers]}
+    keep(data["containers"], present.current.sites)
     data = complete(manager.registry, {DATA: data}, now, present.addresses)[DATA]
-    volumes = present.counting.of("volumes")
+    volumes = present.current.of("volumes")
     data["options"] = [each.options for each in (*containers, *volumes.values())]
     deleted = ids_to_delete(present, delete_data, {*volumes, *(each.fields["workload_id"] for each in containers)})
     change = propose(manager, present, data, deleted, now)
@@ -54,7 +54,7 @@ def rollback(
 
 def _last_good(manager: Manager, present: Present) -> int:
     revisions = manager.reservation_revisions(reservation_id=present.id).revisions
-    good = [each.number for each in revisions if each.outcome == "ok" and each.number < present.counting.number]
+    good = [each.number for each in revisions if each.outcome == "ok" and each.number < present.current.number]
     if not good:
         message = f"reservation {present.id} has no earlier revision that ran completely; name one with --to"
         raise Conflict(message, next_step=f"reservation history {present.id}")
@@ -63,7 +63,7 @@ def _last_good(manager: Manager, present: Present) -> int:
 
 def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) -> Iterator[Entry]:
     """Yield the containers of an earlier version. One that was removed since gets a new id and a new address."""
-    now, free = present.counting.of("containers"), count(present.last_id + 1)
+    now, free = present.current.of("containers"), count(present.last_id + 1)
     named = {each.options["name"].lower(): number for number, each in now.items() if "name" in each.options}
     running = {parse_gwid(each.workload_id).workload_id: each.image_digest for each in present.reply.status.workloads}
     for old_id, (fields, options) in deepcopy(earlier.of("containers")).items():
@@ -82,7 +82,7 @@ def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) 
 
 
 def _check_mounts(present: Present, earlier: Version, container: Mapping[str, Any]) -> None:
-    gone = earlier.of("volumes").keys() - present.counting.of("volumes").keys()
+    gone = earlier.of("volumes").keys() - present.current.of("volumes").keys()
     for number in gone:
         if any(each["volume_id"] in (f"-{number}", f"{present.id}-{number}") for each in container["volumes"]):
             name = earlier.options.get(number, {}).get("name", number)

@@ -29,9 +29,9 @@ def republish(
     gone: Sequence[str],
 ) -> None:
     """Resolve the public names of matched containers. They keep their current names, except those in ``gone``."""
-    gateways = Gateways(manager, members_in(present.counting.data), requested, _FIXED_NETWORK.format(present.id))
+    gateways = Gateways(manager, members_in(present.current.data), requested, _FIXED_NETWORK.format(present.id))
     latest = present.latest_sites()
-    removed = _named(gone, [*latest, *present.counting.sites], gateways)
+    removed = _named(gone, [*latest, *present.current.sites], gateways)
     running = defaults._replace(ports_of=lambda each: present.ports_of(each) or defaults.ports_of(each))
     publish(containers, gateways, running, [each for each in latest if each.name not in removed])
     for each in (each for container in containers for each in container.get("publish", ())):
@@ -43,7 +43,7 @@ def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:
     """Return the names that a reservation has after a change, as its status will list them."""
     present, gateways, found = change.present, Gateways(manager, (), ""), []
     known = {(each.name, each.node_id): each for each in present.reply.status.sites}
-    for site in sites_of(change.text) if change.text else (present.waiting or present.counting).sites:
+    for site in sites_of(change.text) if change.text else (present.waiting or present.current).sites:
         old, domain = known.get((site.name, site.node_id)), gateways.domain_of(site.node_id)
         is_own = domain and not is_below(site.name, domain)
         cname = proof_of(present.reply.reservation.customer_tid, domain) if is_own else ""

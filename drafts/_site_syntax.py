@@ -33,7 +33,7 @@ class Publication:
     port: int = 0  # 0 for the only one that the container has
     gateway: str = ""  # a node, by id or name; empty for the requested one, or the best
     ports: tuple[int, ...] = ()  # the container's ports in the file, which win over those of the image
-    place: Problem = field(default=Problem("", "publish"), compare=False)  # its location, for errors
+    origin: Problem = field(default=Problem("", "publish"), compare=False)  # its location, for errors
     port_example: str = field(default="", compare=False)  # how a port is written there, with {} for it
     name_example: str = field(default="", compare=False)  # likewise for a name, if it has none
 
@@ -45,7 +45,7 @@ class Publication:
 
     def problem(self, message: str) -> Problem:
         """Return a validation error at its location."""
-        return replace(self.place, message=message)
+        return replace(self.origin, message=message)
 
     def refused(self, message: str, *, is_for_name: bool) -> Problem:
         """Return the server's error about it, at its location."""
@@ -108,7 +108,7 @@ def publication_of(text: str, *, path: str) -> Publication:
         number, name = port_in(port.removesuffix("/")), web_name(name)
     except InputError as error:
         raise InputError.of([Problem(f"{error.message}; the form is NAME[:PORT]", path)]) from error
-    return Publication(name, number, place=Problem("", path), port_example=f"{name}:{{}}")
+    return Publication(name, number, origin=Problem("", path), port_example=f"{name}:{{}}")
 
 
 def read_publications(value: object, path: str) -> tuple[list[Publication], list[Problem]]:
@@ -151,4 +151,4 @@ def _of_table(table: Mapping[str, Any], path: str) -> Publication:
             problems.append(Problem(error.message, f"{path}.{typed}"))
     InputError.raise_if_any(problems)
     example = "" if fields.get("name") else "name: NAME"
-    return Publication(**fields, place=Problem("", path), port_example="port: {}", name_example=example)
+    return Publication(**fields, origin=Problem("", path), port_example="port: {}", name_example=example)

@@ -93,7 +93,7 @@ def keep(containers: Iterable[Fields], sites: Sequence[Site]) -> None:
     """Give containers their existing sites, by workload id."""
     for container in containers:
         for site in (each for each in sites if each.workload_id == container.get("workload_id")):
-            kept = Publication(site.name, site.port, site.node_id, place=Problem("", site.name))
+            kept = Publication(site.name, site.port, site.node_id, origin=Problem("", site.name))
             container.setdefault("publish", []).append(kept)
 
 

@@ -39,13 +39,13 @@ _OLD_SERVER = "this server is an earlier version, which cannot change what runs"
 class NewOrder:
     """A reservation before it is registered."""
 
-    foreseen: Any  # the reply of a dry run: the reservation and, from newer servers, its status
+    dry_run: Any  # the reply of a dry run: the reservation and, from newer servers, its status
     remarks: list[str]  # notes and warnings for the customer
     metadata: str = ""
 
     def sign(self, manager: Manager, customer: Customer) -> int:
         """Register exactly the JSON of the dry run, sign it as the customer, and return the id."""
-        text = self.foreseen.reservation.json
+        text = self.dry_run.reservation.json
         fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
         number = int(manager.reservation_register(reservation=fields).id)
         signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
@@ -56,7 +56,7 @@ class NewOrder:
 def check_order_file(text: str, source: str, now: int, sources: Sources) -> Fields:
     """Read an order file without a server, and return its data. Raise `InputError` if it is malformed."""
     file = OrderFile(None, text, source, now)
-    with file.placing():
+    with file.locating():
         data: Fields = {} if file.is_signed else complete(own_registry(), file.fields, now)[DATA]
         Secrets(file, data, sources.variables, sources.read_file)
         InputError.raise_if_any(file.problems)
@@ -81,7 +81,7 @@ class App:
         self._file = OrderFile(manager, file, source, now) if isinstance(file, str) else ProjectFile(file)
         if self._file.is_signed:
             raise InputError(f"{source} has json, a text that is signed already", next_step="reservation register FILE")
-        with self._file.placing():
+        with self._file.locating():
             self._with_defaults = complete(manager.registry, self._file.fields, now)[DATA]
             self._secrets = Secrets(
                 self._file, self._with_defaults, sources.variables, sources.read_file, may_keep=True
@@ -155,7 +155,7 @@ class App:
             written["expiration_reservation"] = self._now + (duration or DURATION)
         if not self._knows_names:
             self._check_old_server(customer.tid)
-        with file.placing():
+        with file.locating():
             InputError.raise_if_any([*file.problems, *self._secrets.refusals()])
             placed, remarks = self._place_workloads(customer, written)
             made = finish(manager, file, self._secrets, placed, self._sources, self._now)
@@ -169,14 +169,14 @@ class App:
                 data["name"], is_old_node = self.name, not self._changes_later(nodes)
                 remarks += ["Warning: its node cannot change what runs until its farmer upgrades it."] * is_old_node
                 self._keep_secrets(customer, made, None, only_with_options=is_old_node)
-            foreseen = self._dry_run(customer.tid, data)
-            if foreseen.status and foreseen.status.prices and not file.has(f"{DATA}.expiration_provisioning"):
+            dry_run = self._dry_run(customer.tid, data)
+            if dry_run.status and dry_run.status.prices and not file.has(f"{DATA}.expiration_provisioning"):
                 data["expiration_provisioning"] = min(self._now + PAYING, data["expiration_reservation"])  # time to pay
-                foreseen = self._dry_run(customer.tid, data)
-        texts = (foreseen.reservation.json, json_of(data))
+                dry_run = self._dry_run(customer.tid, data)
+        texts = (dry_run.reservation.json, json_of(data))
         if Version.read(manager, texts[0]).orders() != Version.read(manager, texts[1]).orders():
             raise Conflict("the server answers with a reservation that differs from the file; nothing is signed")
-        return NewOrder(foreseen, [*made.remarks, *remarks], file.fields.get("metadata") or "")
+        return NewOrder(dry_run, [*made.remarks, *remarks], file.fields.get("metadata") or "")
 
     def _check_old_server(self, tid: int) -> None:
         """Refuse what a server without reservation names cannot take: options, or a network name in use."""
@@ -192,7 +192,7 @@ class App:
 
     def _place_workloads(self, customer: Customer, written: Fields) -> tuple[Fields, list[str]]:
         """Choose a node and create a network. Prefer a node that supports revisions."""
-        requirements = replace(self._sources.wish, network=self.name, seed=customer.seed)
+        requirements = replace(self._sources.requirements, network=self.name, seed=customer.seed)
         about = self._manager, customer.tid, written, self._with_defaults, self._secrets.options
         try:
             draft = place_workloads(*about, replace(requirements, features=frozenset({"change"})), self._defaults)
@@ -235,19 +235,19 @@ class App:
         if not present.reply.reservation.customer_signature:  # anybody can register an unsigned one
             message = f"reservation {reservation_id} is {self.name}, and you have not signed it; check it, then sign it"
             raise Conflict(f"{message}, or take it back with down", next_step=f"reservation get {reservation_id}")
-        with file.placing():
+        with file.locating():
             InputError.raise_if_any(file.problems)
             matching = Matching(manager, file, self._with_defaults, present)
             InputError.raise_if_any([*matching.problems, *self._missing_images(matching)])
             containers = matching.data["containers"]
-            republish(manager, present, containers, self._sources.wish.gateway, self._defaults, unpublish)
+            republish(manager, present, containers, self._sources.requirements.gateway, self._defaults, unpublish)
             needs = self._logins(matching)
-            known = {each.fields["flist"] for each in present.counting.of("containers").values()}
+            known = {each.fields["flist"] for each in present.current.of("containers").values()}
             asks = self._sources.asks_registries and any(each["flist"] not in known for each in containers)
             sources = replace(self._sources, asks_registries=asks)
             made = finish(manager, file, self._secrets, matching.data, sources, self._now, taken=present.addresses)
             InputError.raise_if_any(made.problems)
-            data = made.reservation[DATA] | {kind: present.counting.data[kind] for kind in FIXED_KINDS}
+            data = made.reservation[DATA] | {kind: present.current.data[kind] for kind in FIXED_KINDS}
             kept = self._keep_secrets(customer, made, present, more=needs)
             data["options"] = made.reservation[DATA]["options"]
             self._carry_over_options(data, matching, present, pull=pull)
@@ -303,16 +303,16 @@ class App:
 
     def _carry_over_options(self, data: Fields, matching: Matching, present: Present, *, pull: bool) -> None:
         """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
-        listed, counting = {each["workload_id"]: each for each in data["options"]}, present.counting.of("containers")
+        listed, current = {each["workload_id"]: each for each in data["options"]}, present.current.of("containers")
         for at, container in enumerate(data["containers"]):
             if (latest := matching.pairs.get(("containers", at))) is None:
                 continue
-            options, old = listed[number := container["workload_id"]], counting.get(container["workload_id"], latest)
+            options, old = listed[number := container["workload_id"]], current.get(container["workload_id"], latest)
             kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
             if not self._file.states("containers", at, "cpu"):
                 options.pop("millicores", None)
                 kept["millicores"] = latest.options.get("millicores")
-            if pull and number in counting and image_form(container["flist"]) == "docker":
+            if pull and number in current and image_form(container["flist"]) == "docker":
                 kept["pull"] = old.options.get("pull", 0) + 1
             options |= {name: value for name, value in kept.items() if value}
             if number in present.unsuccessful() and Entry(container, options).orders() == old.orders():
@@ -323,7 +323,7 @@ class App:
             yield f"This computer lacks {', '.join(kept)}: the reservation keeps what it has."
         end, first = (
             self._file.fields[DATA].get("expiration_reservation"),
-            present.counting.data["expiration_reservation"],
+            present.current.data["expiration_reservation"],
         )
         if isinstance(end, int) and end not in (first, present.reply.status.ends):
             yield f"It runs until {date(present.reply.status.ends)}: only reservation extend moves its end."

@@ -15,8 +15,8 @@ from ._health import (
     deadline_check,
     disk_check,
     info_of,
-    share_check,
     space_check,
+    usage_check,
 )
 from ._manifest import folder_at, folders_of, is_package_name, read_manifest
 from ._runtime import Calls, PackageContext, Runtime, ServerFigures
@@ -28,4 +28,4 @@ __all__ = ["CONTENT_TYPE", "Calls", "Check", "Health", "PackageContext", "Packag
 __all__ += ["Runtime", "ServerFigures", "Stage", "State", "TomlFile", "WorkloadManager", "backup_check", "call_method"]
 __all__ += ["certificate_check", "clock_check", "deadline_check", "default_path", "disk_check", "folder_at"]
 __all__ += ["folders_of", "info_of", "is_package_name", "read_fields", "read_manifest", "read_settings", "space_check"]
-__all__ += ["share_check", "start_host"]
+__all__ += ["start_host", "usage_check"]

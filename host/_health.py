@@ -124,7 +124,7 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
             yield Check("writer", State.ok, "the writer answers")
         share = vitals.waiting / vitals.most_waiting
         sentence = f"{vitals.waiting:,} of at most {vitals.most_waiting:,} changes wait to be stored"
-        yield share_check("changes", sentence, share, "make fewer calls, and check how busy the disk is")
+        yield usage_check("changes", sentence, share, "make fewer calls, and check how busy the disk is")
         if vitals.room.most:
             yield space_check(vitals.room.in_use, vitals.room.most)
         else:
@@ -167,7 +167,7 @@ def _check_connections(runtime: Runtime) -> Iterator[Check]:
     if figures is not None:
         sentence = f"{figures.connections:,} of at most {figures.max_connections:,} connections are open"
         share = figures.connections / figures.max_connections
-        yield share_check("connections", sentence, share, "find out who connects, or raise maximum_connections")
+        yield usage_check("connections", sentence, share, "find out who connects, or raise maximum_connections")
         if figures.certificate_problem:
             sentence = f"the renewed TLS certificate is not used: {figures.certificate_problem}"
             yield Check("certificate", State.warning, sentence, "fix its files; no restart is needed")
@@ -211,14 +211,14 @@ def _store_sections(runtime: Runtime) -> dict[str, Mapping[str, object]]:
         vitals = runtime.context.store.vitals()
     except WorkloadManagerError:
         return {}
-    room, commits = vitals.room, vitals.writer.batches
+    file, commits = vitals.room, vitals.writer.batches
     return {
         "reservations": {state.name: vitals.reservations.get(int(state), 0) for state in NextAction},
         "store": {
             "layout": vitals.layout,
-            "size_bytes": room.size,
-            "in_use_bytes": room.in_use,
-            "map_bytes": room.most,
+            "size_bytes": file.size,
+            "in_use_bytes": file.in_use,
+            "map_bytes": file.most,
             "pending": vitals.pending,
             "changes_waiting": vitals.waiting,
             "commits": sum(commits.counts[:]),
@@ -228,7 +228,7 @@ def _store_sections(runtime: Runtime) -> dict[str, Mapping[str, object]]:
     }
 
 
-def share_check(name: str, sentence: str, share: float, advice: str, *, wrong_from: float = inf) -> Check:
+def usage_check(name: str, sentence: str, share: float, advice: str, *, wrong_from: float = inf) -> Check:
     """Check a limited resource, given the fraction of it that is in use."""
     if share < _NEARLY_FULL:
         return Check(name, State.ok, sentence)
@@ -240,7 +240,7 @@ def space_check(in_use: int, limit: int) -> Check:
     """Check how much of the store's maximum size is in use."""
     sentence = f"the store uses {in_use:,} of at most {limit:,} bytes"
     advice = "restart it with a larger map_size, before the store refuses changes"
-    return share_check("room", sentence, in_use / limit, advice, wrong_from=_ALMOST_FULL)
+    return usage_check("room", sentence, in_use / limit, advice, wrong_from=_ALMOST_FULL)
 
 
 def disk_check(free: int) -> Check:

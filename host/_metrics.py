@@ -79,7 +79,7 @@ class _Snapshot(Collector):
 
     def _polls(self) -> Iterator[Metric]:
         polls = self._runtime.context.meters.polls
-        silences = polls.silences()
+        silences = polls.seconds_since_poll()
         yield _gauge("nodes_seen", "Nodes that polled this process within a day.", len(silences))
         offline = [
             (sum(1 for each, _ in silences if each > threshold), {"seconds": str(threshold)})
@@ -115,7 +115,7 @@ class _Snapshot(Collector):
         yield _gauge("actors_down", "Actors that do not run, and wait for a restart.", len(supervisor.down))
 
     def _store(self) -> Iterator[Metric]:
-        figures, room = self._vitals.writer, self._vitals.room
+        figures, file = self._vitals.writer, self._vitals.room
         yield _gauge("changes_waiting", "Changes that wait to be stored.", self._vitals.waiting)
         yield _histogram("commit_changes", "Changes that were stored by one commit.", "", [(figures.batches, "")])
         help_text = "Seconds from the start of a transaction to its end."
@@ -124,11 +124,11 @@ class _Snapshot(Collector):
         yield _histogram("commit_seconds", help_text, "", [(figures.commits, "")])
         yield _gauge("store_late_reservations", "Deprecated: always 0.", 0)
         yield _counter("commit_failures", "Transactions that the disk refused.", figures.failed)
-        if room.most:
-            yield _gauge("store_size_bytes", "The size of the file.", room.size)
-            yield _gauge("store_in_use_bytes", "The bytes of it that are in use.", room.in_use)
-            yield _gauge("store_map_bytes", "The bytes that it can grow to.", room.most)
-            yield _gauge("store_readers", "Open read transactions, of all processes.", room.readers)
+        if file.most:
+            yield _gauge("store_size_bytes", "The size of the file.", file.size)
+            yield _gauge("store_in_use_bytes", "The bytes of it that are in use.", file.in_use)
+            yield _gauge("store_map_bytes", "The bytes that it can grow to.", file.most)
+            yield _gauge("store_readers", "Open read transactions, of all processes.", file.readers)
 
     def _server(self) -> Iterator[Metric]:
         figures = self._runtime.server()

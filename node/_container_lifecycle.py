@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from ..rules import WorkloadOptions, unseal_options
+from ..rules import WorkloadOptions, unseal_options, with_log_lines
 from ._container_arguments import write_hosts
 from ._container_dependencies import Dependencies
 from ._container_legacy import LegacyContainers
@@ -29,11 +29,8 @@ from ._tasks import KeyedSemaphore, Task
 from ._workload import Image, LocalWorkload, Record
 from ._zdb import is_configured, start_zdb, zdb_result_data
 
-_STARTS_PER_CUSTOMER, _STOPS_PER_CUSTOMER, _CHECKS_PER_CUSTOMER = (
-    2,
-    8,
-    4,
-)  # concurrent, so that no customer starves the others
+# How many run at once, so that no customer starves the others.
+_STARTS_PER_CUSTOMER, _STOPS_PER_CUSTOMER, _CHECKS_PER_CUSTOMER = 2, 8, 4
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 
@@ -221,9 +218,7 @@ class ContainerLifecycle:
         return self._with_last_logs(describe_end(workload, state), workload, record)
 
     def _with_last_logs(self, reason: str, workload: LocalWorkload, record: Record) -> str:
-        """Append the last log lines to a reason. The dashboard splits results at this wording: do not change it."""
-        lines = self.logs.last_lines(workload.gwid, record.log_offset)
-        return f"{reason}; its last output: {lines}" if lines else reason
+        return with_log_lines(reason, self.logs.last_lines(workload.gwid, record.log_offset))
 
     def _state_after_end(self, workload: LocalWorkload, record: Record) -> ContainerState:
         podman = self.podman_of(record)

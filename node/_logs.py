@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import IO
 
 FOLLOW_INTERVAL = 0.3  # seconds between polls for new lines
-_QUOTED_LINES, _QUOTED_CHARACTERS = 5, 600  # in the message about a container that ended
+_QUOTED_LINES = 5  # in the message about a container that ended
 
 
 class Logs:
@@ -32,16 +32,16 @@ class Logs:
         """Return the log file of a container, if it has one; the latest if it has changed its network."""
         return max(self._folder.glob(f"*/{gwid}"), key=lambda path: path.stat().st_mtime, default=None)
 
-    def last_lines(self, gwid: str, offset: int = 0) -> str:
-        """Return a container's last log lines, joined into one. Lines before the byte ``offset`` are skipped."""
+    def last_lines(self, gwid: str, offset: int = 0) -> list[str]:
+        """Return a container's last log lines that are not empty. Lines before the byte ``offset`` are skipped."""
         for path in self._folder.glob(f"*/{gwid}"):
             with path.open("rb") as file:
                 _seek_last_lines(file, _QUOTED_LINES)
                 if file.tell() < offset <= path.stat().st_size:  # otherwise podman has rotated the file
                     file.seek(offset)
                 lines = map(str.strip, _text_of(file).decode(errors="replace").splitlines())
-                return " | ".join(filter(None, lines))[-_QUOTED_CHARACTERS:]
-        return ""
+                return list(filter(None, lines))
+        return []
 
     def remove(self, gwid: str) -> None:
         """Delete the logs of a container. Idempotent."""

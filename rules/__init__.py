@@ -102,6 +102,8 @@ from ._registration import check_nodes_take as check_nodes_take
 from ._registration import check_revision as check_revision
 from ._registries import is_registry, may_pull_from, registry_of
 from ._reports import report_of, reverted, without_logs
+from ._reports import split_log_lines as split_log_lines
+from ._reports import with_log_lines as with_log_lines
 from ._resources import (
     NOTHING,
     Hardware,
@@ -138,6 +140,7 @@ from ._signatures import (
     verify_result,
 )
 from ._signed_text import DIFFERS_FROM_JSON as DIFFERS_FROM_JSON
+from ._signed_text import MAX_DEVICE_NAME as MAX_DEVICE_NAME
 from ._signed_text import Extras as Extras
 from ._signed_text import (
     Heading,
@@ -151,6 +154,7 @@ from ._signed_text import (
 )
 from ._signed_text import check_name as check_name
 from ._signed_text import check_unknown_workloads as check_unknown_workloads
+from ._signed_text import device_labels as device_labels
 from ._signed_text import extras_of as extras_of
 from ._signed_text import read_extras as read_extras
 from ._signed_text import split_extras as split_extras

@@ -66,7 +66,8 @@ def acceptance_of(
     if not all(each.everybody for each in distrusting):
         return None
     reserved = reserved_by(case.agreed_on(is_released=False))
-    added = {node_id: Resources.of(share.room) for node_id, share in case.growth.shares.items()} if case.growth else {}
+    shares = case.growth.shares if case.growth else {}
+    added = {node_id: Resources.of(share.resources) for node_id, share in shares.items()}
     counted = [resources for node_id, resources in (*reserved.items(), *added.items()) if node_id in nodes]
     for other in others():
         if any((each.tid, each.rule) == (farmer, _FREE) for each in _acceptances(other)):

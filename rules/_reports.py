@@ -1,6 +1,7 @@
 """Parses the ``data_json`` of results, and hides the logs in them from third parties (``docs/access.md``)."""
 
 import re
+from collections.abc import Sequence
 
 import msgspec
 
@@ -15,6 +16,8 @@ _MAX_LISTED = 32
 _PORT = re.compile(r"[0-9]{1,5}/(tcp|udp|sctp)")
 _DIGEST = re.compile(r"[a-z0-9]{1,16}:[0-9a-f]{32,128}")
 _FOR_PARTIES = "only the parties of the reservation can read why"
+_BEFORE_LOGS, _BETWEEN_LINES = "; its last output: ", " | "  # stored results have them
+_MAX_QUOTED = 600  # characters of logs
 
 _decode = msgspec.json.Decoder(ContainerReport).decode
 
@@ -79,6 +82,17 @@ def reverted(case: Case) -> list[Placement]:
     ok = [(each, result) for each, result in reports if result and result.state == ResultState.ok]
     settled = [each for each, result in ok if not case.is_pending(each, result) and report_of(result).reverted]
     return [each for each in settled if each.node_id not in case.terms.lost]
+
+
+def with_log_lines(reason: str, lines: Sequence[str]) -> str:
+    """Return the message of a failed container's result: the reason, and the end of its logs."""
+    return f"{reason}{_BEFORE_LOGS}{_BETWEEN_LINES.join(lines)[-_MAX_QUOTED:]}" if lines else reason
+
+
+def split_log_lines(message: str) -> tuple[str, list[str]]:
+    """Return the reason and the log lines in the message of a result. It is the inverse of `with_log_lines`."""
+    reason, found, logs = message.partition(_BEFORE_LOGS)
+    return reason, logs.split(_BETWEEN_LINES) if found else []
 
 
 def without_logs(case: Case) -> Case:

@@ -146,7 +146,7 @@ def spare_resources(case: Case) -> dict[str, Resources]:
         node_id: spare
         for node_id, share in case.terms.changes.confirmed.items()
         if case.owner_of(node_id) in running and node_id not in case.terms.dropped
-        if any(spare := Resources.of(share.room).above(used.get(node_id, NOTHING)))
+        if any(spare := Resources.of(share.resources).above(used.get(node_id, NOTHING)))
     }
 
 

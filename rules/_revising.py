@@ -162,9 +162,9 @@ def roll_out(case: Case, event: events.Event, now: int) -> Step:
         last_id=max([changes.last_id, *[each.workload_id for each in plan]]),
     )
     if growth:
-        counting = with_fields(growth, since=max(events.priced_time(event, now, growth.lag), growth.begins))
+        started = with_fields(growth, since=max(events.priced_time(event, now, growth.lag), growth.begins))
         after = after.changed(
-            confirmed=joined(changes.confirmed, growth.shares), growths=(*changes.growths[:-1], counting)
+            confirmed=joined(changes.confirmed, growth.shares), growths=(*changes.growths[:-1], started)
         )
     progress = tuple([each for each in case.progress if (each.node_id, each.workload_id) not in rows])
     return Step(with_fields(after, proposal=None, progress=progress), enqueue=rows)

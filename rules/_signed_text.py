@@ -2,7 +2,7 @@
 
 The models keep their md5, so newer fields travel only in the JSON text that the customer signs:
 
-- ``name``, and the `Heading` of a revision (``docs/changing.md``)
+- ``name``, ``devices``, and the `Heading` of a revision (``docs/changing.md``)
 - ``options`` (``docs/options.md``), whose entries `read_options` reads
 - ``publish`` (``docs/publish.md``), whose entries `read_sites` reads
 - ``prices`` (``docs/money.md``)
@@ -26,10 +26,12 @@ from ._sites import read_sites
 from ._terms import Price, Sites
 
 DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json to order something else"
+MAX_DEVICE_NAME = 60
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
 _IN_DATA = ("name", *_LISTS)  # clients can send these in ``data_reservation``, too
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
+_MAX_UNIX_TIME = 2**34
 _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
 _EXPECTED = {
     "revision": "the number of this revision, 2 or more",
@@ -100,6 +102,20 @@ def _list_of(field: str, json: str) -> Any:  # noqa: ANN401 - of `_LISTS`
     entries = _read_list(field, object_of(json or "{}", "json"), None, problems)
     InputError.raise_if_any(problems)
     return entries
+
+
+def device_labels(json: str) -> dict[str, tuple[str, int]]:
+    """Return the name of each device in a signed text, and when it was added, by its public key.
+
+    The server does not validate ``devices``. So malformed entries are left out, and a malformed time is 0.
+    """
+    listed, labels = object_of(json or "{}", "json").get("devices"), {}
+    for each in listed if isinstance(listed, list) else ():
+        if isinstance(each, dict) and all(isinstance(each.get(field), str) for field in ("name", "public_key")):
+            added = each.get("added")
+            is_time = isinstance(added, int) and 0 < added < _MAX_UNIX_TIME
+            labels[each["public_key"]] = each["name"][:MAX_DEVICE_NAME], each["added"] if is_time else 0
+    return labels
 
 
 def digest_of(json: str) -> str:

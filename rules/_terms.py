@@ -26,7 +26,7 @@ class Price(msgspec.Struct, frozen=True, array_like=True):
 class Share(msgspec.Struct, frozen=True, array_like=True):
     """Capacity and public names on one node, and their price."""
 
-    room: Amounts
+    resources: Amounts
     farm_id: int = 0  # 0 if it has no price
     monthly: tuple[str, ...] = ()  # the price for 30 days of each of the four amounts, and of the names if any
     names: int = 0  # how many the node publishes as a gateway
@@ -34,7 +34,7 @@ class Share(msgspec.Struct, frozen=True, array_like=True):
     @property
     def amounts(self) -> tuple[int, ...]:
         """The four amounts of its capacity, and the number of its names."""
-        return *self.room, self.names
+        return *self.resources, self.names
 
 
 class Site(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

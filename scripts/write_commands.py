@@ -47,7 +47,7 @@ def prose(text: str) -> str:
 
 
 def is_argument(parameter: Parameter) -> bool:
-    """Tell whether a parameter is positional."""
+    """Return whether a parameter is positional."""
     return bool(parameter.param_type_name == "argument")
 
 

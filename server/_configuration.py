@@ -89,7 +89,7 @@ class SingleAddress(tuple[str, ...]):
 
 def _validate(option: Option | None, value: object) -> tuple[str, str] | None:
     """Check the type and the choices of an option, or of ``store``. Return the index and message of an error."""
-    takes, choices, has_several = (option.takes, option.words, option.has_several) if option else ("", (), False)
+    takes, choices, has_several = (option.takes, option.choices, option.has_several) if option else ("", (), False)
     if has_several and not isinstance(value, str | list):
         return "", f"give a string, or a list of strings, not {shown(value)}"
     wanted = f"must be one of {', '.join(choices)}" if choices else _WANTED.get(takes, _PATH)
@@ -147,7 +147,7 @@ def check(configuration: Configuration, found: list[Problem] | None = None) -> C
     if gedis and http:
         collect("{}", lambda: Certificate(read_options(gedis, http)[0]).warn(int(time.time())))
     for name, option in OPTIONS.items():
-        if option.words and (invalid := _validate(option, getattr(configuration, name))):
+        if option.choices and (invalid := _validate(option, getattr(configuration, name))):
             problems.append(configuration.placed(Problem(invalid[1], name)))
     collect("settings.{}", read_settings, configuration.settings)
     for position, folder in enumerate(configuration.packages):

@@ -23,7 +23,7 @@ from ..rules import (
     statuses_of,
 )
 from ..schema import brief
-from ..web import FREE_TASK_WORDS, TASK_WORDS, WENT_BACK, task_path
+from ..web import FREE_TASK_LABELS, TASK_LABELS, WENT_BACK, task_path
 from ..words import count, date
 from ._delivery import News
 from ._news import CHANGED, DECLINED, DELETED, EXPIRED, LOST, NOT_CHANGED, NOT_EXTENDED, ON_CREDIT, RUNS
@@ -60,7 +60,7 @@ class Part(NamedTuple):
 def task_part(context: Context, case: Case, task: Task) -> Part:
     """Return what a person has to do about a reservation."""
     number, purpose, tid = case.reservation.id, PURPOSE_OF.get(task.does), int(task.who)
-    label = (FREE_TASK_WORDS if task.is_free else TASK_WORDS)[task.does][1]
+    label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
     facts, details = [f"Deadline: {date(task.until)}"] * bool(task.until), list[str]()
     if task.does == "look" and not case.failed():
         label, facts = WENT_BACK, ["Its new version failed. Data does not go back."]

@@ -16,7 +16,7 @@ from ..bcdb import Reader, Transaction
 from ..directory import PREFERENCES, Preferences, preferences_in
 from ..errors import WorkloadManagerError
 from ..rules import Case, NextAction, reverted, tasks_of
-from ..web import TASK_WORDS
+from ..web import TASK_LABELS
 from ..words import DAY
 from ._apprise import send
 from ._delivery import (
@@ -84,7 +84,7 @@ def _topics_of(context: Context, preferences: Mapping[int, Preferences]) -> dict
         found = {
             tid: {
                 (row.reservation_id, does)
-                for does in filter(partial(_wants, prefs), TASK_WORDS)
+                for does in filter(partial(_wants, prefs), TASK_LABELS)
                 for row in tasks.by_actor.get((str(tid), does), ())
             }
             for tid, prefs in preferences.items()
@@ -247,7 +247,7 @@ class Notifier(pykka.ThreadingActor):
         for case in filter(None, map(context.documents.readable, records)):
             tasks = tasks_of(case, now=now)
             for task in (*tasks, *paying_tasks(tasks, case.reservation.customer_tid)):
-                if task.who == str(tid) and task.does in TASK_WORDS and _wants(prefs, task.does):
+                if task.who == str(tid) and task.does in TASK_LABELS and _wants(prefs, task.does):
                     current[_topic(case.reservation.id, task.does, case)] = task_part(context, case, task)
         return current
 

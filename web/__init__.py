@@ -6,8 +6,8 @@ from ._routes import compile_templates as compile_templates
 from ._routes import dashboard_routes, missing_page
 from ._site import Site
 from ._site import task_path as task_path
-from ._waiting import FREE_TASK_WORDS as FREE_TASK_WORDS
-from ._waiting import TASK_WORDS as TASK_WORDS  # for the server alone
+from ._waiting import FREE_TASK_LABELS as FREE_TASK_LABELS
+from ._waiting import TASK_LABELS as TASK_LABELS  # for the server alone
 from ._waiting import WENT_BACK as WENT_BACK
 
 __all__ = ["Site", "dashboard_routes", "missing_page"]

@@ -15,13 +15,10 @@ from ._app_versions import revision_data
 from ._devices import devices_of
 from ._history import lines_of, merged_lines
 from ._labels import title_of
-from ._money import costs_nothing, foreseen, without_proposal
+from ._money import costs_nothing, once_accepted, without_proposal
 from ._site import REVISING, PageData, PageRequest, sign_path, task_path
 from ._state import CHANGING, SILENT, STARTING, app_state, can_extend, can_retry
 from ._warnings import warnings_in
-
-_LOG_SEPARATOR = "; its last output: "
-"""Part of the format of a node's error message: ``REASON; its last output: LINE | LINE``."""
 
 
 def app_page(page: PageRequest) -> PageData:
@@ -29,7 +26,7 @@ def app_page(page: PageRequest) -> PageData:
     case, reservation_id = page.case, page.case.reservation.id
     reply = page.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
     ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
-    data, ahead = case.reservation.data_reservation, case if rules.awaited_farmers(case) else foreseen(page, case)
+    data, ahead = case.reservation.data_reservation, case if rules.awaited_farmers(case) else once_accepted(page, case)
     items, title = items_of(page, case), title_of(case)
     locations = dict.fromkeys(_location(page, each.node_id) for each in items if each.kind != "network")
     return {
@@ -78,9 +75,9 @@ def _left(page: PageRequest, case: Case) -> str:
 
 def _quoted(message: str) -> tuple[str, list[str]]:
     """Split a node's error message into the reason and the log lines that it quotes."""
-    reason, found, logs = message.strip().partition(_LOG_SEPARATOR)
+    reason, logs = rules.split_log_lines(message.strip())
     first, *more = reason.splitlines() or ["its machine gave no reason"]
-    return first, more + (logs.split(" | ") if found else [])
+    return first, more + logs
 
 
 def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> PageData:

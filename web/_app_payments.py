@@ -13,7 +13,7 @@ from ._site import PageData, PageRequest, sign_path
 def payment_data(page: PageRequest, case: Case, ahead: Case) -> PageData:
     """Return the payments, the refunds, and a sentence about a price that is not due yet.
 
-    ``ahead`` is the result of `foreseen`.
+    ``ahead`` is the result of `once_accepted`.
     """
     payments = payments_in(page, ahead)
     context, farms = page.site.context, dict[int, int]()

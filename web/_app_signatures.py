@@ -24,7 +24,7 @@ def signatures_wanted(case: Case) -> list[tuple[int, Purpose]]:
 
 
 def signings_of(page: PageRequest, case: Case, ahead: Case, history: Sequence[Any]) -> list[PageData]:
-    """Return each purpose with its signers. ``ahead`` is the result of `foreseen`."""
+    """Return each purpose with its signers. ``ahead`` is the result of `once_accepted`."""
     has_others = case.reservation.data_reservation.signing_request_provision.signers
     hidden = [] if has_others else [Purpose.provision, Purpose.extend]
     hidden += [] if rules.quorum(case, Purpose.extend_paid).needed else EXTENDING  # nobody asked for an extension

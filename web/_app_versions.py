@@ -21,7 +21,7 @@ _BAD = ("declined", "reverted", "failed")
 def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[Item]) -> PageData:
     """Return the pending revision, and all revisions, newest first. Only parties see what they change.
 
-    ``ahead`` is the result of `foreseen`.
+    ``ahead`` is the result of `once_accepted`.
     """
     is_party, revisions = sees_secrets(page.caller, case), []
     if is_party and case.state not in SIGNING and case.state is not NextAction.invalid:

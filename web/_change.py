@@ -54,7 +54,7 @@ def about(page: PageRequest) -> PageData:
 def change_page(page: PageRequest) -> PageData:
     """Return the data of the form, or of the review if the submitted form is valid."""
     manager, present = changeable(page)
-    given, shown = page.form or QueryParams(), str(present.counting.number)
+    given, shown = page.form or QueryParams(), str(present.current.number)
     is_stale = given.get("version", shown) != shown
     form, is_sent = ChangeForm(manager, present, QueryParams() if is_stale else given), given.get("do") == "review"
     if is_stale:
@@ -113,7 +113,7 @@ def rollback_page(page: PageRequest) -> PageData:
 def _versions(manager: Any, present: Present) -> Iterator[PageData]:  # noqa: ANN401 - as drafts take it
     """Yield the earlier revisions that took effect, newest first."""
     found = manager.reservation_revisions(reservation_id=present.id).revisions
-    earlier = [each for each in found if each.number < present.counting.number and (each.since or each.number == 1)]
+    earlier = [each for each in found if each.number < present.current.number and (each.since or each.number == 1)]
     for each in reversed([*earlier[:1], *earlier[1:][-_MAX_VERSIONS:]]):
         lines = [in_short(step.kind, step.text, step.fields) for step in each.plan]
         yield {

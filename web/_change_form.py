@@ -36,11 +36,11 @@ class ChangeForm:
 
     def __init__(self, manager: Any, present: Present, given: QueryParams) -> None:  # noqa: ANN401 - as drafts take it
         self._manager, self._present = manager, present
-        self.services, self.disks = present.counting.of("containers"), present.counting.of("volumes")
+        self.services, self.disks = present.current.of("containers"), present.current.of("volumes")
         self._shown = {f"size-{number}": str(each.fields["size"]) for number, each in self.disks.items()}
         for number, each in self.services.items():
             self._shown |= {f"{name}-{number}": text for name, text in _fields_of(each).items()}
-            rows = [(site.name, str(site.port)) for site in present.counting.sites if site.workload_id == number]
+            rows = [(site.name, str(site.port)) for site in present.current.sites if site.workload_id == number]
             for row, (name, port) in enumerate([*rows, ("", "")], 1):
                 self._shown |= {f"address-{number}-{row}": name, f"port-{number}-{row}": port}
         self.values = {name: given.get(name, text) for name, text in self._shown.items()}
@@ -81,7 +81,7 @@ class ChangeForm:
 
     def note(self, error: WorkloadManagerError) -> None:
         """Record the problems of a refused change, each at its field if it has one."""
-        data = self._present.counting.data
+        data = self._present.current.data
         for each in error.problems:
             found = re.search(r"(containers|volumes)\[(\d+)\]\.(?:capacity\.)?([a-z_]+)", each.path)
             name = f"{_FIELDS.get(found[3])}-{data[found[1]][int(found[2])]['workload_id']}" if found else each.path
@@ -141,7 +141,7 @@ class ChangeForm:
             port = drafts.port_in(text)
         with self._field(f"address-{row}") as text:
             if text:
-                yield Publication(text, port, place=Problem("", f"address-{row}"))
+                yield Publication(text, port, origin=Problem("", f"address-{row}"))
             elif port and not self._shown[f"address-{row}"]:
                 raise InputError("type the address that leads to this port")
 

@@ -14,7 +14,7 @@ from ..words import date, span
 from ._change_diff import Change, Row, changes_in, describe_resources, losses_of, name_of, what_stays
 from ._draft_manager import calls_of
 from ._labels import line_of, title_of
-from ._money import amount_of, extension_price, foreseen, payments_in
+from ._money import amount_of, extension_price, once_accepted, payments_in
 from ._sign_summary import signing
 from ._site import PageData, PageRequest, Redirect, sign_path
 
@@ -181,7 +181,7 @@ def _added_resources(page: PageRequest, growth: Growth, farmer: int) -> Iterator
     for node_id, share in growth.shares.items():
         if farmer in (0, case.owner_of(node_id)):
             names = [each.name for each in sites if each.node_id == node_id and each not in case.terms.sites]
-            rows = [Row("room", after=describe_resources(Resources.of(share.room), share.names), note="added")]
+            rows = [Row("room", after=describe_resources(Resources.of(share.resources), share.names), note="added")]
             rows += [Row("public at", after=f"https://{name}", note="added") for name in names]
             yield Change("node", f"Machine {page.node(node_id)}", "", rows)
 
@@ -254,7 +254,7 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
     later = _new_price(page, ahead, farmer) if growth is ahead.growth else []
     if growth is None:
         return _Cost([("Nothing to pay", "")], ["It needs no more room, so no farmer has to sign.", *later])
-    payments = payments_in(page, ahead if farmer else foreseen(page, ahead), 0, farmer, growth.revision)
+    payments = payments_in(page, ahead if farmer else once_accepted(page, ahead), 0, farmer, growth.revision)
     if farmer and not payments:  # nobody asks for it any more, so only its confirmation makes it a payment
         payments = payments_in(
             page, _signed(page, ahead, Purpose.change_paid, tid, growth.revision), 0, farmer, growth.revision
@@ -270,7 +270,7 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
         credit = "On credit: it is paid afterwards. " * (each.state is PaymentState.credit)
         details.append(f"{credit}Reference “{each.reference}”{f', account {each.account}' * bool(each.account)}.")
     shares = [each for node_id, each in growth.shares.items() if farmer in (0, ahead.owner_of(node_id))]
-    added = ", ".join(describe_resources(Resources.of(each.room), each.names) for each in shares)
+    added = ", ".join(describe_resources(Resources.of(each.resources), each.names) for each in shares)
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
     times = " and ".join(f"{span(end - growth.begins)}, until {date(end)}" for end in ends)
     return _Cost(amounts, [" ".join((f"For the added {added}, over the remaining {times}.", *later)), *details])
@@ -303,7 +303,7 @@ def _signers_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int,
     for each in dict.fromkeys((customer, *consent.signed, *consent.missing)):
         mark, when = ("open", role) if each in consent.missing else ("ok", "has signed")
         yield you if each == tid and not farmer else _Signer(mark, page.person(each), when)
-    missing = rules.quorum(foreseen(page, ahead), Purpose.change_paid).missing
+    missing = rules.quorum(once_accepted(page, ahead), Purpose.change_paid).missing
     for each in growth.ends if growth else ():
         if each == farmer:
             yield you

@@ -10,7 +10,7 @@ from .. import drafts
 from ..actors import sees_secrets
 from ..errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
 from ..models.documents import Data
-from ..rules import Case, NextAction
+from ..rules import MAX_DEVICE_NAME, Case, NextAction
 from ..words import as_sentence
 from ._change import about, changeable, may_change
 from ._change_diff import device_names
@@ -75,7 +75,7 @@ def device_page(page: PageRequest) -> PageData:
     except WorkloadManagerError as error:
         errors["name" if error.path == "name" else "all"] = as_sentence(error.problems[0].message)
     data = {"errors": errors, "is_sent": bool(errors), "obstacle": obstacle, "local": local}
-    return {**about(page), **data, "name": typed["name"], "max_length": drafts.MAX_DEVICE_NAME}
+    return {**about(page), **data, "name": typed["name"], "max_length": MAX_DEVICE_NAME}
 
 
 def _one_device(page: PageRequest, public_key: str) -> PageData:

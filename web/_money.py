@@ -21,7 +21,7 @@ _PARTS = {
 """The description of each part of a payment."""
 
 
-def foreseen(page: PageRequest, case: Case) -> Case:
+def once_accepted(page: PageRequest, case: Case) -> Case:
     """Return a reservation as it will be once its signers have signed and its farms' accept rules have run."""
     return with_accepted(page.site.context, case)
 

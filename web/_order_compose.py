@@ -81,8 +81,8 @@ class ComposeForm(OrderForm):
             # Keep the typed sizes while the file is malformed.
             self.sizes = [_size_field(name) for name in self.given if name.startswith(("cpu.", "memory.", "size."))]
             return
-        self.requirements.nodes = self.requirements.nodes or [*filter(None, [project.wishes.get("node")])]
-        self.requirements.gateway = project.wishes.get("gateway", "")
+        self.requirements.nodes = self.requirements.nodes or [*filter(None, [project.defaults.get("node")])]
+        self.requirements.gateway = project.defaults.get("gateway", "")
         self._read_sizes(project)
         self._read_web_address(project)
         self.names = [name for each in project.services.values() for name in each.publish]
@@ -136,7 +136,7 @@ class ComposeForm(OrderForm):
             if not (port := port_in(typed or self.once["port"])):
                 raise InputError(f"type the port on which {name} listens, such as 80 or 8000")
         with self.field("web"):
-            project.services[name].publish.append(Publication(self.once["web"], port, place=Problem("", "web")))
+            project.services[name].publish.append(Publication(self.once["web"], port, origin=Problem("", "web")))
             project.notes = project.notes_without_ports([name])
 
     def variables(self) -> Iterator[Field]:
@@ -163,7 +163,9 @@ class ComposeForm(OrderForm):
         if not self.project:
             return []
         beside = [
-            f"“{key}” in the file is ignored: “{_BESIDE[key]}” counts." for key in self.project.wishes if key in _BESIDE
+            f"“{key}” in the file is ignored: “{_BESIDE[key]}” counts."
+            for key in self.project.defaults
+            if key in _BESIDE
         ]
         return [*map(at_line, self.project.notes), *beside]
 
@@ -188,9 +190,9 @@ class ComposeForm(OrderForm):
         finding = [f"To change it from your file later, write name: {name} at its top."] if is_renamed else []
         return draft._replace(remarks=[*self.notes(), *draft.remarks, *finding])
 
-    def placing(self) -> AbstractContextManager[None]:
+    def locating(self) -> AbstractContextManager[None]:
         """Add line numbers to the validation errors that a ``with`` block raises."""
-        return self._draft.placing() if self._draft else nullcontext()
+        return self._draft.locating() if self._draft else nullcontext()
 
     def _field_of(self, problem: Problem) -> str:
         return "web" if problem.path == "web" else "file" if problem.source else "all"

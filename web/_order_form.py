@@ -95,7 +95,7 @@ class OrderForm(ABC):
     def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
         """Return the complete draft, with the fields ``more``. ``takes_names``: its nodes support workload names."""
 
-    def placing(self) -> AbstractContextManager[None]:
+    def locating(self) -> AbstractContextManager[None]:
         """Add source locations to the validation errors that a ``with`` block raises."""
         return nullcontext()
 

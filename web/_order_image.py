@@ -167,7 +167,7 @@ class ImageForm(OrderForm):
                 raise InputError("type the port to which the web address leads, such as 80 or 8000")
         with self.field(f"web-{index}"):
             if typed["web"].strip():
-                names.append(Publication(typed["web"], port, place=Problem("", f"web[{index - 1}]")))
+                names.append(Publication(typed["web"], port, origin=Problem("", f"web[{index - 1}]")))
         return names
 
     def _environment(self, index: int, typed: Mapping[str, str], one: _Container) -> list[str]:
@@ -220,7 +220,7 @@ class ImageForm(OrderForm):
     def _field_of(self, problem: Problem) -> str:
         keys, number = re.findall("[a-z_]+", problem.path), int(next(iter(re.findall(r"\[(\d+)\]", problem.path)), 0))
         if "publish" in keys and number < len(self.names):
-            return self._field_of(self.names[number].place)
+            return self._field_of(self.names[number].origin)
         name = next((_FIELDS[key] for key in reversed(keys) if key in _FIELDS), "")
         kind = next((kind for kind, fields in self.PARTS.items() if name in fields), "")
         return f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"

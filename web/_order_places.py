@@ -7,7 +7,7 @@ from functools import reduce
 from typing import Any, NamedTuple
 
 from ..drafts import Route, farms_with_capacity, route_of
-from ..errors import InputError, Unavailable, WorkloadManagerError
+from ..errors import InputError, Unavailable, WorkloadManagerError, split_advice
 from ..rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, prices_of
 from ..words import as_sentence
 from ._labels import in_page_words
@@ -153,8 +153,8 @@ class Places:
         if not (free.cpu and free.memory):
             return f"All machines are full. {later}"
         lacking = {
-            "cpu": any(each.room.cpu > free.cpu for each in form.needs),
-            "memory": any(each.room.memory > free.memory for each in form.needs),
+            "cpu": any(each.resources.cpu > free.cpu for each in form.needs),
+            "memory": any(each.resources.memory > free.memory for each in form.needs),
             "disk": any(sum(each.disks) >= max(free.ssd, free.hdd, 1) for each in form.needs),
         }
         smaller = " and ".join(_SMALLER[each] for each in lacking if lacking[each]) or "smaller sizes"
@@ -162,7 +162,7 @@ class Places:
 
     def _lacks_only_capacity(self) -> bool:
         """Return whether the order could be placed if its parts needed no resources."""
-        parts = [each._replace(room=NOTHING, disks=(), containers=0) for each in self._form.needs]
+        parts = [each._replace(resources=NOTHING, disks=(), containers=0) for each in self._form.needs]
         try:
             farms_with_capacity(self._calls, self._form.requirements, parts)
         except WorkloadManagerError:
@@ -171,10 +171,9 @@ class Places:
 
 
 def _reason_of(error: WorkloadManagerError) -> str:
-    """Return an error as a sentence. `Unavailable` loses its advice after the semicolon, as the page has its own."""
-    return as_sentence(
-        in_page_words(error.message.partition("; ")[0] if isinstance(error, Unavailable) else error.message)
-    )
+    """Return an error as a sentence. `Unavailable` loses its advice, as the page has its own."""
+    message = split_advice(error.message)[0] if isinstance(error, Unavailable) else error.message
+    return as_sentence(in_page_words(message))
 
 
 def _town_of(farm_id: int, allocations: _Allocations) -> tuple[str, str]:

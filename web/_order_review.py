@@ -50,7 +50,7 @@ def review(page: PageRequest, calls: Any, form: OrderForm, offer: Offer, seconds
     )  # the price is for these nodes
     draft = form.draft(tid, more, takes_names=all("options" in each.features for each in offer.nodes))
     order = {"customer_tid": tid, DATA: draft.data | {"name": name}}
-    with form.placing():
+    with form.locating():
         checked = page.call("reservation_register", reservation=order, dry_run=True, status=True)
     made, case = checked.reservation, _case_of(page, checked)
     after = with_signature(case, Purpose.customer, tid, now)

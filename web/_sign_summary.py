@@ -11,7 +11,7 @@ from ..rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
 from ..words import as_sentence, date, span
 from ._app_parts import items_of
 from ._labels import contents_of, describe_site, image_of, part_label, present, title_of, variables_of
-from ._money import PAID_DAYS, foreseen, payments_in, price_rows, without_proposal
+from ._money import PAID_DAYS, once_accepted, payments_in, price_rows, without_proposal
 from ._site import EXTENDING, PAYMENTS, PageData, PageRequest
 
 _Summary = Iterator[tuple[str, Iterable[str]]]
@@ -58,7 +58,7 @@ def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool
 
 def terms_of_order(page: PageRequest, case: Case) -> _Summary:
     """Yield the duration, the price and the signers of the deletion, for the customer and co-signers."""
-    payments = payments_in(page, foreseen(page, case), 0)
+    payments = payments_in(page, once_accepted(page, case), 0)
     yield "How long", _time_of_order(page, case, payments, case.first_end)
     yield from price_rows(page, payments)
     if case.reservation.data_reservation.signing_request_delete.signers:
@@ -69,7 +69,7 @@ def terms_of_request(page: PageRequest, case: Case) -> _Summary:
     """Yield how much time the latest request adds and what it costs, for the customer and co-signers."""
     if (until := case.terms.requests[-1].until) > case.ends:
         yield "How long", [f"{span(until - case.ends)} more, until {date(until)}"]
-    yield from price_rows(page, payments_in(page, foreseen(page, case), len(case.terms.requests)))
+    yield from price_rows(page, payments_in(page, once_accepted(page, case), len(case.terms.requests)))
 
 
 def terms_of_payment(page: PageRequest, case: Case, after: Case, farmer: int, number: int) -> _Summary:
@@ -126,7 +126,7 @@ def who_else(page: PageRequest, case: Case, purpose: Purpose) -> Iterator[str]:
         if step not in (*PAYMENTS, Purpose.change_paid):
             yield f"{counted.who(page.person)} must sign, too."
             continue
-        ahead = case if purpose in (*PAYMENTS, Purpose.change_paid) else foreseen(page, case)
+        ahead = case if purpose in (*PAYMENTS, Purpose.change_paid) else once_accepted(page, case)
         missing = rules.quorum(ahead, step).missing
         free = [page.person(tid) for tid in missing if rules.is_free(ahead, tid)]
         if paid := [page.person(tid) for tid in missing if not rules.is_free(ahead, tid)]:

@@ -157,7 +157,7 @@ class PageRequest:
         """The seconds since each node's last poll; empty if the user may not see them."""
         if not self.sees_nodes:
             return {}
-        return {node_id: int(silence) for silence, node_id in self.site.context.meters.polls.silences()}
+        return {node_id: int(silence) for silence, node_id in self.site.context.meters.polls.seconds_since_poll()}
 
     @property
     def path_id(self) -> int:

@@ -14,7 +14,7 @@ from ._state import app_state, can_extend
 
 _MAX_TASKS = 20
 """The number of rows. The most urgent tasks come first."""
-TASK_WORDS = {
+TASK_LABELS = {
     "sign_customer": ("person", "Sign the order", "Sign…"),
     "sign_provision": ("person", "Agree to the order of {customer}", "Agree…"),
     "sign_farmer": ("pay", "Confirm the payment of {customer}", "Confirm…"),
@@ -29,7 +29,7 @@ TASK_WORDS = {
     "payment_returned": ("pay", "Get your payment back", "View…"),
 }
 """The icon, the text and the button for each task."""
-FREE_TASK_WORDS = {
+FREE_TASK_LABELS = {
     "sign_farmer": ("person", "Accept the order of {customer}", "Accept…"),
     "sign_extend_paid": ("person", "Accept that {customer} uses it longer", "Accept…"),
     "sign_change_paid": ("person", "Accept that {customer} uses more room", "Accept…"),
@@ -136,7 +136,7 @@ def _answer(page: PageRequest, case: Case, does: str, tid: int) -> Task:
     purpose, name, customer = PURPOSE_OF.get(does), line_of(case), page.person(case.reservation.customer_tid)
     confirms = purpose in (*PAYMENTS, Purpose.change_paid)
     is_free = confirms and rules.is_free(case, tid)
-    icon, text, button = (FREE_TASK_WORDS if is_free else TASK_WORDS)[does]
+    icon, text, button = (FREE_TASK_LABELS if is_free else TASK_LABELS)[does]
     head = text.format(customer=customer)
     payments = payments_in(page, case, farmer=tid if confirms or does == "refund" else 0)
     if purpose is None:

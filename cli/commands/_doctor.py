@@ -19,8 +19,8 @@ from packaging.version import InvalidVersion, Version
 
 from ... import bcdb
 from ...actors import History
-from ...errors import WorkloadManagerError, printable
-from ...host import Check, State, backup_check, clock_check, deadline_check, disk_check, share_check, space_check
+from ...errors import WorkloadManagerError, printable, split_advice
+from ...host import Check, State, backup_check, clock_check, deadline_check, disk_check, space_check, usage_check
 from ...schema import Registry
 from ...words import count, duration
 from .._command import REFUSED
@@ -168,8 +168,8 @@ def check_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Iterato
             return
         found = bcdb.examine_store(folder, full=full, now=int(time.time()), progress=progress)
     except WorkloadManagerError as error:
-        sentence, _, following = error.message.partition("; ")
-        yield Check("opening", WRONG, sentence, following or "check the system log")
+        cause, advice = split_advice(error.message)
+        yield Check("opening", WRONG, cause, advice or "check the system log")
         return
     yield Check("opening", OK, f"the store opens, and has layout {known.layout}")
     pages = "; every page of the file is sound" if known.pages else ""
@@ -282,7 +282,7 @@ def _processes(processes: Sequence[int]) -> Iterator[Check]:
                 maximum, used = int(limit[1]), sum(1 for _ in (folder / "fd").iterdir())
                 sentence = f"process {process} has {used:,} of at most {maximum:,} files open"
                 advice = "raise the limit (LimitNOFILE in the unit, or ulimit -n), and restart it; check who connects"
-                yield share_check("open files", sentence, used / max(maximum, 1), advice)
+                yield usage_check("open files", sentence, used / max(maximum, 1), advice)
 
 
 def _limit_here() -> Check:
@@ -312,8 +312,8 @@ def _consistency(found: bcdb.Examined, *, pages: str = "", restoring: str) -> It
         checked = f"{found.looked_at:,} of {count(found.documents, 'document')} checked, without a problem{pages}"
         yield Check("agreement", OK, checked, "--full checks all of them")
     for problem in found.problems[:MAX_LISTED]:
-        advice = "workloadmanager bcdb rebuild" if problem.endswith(bcdb.REBUILD) else restoring
-        yield Check("agreement", WRONG, problem.partition("; ")[0], advice)
+        advice = "workloadmanager bcdb rebuild" if bcdb.is_index_problem(problem) else restoring
+        yield Check("agreement", WRONG, split_advice(problem)[0], advice)
     if (more := len(found.problems) - MAX_LISTED) > 0:
         yield Check("agreement", WRONG, count(more, "more problem"), "workloadmanager bcdb check")
 

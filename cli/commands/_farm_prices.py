@@ -51,7 +51,7 @@ def left_out(price: dict[str, object]) -> str:
 
 
 def costs_something(price: Record) -> bool:
-    """Tell whether any resource has a price above 0."""
+    """Return whether any resource has a price above 0."""
     return any(getattr(price, name) for name in UNITS)
 
 

@@ -118,7 +118,7 @@ def _name_for(login: Grid, grids: Mapping[str, Grid]) -> str:
 
 
 def _is_same(one: Grid, other: Grid) -> bool:
-    """Tell whether two logins are those of one person at one server."""
+    """Return whether two logins are those of one person at one server."""
     field: Literal["identity", "role"] = "identity" if "identity" in one and "identity" in other else "role"
     return (one["connect"], one.get(field)) == (other["connect"], other.get(field))
 

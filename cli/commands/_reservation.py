@@ -136,10 +136,10 @@ def _show_dry_run(session: Session, order: drafts.Order, tried: Record, remarks:
     session.result(_with_remarks(tried, remarks), lambda: preview(session, tried, order.prices))
     say_options(session, tried, remarks)
     with suppress(InputError):  # older servers have no status for a dry run
-        foreseen = session.manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
-        say_sites(session, foreseen)
-        say_costs(session, [] if order.prices else payments_in(foreseen))
-        say_warnings(session, foreseen)
+        reply = session.manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
+        say_sites(session, reply)
+        say_costs(session, [] if order.prices else payments_in(reply))
+        say_warnings(session, reply)
     session.note("Nothing is stored.")
 
 

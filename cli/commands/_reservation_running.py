@@ -97,12 +97,12 @@ def extend(
 def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *, is_waiting: bool) -> Record:
     """Sign a request for an end as the customer, after saying what it costs. The same request again adds nothing."""
     order, status = reply.reservation, reply.status
-    foreseen = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
-    if price := cost_of(foreseen.status.added):
+    preview = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
+    if price := cost_of(preview.status.added):
         session.note(f"The added time costs {price}.")
     elif end > status.ends and is_free(status.payments):
         session.note("The added time is free.")
-    say_warnings(session, foreseen)
+    say_warnings(session, preview)
     number = status.requests + (not (is_waiting and end == status.asked))
     return sign_reservation(session.manager, order, "extend", order.customer_tid, key, number=number, until=end)
 

@@ -41,7 +41,7 @@ def _take_configuration(function: Callable[..., None]) -> Callable[..., None]:
     parameters = [each for each in own.parameters.values() if each.kind is not Parameter.VAR_KEYWORD]
     for name, option in OPTIONS.items():
         if option.help:
-            choice = StrEnum(name, [*option.words]) if option.words else str
+            choice = StrEnum(name, [*option.choices]) if option.choices else str
             kind: Any = bool if option.takes == "flag" else list[str] if option.has_several else choice
             help_text = f"{option.help}{'; can be repeated' * option.has_several}."
             metavar = METAVARS.get(option.takes, name.rpartition("_")[2].upper())

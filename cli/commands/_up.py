@@ -93,7 +93,7 @@ def up(
     check_access_file(access, no_access=no_access)
     project = opened.project(choices, may_keep=True)
     given = {"for": duration, "farm": farm, "node": node, "gateway": gateway}
-    options = {**(project.wishes if project else {}), **{option: text for option, text in given.items() if text}}
+    options = {**(project.defaults if project else {}), **{option: text for option, text in given.items() if text}}
     seconds, requirements = _seconds(options.get("for", "")), _requirements(session, options, no_access=no_access)
     app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
     run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, timeout)
@@ -168,8 +168,8 @@ def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.Ne
 
 def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Record], None] | None) -> None:
     """Show a new reservation, and sign it if the customer agrees."""
-    session, reservation = run.session, order.foreseen.reservation
-    data, reply = reservation.data_reservation, order.foreseen if order.foreseen.status else None
+    session, reservation = run.session, order.dry_run.reservation
+    data, reply = reservation.data_reservation, order.dry_run if order.dry_run.status else None
     node_ids = list(dict.fromkeys(each.node_id for each in rules.placements_of(data)))
     nodes = ", ".join(session.manager.directory.names_of(node_ids).get(each, each) for each in _hosts_in(data))
     run.document |= {
@@ -217,7 +217,7 @@ def _change(
     reply = run.wait(reply)
     if change.postponed:
         second = revise()
-        if second.postponed or (second.text and any(step.action != "remove" for step in second.foreseen.plan)):
+        if second.postponed or (second.text and any(step.action != "remove" for step in second.dry_run.plan)):
             message = f"reservation {second.present.id} was changed meanwhile, so no data is deleted; run up again"
             raise Conflict(message, next_step=f"reservation history {second.present.id}")
         run.show(replace(second, remarks=[]))

@@ -269,7 +269,7 @@ class Story:
         self._step(south.name, f"deploys {did}")
         if south.machine:
             visitor, until = f"{self._reservation.id}-3", time.monotonic() + TIMEOUT
-            while not (page := south.machine.logs.last_lines(visitor)) and time.monotonic() < until:
+            while not (page := " ".join(south.machine.logs.last_lines(visitor))) and time.monotonic() < until:
                 time.sleep(POLL_INTERVAL)
             self._step("container", f"{visitor} on node south reads the page of the shop on node north: {page}")
 

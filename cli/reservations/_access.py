@@ -92,7 +92,7 @@ def source_address(other: str) -> str:
 
 
 def is_connected(data: Record) -> bool:
-    """Tell whether this computer is in the network of a reservation, as one of its peers."""
+    """Return whether this computer is in the network of a reservation, as one of its peers."""
     ranges = [ip_network(text, strict=False) for peer in rules.client_peers(data) for text in peer.allowed_iprange]
     nodes = (rules.node_address(part.iprange) for network in data.networks for part in network.network_resources)
     own = [ip_address(address) for address in map(source_address, nodes) if address]

@@ -68,12 +68,12 @@ class Run:
 
     def show(self, change: drafts.Change, what: str = "") -> None:
         """Show the plan of a revision, what it costs, and who has to sign."""
-        session, present, foreseen = self.session, change.present, change.foreseen
-        name = f" ({present.counting.name})" if present.counting.name else ""
+        session, present, dry_run = self.session, change.present, change.dry_run
+        name = f" ({present.current.name})" if present.current.name else ""
         if change.text:
-            say_plan(session, f"Revision {present.next} of reservation {present.id}{name}{what}:", foreseen)
-            self.document["plan"] += foreseen.plan
-            self.document["prices"] += foreseen.prices
+            say_plan(session, f"Revision {present.next} of reservation {present.id}{name}{what}:", dry_run)
+            self.document["plan"] += dry_run.plan
+            self.document["prices"] += dry_run.prices
         elif not change.postponed:
             waiting = f"revision {present.waiting.number} of " if present.waiting else ""
             session.note(f"Nothing differs from {waiting}reservation {present.id}{name}.", "")
@@ -86,15 +86,15 @@ class Run:
         self.remark(f"Volume {each} {later}." for each in change.postponed)
         if not change.text:
             return
-        lost = (step for step in foreseen.plan if (step.action, step.kind) == ("remove", "volume"))
+        lost = (step for step in dry_run.plan if (step.action, step.kind) == ("remove", "volume"))
         self.remark(f"The data of volume {step.name or step.workload_id} is deleted for good." for step in lost)
         if present.waiting:
             self.remark([f"This takes back revision {present.waiting.number}, which waits, with its signatures."])
-        if price := cost_of(foreseen.prices):
+        if price := cost_of(dry_run.prices):
             session.note(f"The added capacity costs {price}.", "")
-        elif not foreseen.farmers:
+        elif not dry_run.farmers:
             session.note("It costs nothing more.", "")
-        self.say_who_signs(foreseen.farmers, foreseen.signers)
+        self.say_who_signs(dry_run.farmers, dry_run.signers)
 
     def send(self, change: drafts.Change) -> Record:
         """Sign a revision in all roles that the customer has, and return the reservation with its status."""

@@ -167,7 +167,7 @@ def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked
 
 
 def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -> bool:
-    """Tell whether a request replaced an open one that the signer had not answered."""
+    """Return whether a request replaced an open one that the signer had not answered."""
     customer, latest, answered = str(reply.reservation.customer_tid), 0, {0}
     closing = {"sign_decline"} if reply.status.payments else {"sign_decline", "sign_extend_paid"}
     agreeing = None if farmer else ("sign_extend", str(signer))
@@ -181,7 +181,7 @@ def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -
 
 
 def _matches(asked: Asked, expected: Expected) -> bool:
-    """Tell whether the end and the amount are as expected. The end is compared at the precision that was typed."""
+    """Return whether the end and the amount are as expected. The end is compared at the precision that was typed."""
     if text := expected.until.strip():
         end = int(text) if re.fullmatch("[0-9]{9,10}", text) else moment_in(text)
         if end is None:
@@ -193,7 +193,7 @@ def _matches(asked: Asked, expected: Expected) -> bool:
 
 
 def is_amount(asked: Asked, typed: str) -> bool:
-    """Tell whether the payments add up to the amount that a signer typed."""
+    """Return whether the payments add up to the amount that a signer typed."""
     sums = sums_of(asked.payments)
     if not (sums or asked.is_free):
         raise InputError("cannot be checked, as the farm has no prices; name the end with --until", path="--amount")

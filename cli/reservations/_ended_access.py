@@ -53,7 +53,7 @@ def _disconnect(path: Path) -> str:
 
 
 def _is_over_with(session: Session, reservation: Record, public_key: str) -> bool:
-    """Tell whether a reservation with a peer is over, and no other one of its customer has that peer."""
+    """Return whether a reservation with a peer is over, and no other one of its customer has that peer."""
     if reservation.next_action in rules.OPEN or not _has_peer(reservation, public_key):
         return False
     others = session.manager.reservation_list(customer_tid=reservation.customer_tid, state=list(rules.OPEN))

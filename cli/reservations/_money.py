@@ -33,7 +33,7 @@ def revision_of(payment: Record) -> int:
 
 
 def is_initial(payment: Record) -> bool:
-    """Tell whether a payment is for the reservation itself, not for an extension or a revision."""
+    """Return whether a payment is for the reservation itself, not for an extension or a revision."""
     return not (payment.number or revision_of(payment))
 
 
@@ -59,7 +59,7 @@ def as_payment(price: Record, number: int, ends: int, state: str = "due") -> Rec
 
 
 def is_free(payments: Sequence[Record]) -> bool:
-    """Tell whether there are payments, and all of them are free."""
+    """Return whether there are payments, and all of them are free."""
     return bool(payments) and all(each.state == "free" for each in payments)
 
 

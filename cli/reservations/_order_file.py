@@ -65,7 +65,7 @@ def sources_for(folder: Path, logins: Sequence[str], requirements: drafts.Requir
         read_file=drafts.files_in(folder),
         logins=drafts.Logins(given_logins(logins), stored_login),
         asks_registries=asks_registries(),
-        wish=requirements,
+        requirements=requirements,
     )
 
 

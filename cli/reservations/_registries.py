@@ -26,7 +26,7 @@ _DOCKER_HUB = "https://index.docker.io/v1/"  # as docker names it
 
 
 def asks_registries() -> bool:
-    """Tell whether commands may ask registries about the images of a reservation."""
+    """Return whether commands may ask registries about the images of a reservation."""
     return truth_in(os.environ.get(CHECK_IMAGES, "")) is not False
 
 

@@ -141,7 +141,7 @@ def follow(
 
 
 def _is_network_at(workload: Record, sites: Sequence[Record], data: Record) -> bool:
-    """Tell whether a workload is the network on the gateway of one of ``sites``."""
+    """Return whether a workload is the network on the gateway of one of ``sites``."""
     is_there = any(each.node_id == workload.node_id for each in sites)
     return is_there and rules.parse_gwid(workload.workload_id).workload_id in {
         each.workload_id for each in data.networks

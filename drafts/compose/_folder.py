@@ -43,7 +43,7 @@ class Folder(ABC):
 
     @abstractmethod
     def kind(self, name: str) -> Kind:
-        """Tell whether a name is a file, a folder or missing."""
+        """Return whether a name is a file, a folder or missing."""
 
     @abstractmethod
     def read(self, name: str, max_bytes: int) -> File:

@@ -150,7 +150,7 @@ def _read_extension(reader: Reader) -> None:
     """Read the name of the project, and the settings of the reservation in ``x-workloadmanager``."""
     own, project = reader.top.get(_EXTENSION), reader.project
     given = reader.table(own, keys.X_WORKLOADMANAGER)
-    project.wishes = {key: text for key in ("for", "farm", "node", "gateway") if (text := reader.text(own.get(key)))}
+    project.defaults = {key: text for key in ("for", "farm", "node", "gateway") if (text := reader.text(own.get(key)))}
     named = given.get("name", reader.top.get("name"))
     typed = reader.text(named)
     if not typed and (variable := reader.dotenv.get("COMPOSE_PROJECT_NAME")):

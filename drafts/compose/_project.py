@@ -123,7 +123,7 @@ class Project:
     """A Compose file that can be ordered."""
 
     name: str = ""  # of its reservation; empty if the file has none
-    wishes: dict[str, str] = field(default_factory=dict)  # for, farm, node and gateway of ``x-workloadmanager``
+    defaults: dict[str, str] = field(default_factory=dict)  # for, farm, node and gateway of ``x-workloadmanager``
     services: dict[str, Service] = field(default_factory=dict)
     volumes: dict[str, Volume] = field(default_factory=dict)
     notes: list[Problem] = field(default_factory=list)  # the differences from Docker
@@ -164,7 +164,7 @@ class Project:
         """Return it as plain data. This has the values of variables, but not the content of files."""
         return {
             "name": self.name,
-            **self.wishes,
+            **self.defaults,
             "services": {name: each.as_dict() for name, each in self.services.items()},
             "volumes": {name: {"source": each.written, "size": each.size} for name, each in self.volumes.items()},
             "shell_variables": self.shell_variables,

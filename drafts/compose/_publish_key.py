@@ -23,7 +23,7 @@ def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Col
             if not (part.source and text.partition("=")[0].partition(":")[0].strip() in left_out):
                 service, new = _read(reader, part, text)
                 if not part.source:
-                    found = [each for each in found if each[1].name != new.name or not each[1].place.source]
+                    found = [each for each in found if each[1].name != new.name or not each[1].origin.source]
                 found.append((service, new))
         if len(found) > MAX_SITES:
             raise LimitExceeded(part.problem(TOO_MANY))
@@ -57,7 +57,8 @@ def _read(reader: Reader, part: Part, text: str) -> tuple[Service, Publication]:
         number, name = port_in(port), web_name(name)
     except InputError as error:
         raise InputError(f"{error.message}; {_FORM}") from error
-    wanted = Publication(name, number, ports=() if number else tcp_ports(reader, services[key]), place=part.problem(""))
+    ports = () if number else tcp_ports(reader, services[key])
+    wanted = Publication(name, number, ports=ports, origin=part.problem(""))
     named, at = f"={name}" * bool(name), f":{number}" * bool(number)
     return services[key], replace(
         wanted, port_example=f"{key}:{{}}{named}", name_example="" if name else f"{key}{at}=NAME"

@@ -142,7 +142,7 @@ class EventLog:
 
     def _offline_changes(self) -> Iterator[Event]:
         """Yield an event for each node that went offline, or polls again, since the last call."""
-        silences = self._context.meters.polls.silences()
+        silences = self._context.meters.polls.seconds_since_poll()
         offline = frozenset(node_id for silence, node_id in silences if silence > POLL_OFFLINE_AFTER)
         for node_id in sorted(offline ^ self._offline):
             yield _of_node("node", node_id, silent=node_id in offline)

@@ -103,7 +103,7 @@ def test_what_waits_for_nodes_is_told_to_the_operator_and_to_guests(world):
 def test_it_says_for_how_long_a_node_has_not_polled(world, monkeypatch):
     world.bring("deploy")
     polls = world.manager._runtime.context.meters.polls
-    monkeypatch.setattr(polls, "silences", lambda: [(700.4, world.north.node_id)])
+    monkeypatch.setattr(polls, "seconds_since_poll", lambda: [(700.4, world.north.node_id)])
     reply = world.call("reservations_attention")
     assert [each.silent for each in reply.actors] == [700]
     assert reply.silence_since == world.clock.now

@@ -663,9 +663,9 @@ def test_a_dry_run_checks_everything_and_stores_nothing(new_world):
     """It returns the reservation as it would be, or the one that the same key made before."""
     order, before = new_world.order(), new_world.content()
     request = {"reservation": {"customer_tid": new_world.alice.tid, DATA: order}, "dry_run": True}
-    foreseen = new_world.call("reservation_register", **request, idempotency_key="order-7")
-    assert (foreseen.next_action, foreseen.data_reservation.volumes[0].size) == ("create", order["volumes"][0]["size"])
-    assert ("id" in to_dict(foreseen), new_world.content()) == (False, before)
+    preview = new_world.call("reservation_register", **request, idempotency_key="order-7")
+    assert (preview.next_action, preview.data_reservation.volumes[0].size) == ("create", order["volumes"][0]["size"])
+    assert ("id" in to_dict(preview), new_world.content()) == (False, before)
     with pytest.raises(InputError) as refused:
         new_world.call(
             "reservation_register", reservation={"customer_tid": new_world.alice.tid, DATA: {}}, dry_run=True

@@ -40,7 +40,7 @@ def test_polls_are_remembered_by_node(world, context):
     """A list of all nodes' workloads is no poll, and neither is a look by the operator or a user."""
     for caller, node_id in (*((HOST, name) for name in ("", "a", "b", "a")), (OPERATOR, "c"), (user(world.bob), "d")):
         ask(context, "workloads_list", caller, node_id=node_id)
-    silences = context.meters.polls.silences()
+    silences = context.meters.polls.seconds_since_poll()
     assert sorted(node_id for _, node_id in silences) == ["a", "b"]
     assert all(0 <= seconds < 60 for seconds, _ in silences)
 
@@ -50,11 +50,11 @@ def test_polls_of_nodes_without_end_are_bounded():
     polls = Polls(limit=2)
     for name in ("a", "d" * 10_000, "b", "c"):
         polls.note(name)
-    assert ({node_id for _, node_id in polls.silences()}, polls.left_out) == ({"a", "b"}, 2)
+    assert ({node_id for _, node_id in polls.seconds_since_poll()}, polls.left_out) == ({"a", "b"}, 2)
     polls.seen["a"] -= 86_401
-    assert {node_id for _, node_id in polls.silences()} == {"b"}
+    assert {node_id for _, node_id in polls.seconds_since_poll()} == {"b"}
     polls.note("c")
-    assert {node_id for _, node_id in polls.silences()} == {"b", "c"}
+    assert {node_id for _, node_id in polls.seconds_since_poll()} == {"b", "c"}
 
 
 def test_a_poll_is_stored_at_first_and_then_every_hour():

@@ -45,5 +45,5 @@ def test_the_largest_project_that_is_read_passes_at_a_server(manager, most, make
     assert mistakes(too_large, FILES, environ=environ)[0].path.startswith("services")
     project = project_of(largest, FILES, environ=environ)
     app = App(manager, project, "compose.yaml", int(time.time()), Sources(), "large", "")
-    foreseen = app.first(Customer(1, ALICE)).foreseen.reservation
-    assert len(foreseen.data_reservation.containers) == len(project.services)
+    dry_run = app.first(Customer(1, ALICE)).dry_run.reservation
+    assert len(dry_run.data_reservation.containers) == len(project.services)

@@ -271,7 +271,7 @@ def test_options_win_over_x_workloadmanager_and_that_over_the_keys():
     choices = Choices(cpus={"web": "500m"}, memory={"db": "2 GB"})
     project = project_of(f"{APP}x-workloadmanager: {{{own}}}\n", choices=choices)
     web, db = project.services.values()
-    assert (project.name, project.wishes) == ("choir", {"for": "90d", "farm": "green"})
+    assert (project.name, project.defaults) == ("choir", {"for": "90d", "farm": "green"})
     assert (web.image, web.millicores, web.stated) == ("docker://docker.io/library/a:1", 500, {"cpu"})
     assert (db.millicores, db.memory) == (3000, 2048)
     assert (project.volumes["rows"].size, project.volumes["rows"].is_stated) == (20, True)

@@ -23,7 +23,7 @@ def ordered(manager):
     app, _ = app_at(manager)
     order = app.first(CUSTOMER)
     number = order.sign(manager, CUSTOMER)
-    signature = sign(ALICE, "farmer", json=order.foreseen.reservation.json, reservation_id=number, tid=1)
+    signature = sign(ALICE, "farmer", json=order.dry_run.reservation.json, reservation_id=number, tid=1)
     manager.sign_farmer(reservation_id=number, tid=1, signature=signature)
     return order
 
@@ -64,7 +64,7 @@ class Swapping(Between):
 def test_a_node_that_can_change_is_chosen_before_one_with_more_room(grid):
     grid.add_node(OTHER, "south", cores=1, features=["options", "change"])
     order = ordered(grid.manager)
-    assert order.foreseen.reservation.data_reservation.containers[0].node_id == OTHER.node_id
+    assert order.dry_run.reservation.data_reservation.containers[0].node_id == OTHER.node_id
     app, found = app_at(grid.manager, COMPOSE.replace("nginx:1", "nginx:2"))
     reply = app.revise(CUSTOMER, found.id).sign(grid.manager, CUSTOMER)
     assert (reply.number, [each.fields for each in reply.plan]) == (2, [["flist"]])
@@ -73,7 +73,7 @@ def test_a_node_that_can_change_is_chosen_before_one_with_more_room(grid):
 def test_an_earlier_server_takes_the_order_without_name_and_digests_and_changes_nothing(grid):
     earlier = WithoutRevisions(grid.manager)
     order = ordered(earlier)
-    assert ('"secrets"' in order.foreseen.reservation.json, order.foreseen.status.name) == (False, "")
+    assert ('"secrets"' in order.dry_run.reservation.json, order.dry_run.status.name) == (False, "")
     assert any("earlier version" in each for each in order.remarks)
     app, found = app_at(earlier)
     with pytest.raises(Unavailable):
@@ -82,7 +82,7 @@ def test_an_earlier_server_takes_the_order_without_name_and_digests_and_changes_
         node_id=NODE.node_id, kinds=["container"], images=["docker"], features=["options", "change"]
     )
     app, found = app_at(grid.manager)  # after the upgrade
-    assert [each.fields for each in app.revise(CUSTOMER, found.id).foreseen.plan] == [["secret_environment.A"]]
+    assert [each.fields for each in app.revise(CUSTOMER, found.id).dry_run.plan] == [["secret_environment.A"]]
 
 
 def test_a_text_that_the_server_made_up_is_not_signed_unnoticed(grid):
@@ -96,7 +96,7 @@ def test_a_text_that_the_server_made_up_is_not_signed_unnoticed(grid):
 def test_a_reservation_of_that_name_which_somebody_else_wrote_is_not_taken_over(grid):
     app, _ = app_at(grid.manager)
     grid.manager.reservation_register(
-        reservation={"customer_tid": 1, "json": app.first(CUSTOMER).foreseen.reservation.json}
+        reservation={"customer_tid": 1, "json": app.first(CUSTOMER).dry_run.reservation.json}
     )
     with pytest.raises(Conflict) as refused:
         app.revise(CUSTOMER, 1)

@@ -135,7 +135,7 @@ def test_a_written_network_has_to_have_the_gateway(home):
 
 
 def test_a_node_behind_nat_and_the_computer_connect_to_the_gateway_also_without_names(home):
-    made = home.container("", wish=Requirements(seed=b"seed"))
+    made = home.container("", requirements=Requirements(seed=b"seed"))
     hub, hidden = made.data.networks[0].network_resources
     assert (hub.node_id, hidden.node_id) == (OTHER.node_id, NODE.node_id)
     (peer,) = hidden.peers
@@ -150,11 +150,11 @@ def test_a_node_behind_nat_and_the_computer_connect_to_the_gateway_also_without_
 def test_a_public_node_gets_a_gateway_only_for_names_or_on_request(grid):
     add_gateway(grid)
     assert nodes_of(grid.container("")) == [NODE.node_id]
-    assert nodes_of(grid.container("", wish=Requirements(gateway="harbour"))) == [OTHER.node_id, NODE.node_id]
+    assert nodes_of(grid.container("", requirements=Requirements(gateway="harbour"))) == [OTHER.node_id, NODE.node_id]
 
 
 def test_a_customer_can_keep_gateways_out(home):
-    made = home.container("", wish=Requirements(gateway="none"))
+    made = home.container("", requirements=Requirements(gateway="none"))
     assert (nodes_of(made), "nobody can reach it" in made.remarks[0]) == ([NODE.node_id], True)
 
 
@@ -211,7 +211,7 @@ def test_a_wish_has_names(home):
     ],
 )
 def test_a_service_has_the_name_of_the_reservation_and_its_own_port(home, service, extension, given, wanted):
-    found = first(home.manager, project_of(service, extension, given)).foreseen.status.sites
+    found = first(home.manager, project_of(service, extension, given)).dry_run.status.sites
     assert [(each.name.removesuffix(".gw.example"), each.port) for each in found] == wanted
 
 
@@ -255,7 +255,7 @@ class Redirecting(Between):
 
 
 def test_an_earlier_server_takes_orders_without_names_and_says_so_for_others(home):
-    assert len(first(WithoutGateways(home.manager), project_of()).foreseen.status.workloads) == 2
+    assert len(first(WithoutGateways(home.manager), project_of()).dry_run.status.workloads) == 2
     with pytest.raises(InputError, match="earlier version"):
         first(WithoutGateways(home.manager), project_of(publish=["web:80"]))
 

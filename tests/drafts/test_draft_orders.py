@@ -23,7 +23,7 @@ VARIABLES = {"PASSWORD": "hunter2"}
 
 
 def test_containers_and_volumes_get_a_node_a_network_and_access(grid):
-    made = grid.register(SHOP, variables=VARIABLES, wish=Requirements(network="shop"))
+    made = grid.register(SHOP, variables=VARIABLES, requirements=Requirements(network="shop"))
     (container,), (network,) = made.data.containers, made.data.networks
     assert {each.node_id for each in (container, *made.data.volumes, *network.network_resources)} == {NODE.node_id}
     assert (network.name, container.network_connection[0].network_id) == ("shop", "shop")
@@ -74,7 +74,7 @@ def test_options_go_to_a_node_that_has_them(grid):
     assert grid.container("name: web").data.containers[0].node_id == NODE.node_id
     assert grid.container("interactive: no").data.containers[0].node_id == OTHER.node_id
     with pytest.raises(Unavailable, match="south does not offer options"):
-        grid.container("name: web", wish=Requirements(nodes=["south"]))
+        grid.container("name: web", requirements=Requirements(nodes=["south"]))
 
 
 def test_fractions_of_cores_are_counted(grid):

@@ -57,7 +57,7 @@ class Choir(App):
     def up(self, text=COMPOSE, value="first"):
         """The fields that `up` would change."""
         change = self.file(text, value).revise(self.customer, self.id)
-        return [field for step in change.foreseen.plan for field in step.fields] if change.text else []
+        return [field for step in change.dry_run.plan for field in step.fields] if change.text else []
 
     def work(self, state="ok", message="", **facts):
         """Let both nodes do all that is queued."""
