@@ -78,7 +78,7 @@ class Machine:
         year, world = self.year, self.year.world
         if self.is_lost:
             self.enter()
-        found = world.call("workloads_list", caller=node(self.entry), node_id=self.node_id, cursor=self.cursor)
+        found = year.poll_as(node(self.entry), self.node_id, self.cursor)
         year.times.note()
         if self.is_lost:
             year.find(self, "a lost node polls")

@@ -229,7 +229,7 @@ class Year(People, Changing):
         machine, way = self.random.choice(lost), self.random.choice(["poll", "report", "guest"])
         machine.enter()
         if way == "guest":
-            self.world.call("workloads_list", caller=GUEST, node_id=machine.node_id)
+            self.poll_as(GUEST, machine.node_id)
             for order in self._on(machine):
                 self.met["a guest polls for a lost node"] += 1
                 self.audit.order(order)
@@ -300,6 +300,12 @@ class Year(People, Changing):
         """Put a new machine into a farm."""
         machine = Machine(self, f"machine {len(self.machines)}", farm, is_free=is_free)
         self.machines[machine.node_id] = machine
+
+    def poll_as(self, caller, node_id, cursor=0):
+        """Poll, and wait until the poll's time is stored. The reply does not, so a year would differ between runs."""
+        found = self.world.call("workloads_list", caller=caller, node_id=node_id, cursor=cursor)
+        self.world.manager.store.write(lambda _: None)
+        return found
 
     def attempt(self, act):
         """Do something that the manager may refuse; return its answer, or None."""
