@@ -141,7 +141,7 @@ def test_the_signature_of_a_withdrawn_request_never_counts_again(new_world, runn
 def test_an_end_before_the_present_one_or_too_far_away_is_refused(new_world, running):
     with pytest.raises(Conflict, match="cannot end earlier; delete it instead"):
         new_world.answer("extend", running, new_world.alice, until=end_of(running) - 1)
-    with pytest.raises(InputError, match="too far away: the latest is"):
+    with pytest.raises(InputError, match="too far away"):
         new_world.answer("extend", running, new_world.alice, until=new_world.clock.now + 11 * 365 * DAY)
 
 

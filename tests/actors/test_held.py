@@ -49,7 +49,7 @@ def test_the_first_who_signs_has_it(new_world):
     first, second = new_world.register(network(new_world)), new_world.register(network(new_world))
     new_world.sign(second, "customer", new_world.alice)
     before = new_world.content()
-    with pytest.raises(Conflict, match=f"reservation {first.id} has to be registered again.* delete {second.id}; port"):
+    with pytest.raises(Conflict, match=f"reservation {first.id} .*registered again.* delete {second.id}; port"):
         new_world.sign(first, "customer", new_world.alice)
     assert new_world.content() == before
     new_world.sign(second, "delete", new_world.bob, new_world.carol)

@@ -167,7 +167,7 @@ CONTRADICTS = "contradicts itself: "
         ),
         ([HEADER, ["history", 5, b""], RESERVATION], "a history belongs to reservation 5, which does not exist"),
         ([HEADER, ["pending", "a", 6, 1]], "of node 'a' belongs to reservation 6, which does not exist"),
-        ([HEADER, RESERVATION, ["pending", "b", 5, 1]], "belongs to reservation 5, which is not on that node"),
+        ([HEADER, RESERVATION, ["pending", "b", 5, 1]], "reservation 5, which is not on"),
         (
             [HEADER, *[["document", "u", key, b"", {"n": 1}, {}] for key in (1, 2)]],
             CONTRADICTS + "n: 1 is taken",

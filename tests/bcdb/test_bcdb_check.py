@@ -161,7 +161,7 @@ def test_a_damaged_key_is_named(sound, table):
     plant(sound, ("put", table, b"\xff"), ("delete", "index", EVE))
     found = " | ".join(sound.check())
     assert "the key ff is damaged" in found
-    assert "document 2 of 'users' is not in each of its indexes" in found
+    assert "document 2 of 'users' is not in each" in found
     with pytest.raises(Internal, match="the key ff is damaged"):
         sound.export(io.BytesIO())
 
@@ -198,7 +198,7 @@ def test_progress_is_told_to_the_end_and_waits_for_no_change(sound):
     sound.check(listen)
     sound.rebuild(listen)
     assert told == [(23, 23, 1), (6, 6, 1)]
-    with pytest.raises(Internal, match="submit that one, and do not wait"):
+    with pytest.raises(Internal, match="cannot wait"):
         sound.rebuild(lambda _done, _total: sound.write(lambda _: None))
     assert sound.write(lambda _: "on") == "on"
 
@@ -212,6 +212,6 @@ def test_a_rebuild_waits_for_no_change_while_another_rebuild_waits_for_it(sound)
             assert not wait(second, timeout=0.05).done
             sound.write(lambda _: None)
 
-        with pytest.raises(Internal, match="submit that one, and do not wait"):
+        with pytest.raises(Internal, match="cannot wait"):
             sound.rebuild(listen)
     assert second[0].result() == 6

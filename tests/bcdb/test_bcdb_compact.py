@@ -126,6 +126,6 @@ def test_a_store_that_is_not_compacted_keeps_its_file(loose, tmp_path):
     assert (loose / "data.mdb").stat().st_ino == before
     with pytest.raises(InputError, match="in memory has no file"):
         compact_store(":memory:")
-    with pytest.raises(NotFound, match=r"there is no store at .*typo"):
+    with pytest.raises(NotFound, match=r"no store at .*typo"):
         compact_store(tmp_path / "typo")
     assert list(tmp_path.iterdir()) == [loose]

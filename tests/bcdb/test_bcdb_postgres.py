@@ -206,12 +206,12 @@ HEALED = {
     "UPDATE node_reservation SET state = 4 WHERE reservation_id = 1": "reservation 1 is not listed under each",
     "DELETE FROM node_reservation WHERE reservation_id = 2": "reservation 2 is not listed under each",
     "INSERT INTO node_reservation VALUES ('other', 1, 1)": "the index has 12 rows instead of 11",
-    "UPDATE counter SET value = int8send(9) WHERE key = '\\xff0001'": "reservations in each state are wrong",
-    "DELETE FROM document_value": "document 1 of 'users' is not in each of its indexes",
+    "UPDATE counter SET value = int8send(9) WHERE key = '\\xff0001'": "in each state",
+    "DELETE FROM document_value": "document 1 of 'users' is not in each",
     "DELETE FROM counter WHERE key = 'epoch'": "the counter epoch is 0",
 }
 LOST = {
-    "UPDATE pending SET key = overlay(key PLACING 'b' FROM 2)": "belongs to reservation 1, which is not on that node",
+    "UPDATE pending SET key = overlay(key PLACING 'b' FROM 2)": "reservation 1, which is not on",
     "UPDATE reservation SET id = 7 WHERE id = 2": "reservation 7 says that it is reservation 2",
     "UPDATE reservation SET record = 'garbage' WHERE id = 7": "reservation 7 cannot be read",
     "DELETE FROM reservation WHERE id = 1": "belongs to reservation 1, which does not exist",

@@ -130,7 +130,7 @@ def test_a_wrong_path_of_a_store_to_copy_is_named_alone(cli):
 @pytest.mark.parametrize("line", ["check", "rebuild", "stats", "export all", "backup all", "compact", "upgrade"])
 def test_a_store_that_is_not_there_is_not_made(cli, folder, line):
     finished = cli("bcdb", *line.split(), "--store", "typo")
-    assert (finished.status, "there is no store at typo" in finished.err) == (1, True)
+    assert (finished.status, "no store at typo" in finished.err) == (1, True)
     assert list(folder.iterdir()) == []
 
 

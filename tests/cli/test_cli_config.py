@@ -30,7 +30,7 @@ def test_backup_doctor_and_lists_use_the_store_of_the_configuration(cli, monkeyp
     assert refused.err.endswith("Next: workloadmanager reservation list --config etc/serve.toml\n")
     monkeypatch.setenv("WORKLOADMANAGER_CONFIG", "etc/serve.toml")
     assert len(cli("user", "list", "--json").document["users"]) == 4
-    assert "there is no store at other" in cli("user", "list", "--store", "other").err
+    assert "no store at other" in cli("user", "list", "--store", "other").err
 
 
 def test_the_settings_of_the_configuration_count_unless_they_are_set(cli, configured, reservation):

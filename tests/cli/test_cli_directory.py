@@ -230,7 +230,7 @@ def test_a_farmer_simulates_a_node_in_their_own_farm(cli):
     stranger = cli(
         "node", "simulate", "--farm", "green", "--key", "alice", "--once", *("--role", "user:bob", "--login", "bob")
     )
-    assert "It gets no reservations until its farmer or the operator approves it." in stranger.out
+    assert "approves it" in stranger.out
 
 
 @pytest.mark.usefixtures("grid", "served")

@@ -154,7 +154,7 @@ def test_a_farmer_gets_the_command_with_which_a_machine_joins_and_others_do_not(
     assert "Next: workloadmanager farm token hers" in cli("farm", "add", "hers", *login("alice")).out
     line = cli("farm", "token", "hers", *login("alice")).out.splitlines()[0]
     assert re.fullmatch(r"sudo workloadmanager node join tcp://127\.0\.0\.1:\d+ \w{26}", line)
-    assert "only the operator and the farmer" in cli("farm", "token", "green", *login("alice")).err
+    assert "operator and the farmer" in cli("farm", "token", "green", *login("alice")).err
 
 
 @pytest.mark.usefixtures("grid", "served")

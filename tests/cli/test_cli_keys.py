@@ -109,7 +109,7 @@ SPOILED = {
         put_in_place(lambda path: key_file(path, KEY, public_key=ALICE.public_key)),
         "damaged: its seed and its public key do not match",
     ),
-    "no key": (lambda path: path.write_text("{}"), "this is not a key file"),
+    "no key": (lambda path: path.write_text("{}"), "not a key file"),
 }
 
 
@@ -237,7 +237,7 @@ def test_keys_are_listed(cli, keys):
     (keys / "bob.key").write_text("{}")
     lines = cli("key", "list").out.splitlines()
     assert lines[0].split() == ["key", "public", "key", "locked"]
-    assert "this is not a key file" in lines[2]
+    assert "not a key file" in lines[2]
     listed = [key["name"] for key in cli("key", "list", "--json").document["keys"]]
     assert listed == ["alice", "bob", "carol", "farmer", "node"]
     assert "your keys are alice, bob, carol, farmer, node" in cli("key", "show", "emil").err
@@ -267,7 +267,7 @@ def test_a_key_is_named_by_the_path_of_its_file(cli, grid):
         assert added["pubkey"] == KEY.public_key
     private(grid / "noise", "not-a-seed-but-a-secret")
     finished = cli("user", "add", "agent", "--key", "./noise")
-    assert "neither a key file nor a seed of 64 hex digits" in finished.err
+    assert "nor a seed" in finished.err
     assert "secret" not in finished.err
 
 

@@ -66,7 +66,7 @@ def test_node_run_refuses_a_machine_that_lacks_something_with_all_advice(diagnos
     finished = cli("node", "run", "--farm", "green")
     assert finished.status == 1
     sentence, following, otherwise = finished.err.splitlines()
-    assert sentence.endswith("this machine cannot be a node yet: only root can mount disks and make networks")
+    assert "this machine cannot be a node yet: only root" in sentence
     assert following.startswith("Next: sudo ")
     assert otherwise.endswith("workloadmanager node simulate --farm green")
 

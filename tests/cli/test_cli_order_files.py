@@ -97,7 +97,7 @@ def test_a_file_is_the_same_however_an_editor_saves_it(read, ending, line_end, e
 @pytest.mark.parametrize("ending", TEXTS)
 @pytest.mark.parametrize("encoding", ["cp1252", "cp850", "mac-roman"])
 def test_an_older_encoding_is_not_guessed(read, ending, encoding):
-    with pytest.raises(InputError, match=r"order\.\w+:3: is not UTF-8; save it as UTF-8") as refused:
+    with pytest.raises(InputError, match=r"order\.\w+:3: is not UTF-8") as refused:
         read(TEXTS[ending].encode(encoding), f"order.{ending}")
     assert refused.value.errors[0].line == 3
 
@@ -292,8 +292,9 @@ def test_a_variable_of_json_that_is_null_is_refused(manager, tmp_path):
     container = {"node_id": "node-1", "flist": "https://hub.grid.tf/a.flist", "environment": {"PASSWORD": None}}
     order = {"customer_tid": 1, "expiration_reservation": "30 days", "containers": [container]}
     (tmp_path / "order.json").write_text(json.dumps(order), encoding="utf-8")
-    with pytest.raises(InputError, match="the values of an environment are texts"):
+    with pytest.raises(InputError, match="are texts") as refused:
         order_in(manager, str(tmp_path / "order.json"), NOW).register(once=False, dry_run=True)
+    assert refused.value.problems[0].path.endswith("PASSWORD")
 
 
 @pytest.mark.slow

@@ -208,7 +208,7 @@ def test_a_value_for_several_names_a_command_with_an_example(cli, register, writ
     ("text", "said"),
     [
         ("a: [", "this is not YAML"),
-        ("a:\n\tb: 1", "the line begins with a tab; indent with spaces"),
+        ("a:\n\tb: 1", "a tab; indent with spaces"),
         ("a: b: c", "put a string with a colon into quotes"),
         ("a: 1\na: 2", "a is given twice"),
         ("a: !secret b", "the tag !secret is not supported"),

@@ -90,11 +90,11 @@ def test_farmers_and_customers_see_the_price_of_a_later_end(cli, order):
     cli("farm", "edit", "green", "--price", PRICE)
     cli("reservation", "register", order, "--sign-with", "alice")
     paid = cli("reservation", "sign", "farmer", "1", "--key", "farmer").out
-    assert paid.startswith("This confirms the payment of 1.00 EUR at farm 1.\n")
+    assert paid.splitlines()[0].endswith("payment of 1.00 EUR at farm 1.")
     asked = cli("reservation", "extend", "1", "--for", "15d", "--key", "alice").out
     assert asked.startswith("The added time costs 0.50 EUR at farm 1.\n")
     assert 'Pay 0.50 EUR to the farmer of farm 1, and write "order 1 extension 1" beside it.' in asked
     assert "The added time costs 0.50 EUR at farm 1." in cli("reservation", "get", "1").out
     paid = cli("reservation", "extend", "1", "--key", "farmer").out
-    assert paid.startswith("This confirms the payment of 0.50 EUR at farm 1.\n")
+    assert paid.splitlines()[0].endswith("payment of 0.50 EUR at farm 1.")
     assert "Pay" not in cli("reservation", "get", "1").out

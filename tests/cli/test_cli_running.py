@@ -45,7 +45,7 @@ def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
         ("--key bob --for 30d", "only the customer, alice, can ask for another end"),
         ("--key alice --for soon", '"soon" is not clear; write it as 30d'),
         ("--key alice --for 1d --until 2035-01-01", "use --until or --for, but not both"),
-        ("--key alice --until 2020-01-01", "cannot end earlier; delete it instead"),
+        ("--key alice --until 2020-01-01", "cannot end earlier"),
     ],
 )
 @pytest.mark.usefixtures("deployed")

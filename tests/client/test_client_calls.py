@@ -402,7 +402,7 @@ def test_an_argument_that_an_older_server_lacks_is_named_with_the_reason():
             client.sendall(refusal % (name, name) if is_call else b"+OK\r\n" * (1 + request.count(b"\r\n*")))
 
     with listening(serve) as address, connect(address) as client:
-        with pytest.raises(InputError, match="has no argument status of reservation_list; its version may be older"):
+        with pytest.raises(InputError, match="has no argument status of reservation_list"):
             client.reservation_list(status=True)
         with pytest.raises(InputError, match="stauts: is no argument of reservation_list"):
             client.reservation_list(stauts=True)

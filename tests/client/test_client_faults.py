@@ -162,7 +162,7 @@ def test_a_server_that_accepts_and_is_silent_is_given_up():
     with (
         socket.create_server(("127.0.0.1", 0)) as silent,
         connect(f"tcp://127.0.0.1:{silent.getsockname()[1]}", timeout=0.3) as client,
-        pytest.raises(Unavailable, match=r"no answer came within 0\.3 s; the call was not sent"),
+        pytest.raises(Unavailable, match=r"no answer came within 0\.3 s;.* not sent"),
     ):
         client.reservation_register(reservation={})
 

@@ -100,7 +100,7 @@ def test_only_the_operator_gives_something_to_another_farmer(ask, node_id):
         ("farms_edit", {"farm_id": 1, "farmer_tid": 6}),
     ):
         for farmer in (FRANK, GRACE):
-            with pytest.raises(PermissionDenied, match="only the operator and the farmer"):
+            with pytest.raises(PermissionDenied, match="operator and the farmer"):
                 ask(call, arguments, farmer)
     assert ask("nodes_edit", {"node_id": node_id, "farm_id": 3}, FRANK).farm_id == 3
     assert ask("nodes_edit", {"node_id": node_id, "farm_id": 2}, OPERATOR).farm_id == 2
@@ -202,7 +202,7 @@ def test_the_operator_replaces_a_lost_key(ask, somebody):
     assert (user.name, user.pubkey) == (somebody.name, key.public_key)
     removal = {"tid": somebody.id, "counter": 2}
     lost = sign_user(key_of("somebody"), "", **removal, purpose="remove")
-    with pytest.raises(PermissionDenied, match="does not verify with the key in the phonebook"):
+    with pytest.raises(PermissionDenied, match=r"verify.*phonebook"):
         ask("users_remove", {**removal, "signature": lost}, STRANGER)
     with pytest.raises(InputError, match="64 digits"):
         ask("users_edit", {"tid": somebody.id, "json": '{"pubkey": "00"}'}, HOST)

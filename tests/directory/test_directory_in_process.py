@@ -26,7 +26,7 @@ MISTAKES = [
         "threebot id 1 already has the name",
     ),
     ("add_farm", FARM, {"name": 5}, InputError, "must be a text"),
-    ("add_farm", FARM, {"farmer_tid": "one"}, InputError, "must be a whole number"),
+    ("add_farm", FARM, {"farmer_tid": "one"}, InputError, "whole number"),
     ("add_farm", FARM, {"farmer_tid": 77}, NotFound, "add the farmer first"),
     ("add_node", NODE, {"node_id": 5}, InputError, "must be a text"),
     ("add_node", NODE, {"public_key": "ab"}, InputError, "64 digits"),

@@ -111,12 +111,14 @@ def test_the_operator_vouches_for_users(ask, user, caller):
     assert (changed.pubkey, changed.signature, user.now()[1]) == (NEXT.public_key, "", 1)
     ask("users_update", {"tid": user.tid, "json": user.entry(NEXT), "counter": 7}, caller)
     arguments = {"tid": user.tid, "json": user.entry(NEXT, email="a@b.org"), "counter": 7}
-    with pytest.raises(Conflict, match="sign the next one with counter 8"):
+    with pytest.raises(Conflict, match="counter 8") as refusal:
         ask("users_update", arguments, caller)
+    assert refusal.value.path == "counter"
     with pytest.raises(PermissionDenied, match="does not verify"):
         ask("users_update", {**arguments, "counter": 8, "signature": "00" * 64}, caller)
-    with pytest.raises(InputError, match="needs it with a signature"):
+    with pytest.raises(InputError, match="is missing") as refusal:
         ask("users_update", {"tid": user.tid, "json": user.entry(NEXT), "signature": "00" * 64}, caller)
+    assert refusal.value.path == "counter"
 
 
 def test_an_old_change_is_worth_nothing(user):

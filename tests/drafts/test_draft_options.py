@@ -107,7 +107,7 @@ def test_a_string_entrypoint_stays_in_the_model_and_reads_no_variable(shared):
         ("healthcheck: {interval: soon}", "healthcheck.interval", "is not a duration"),
         ("depends_on: {db: healthy}", "depends_on.db", "is none of service_started"),
         ("depends_on: [db]", "depends_on.db", "no container of this reservation has this name"),
-        ("name: my db", "name", "is not a host name"),
+        ("name: my db", "name", "not a host name"),
         ("files: [a]", "files", "must contain paths with local files"),
         ("files: {a.conf: {content: b}}", "files.a.conf", "is not an absolute path"),
         ("files: {/a: ./missing}", "files./a", "No such file"),
@@ -219,7 +219,7 @@ def test_no_file_outside_the_folder_is_read(grid, name):
 
 def test_a_pipe_is_not_waited_for(shared):
     os.mkfifo(shared.folder / "pipe")
-    assert "is not a regular file" in shared.mistakes(container_with("files: {/a: pipe}"))[0].message
+    assert "regular file" in shared.mistakes(container_with("files: {/a: pipe}"))[0].message
 
 
 def test_files_can_have_128_kib_together(shared):

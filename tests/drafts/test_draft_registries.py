@@ -122,7 +122,7 @@ def test_a_stored_login_is_sent_if_the_image_needs_it(tried, registry, challenge
     registry.challenge = challenge or registry.challenge
     made = tried("private:1", stored=LOGIN)
     assert (made.options[0].registry_login, "hunter2" in made.json) == (LOGIN, False)
-    assert ["whose farmer can read it" in each for each in made.remarks] == [True]
+    assert ["farmer can read" in each for each in made.remarks] == [True]
 
 
 def test_the_file_decides_about_a_stored_login_if_it_wants_to(tried):

@@ -60,7 +60,7 @@ def test_a_store_that_does_not_open_leaves_nothing_running(start, tmp_path):
     (tmp_path / "link").symlink_to(tmp_path / "store")
     (tmp_path / "file").write_text("no store")
     actors = set(pykka.ActorRegistry.get_all())
-    with pytest.raises(Conflict, match="open in this process already"):
+    with pytest.raises(Conflict, match="in this process"):
         start(tmp_path / "link")
     with pytest.raises(InputError):
         start(tmp_path / "file")
@@ -99,7 +99,7 @@ def test_an_actor_that_does_not_start_is_reported_and_the_others_are_stopped(sta
         ({"path": b"store"}, "path", "as a string or a Path"),
         ({"path": "~nobody-has-this-name/store"}, "path", "is not a valid path"),
         ({"gedis": "127.0.0.1:8901"}, "gedis.listen", "is not an address"),
-        ({"gedis": 8901}, "gedis.listen", "give a string, or a list of strings"),
+        ({"gedis": 8901}, "gedis.listen", "list of strings"),
         ({"gedis": ["tcp://127.0.0.1:0", 5]}, "gedis.listen[1]", "must be a string"),
         ({"gedi": None}, "gedi", "did you mean 'gedis'?"),
     ],

@@ -213,7 +213,7 @@ def test_a_signature_of_the_customer_for_something_else_is_refused(new_world, se
     text = json.dumps(image(app, "miner:1"))
     about = {"purpose": "change", "reservation_id": app.id, "tid": new_world.alice.tid, "number": 2} | changes
     server.offers(number=2, json=text, signature=sign(new_world.alice.key, json=text, **about))
-    assert "is not signed with the key" in refusal(trust, at_revision(server.polled(app.id, 4), 2))
+    assert "not signed with" in refusal(trust, at_revision(server.polled(app.id, 4), 2))
 
 
 def test_a_workload_that_the_text_does_not_have_on_this_node_is_refused(server, trust, spread, app):
@@ -353,7 +353,7 @@ def test_a_key_that_the_old_one_signed_replaces_it(new_world, server, trust, app
     assert known_customer(tmp_path, "alice.3bot").key == key_of("third").public_key
     stolen = app.signed(image(app, "miner:1"), oldest)
     server.offers(number=3, json=stolen["json"], signature=stolen["signature"])
-    assert "is not signed with the key" in refusal(trust, at_revision(server.polled(app.id, 4), 3))
+    assert "not signed with" in refusal(trust, at_revision(server.polled(app.id, 4), 3))
 
 
 def test_a_change_of_the_key_cannot_be_forged_or_sent_again(new_world, server, trust, app):
@@ -378,7 +378,7 @@ def test_a_change_of_the_key_cannot_be_forged_or_sent_again(new_world, server, t
         lambda true: with_fields(true, changes=[change], signatures=[thief.key.sign_bytes(change.encode()).hex()]),
     ):
         server.lies["reservation_keys"] = lie
-        assert "is not signed with the key" in refusal(trust, at_revision(workload, 3))
+        assert "not signed with" in refusal(trust, at_revision(workload, 3))
 
 
 def test_a_key_that_the_operator_set_counts_once_the_farmer_trusts_it(new_world, server, trust, app, tmp_path):

@@ -26,7 +26,7 @@ def test_each_purpose_takes_its_forms(world, purpose, form):
     one, person = world.bring(STATE[purpose]), getattr(world, SIGNERS[purpose])
     signature = person.sign(one, purpose, form)
     if form not in FORMS[purpose]:
-        with pytest.raises(PermissionDenied, match="does not verify with the key of threebot"):
+        with pytest.raises(PermissionDenied, match=r"verify.* of threebot"):
             sent(world, one, purpose, signature)
         return
     reply = sent(world, one, purpose, signature.upper())

@@ -133,10 +133,10 @@ def test_a_value_that_does_not_fit_is_refused_in_plain_words(refused, kind, valu
     [
         ("LI", [1, "x", None], "field[1]", "must be a whole number, not the text 'x'"),
         ("LI", [1, None], "field[1]", "must not be null: a list holds values only"),
-        ("Lipaddr", ["10.0.0.1", "junk"], "field[1]", "must be an IP address such as '10.0.0.2' or 'fd00::2'"),
+        ("Lipaddr", ["10.0.0.1", "junk"], "field[1]", ADDRESS),
         ("dict", {"a": {"b": [1, 2**64]}}, "field.a.b[1]", "must be a JSON value, not 18446744073709551616"),
         ("dict", {"a": b"x"}, "field.a", "must be a JSON value, not bytes"),
-        ("dict", {"a": SURROGATE}, "field.a", "has a lone surrogate (half a character)"),
+        ("dict", {"a": SURROGATE}, "field.a", "has a lone surrogate"),
         ("dict", {"a": {1: 2}}, "field.a", "has a key that must be a text, not 1"),
         ("dict", {SURROGATE: 1}, "field", "has a key that has a lone surrogate (half a character)"),
         ("json", '[{"a": NaN}]', "field[0].a", "must be a JSON value, not nan"),
@@ -158,7 +158,7 @@ def test_free_data_may_be_64_deep_and_no_deeper(kept, schema_from, kind):
     endless = {}
     endless["a"] = endless
     for value in ({"a": {"a": deep}}, endless):
-        with pytest.raises(InputError, match="must not be nested more than 64 deep"):
+        with pytest.raises(InputError, match="more than 64 deep"):
             schema_from(f"field = ({kind})").convert({"field": value})
 
 

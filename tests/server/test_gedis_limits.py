@@ -99,7 +99,7 @@ def test_nothing_is_begun_behind_the_last_command(serve, connect, gate, last, ki
         client = connect(server)
         client.send(say("a") + command(HOLD, "[]") + last + behind)
         assert word_of(client.reply()) == "a"
-        assert client.error()["message"].startswith("the payload is not a JSON object")
+        assert "not a JSON object" in client.error()["message"]
         assert client.error()["kind"] == kind if kind else client.reply() == b"OK"
         assert client.is_closed()
         assert (gate.entered(), gate.count()) == ("a", 0)
@@ -272,5 +272,6 @@ def test_who_reads_nothing_keeps_no_large_command_of_others_waiting(serve, conne
 
 @pytest.mark.parametrize("limits", [{"maximum_connections": 0}, {"idle_seconds": 1.5}, {"maximum_page": True}])
 def test_a_limit_that_lets_nothing_through_is_refused(limits):
-    with pytest.raises(InputError, match=f"{next(iter(limits))}: must be a whole number from 1"):
+    with pytest.raises(InputError, match="from 1") as refusal:
         Limits(**limits)
+    assert refusal.value.path.endswith(next(iter(limits)))

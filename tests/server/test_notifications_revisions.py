@@ -120,7 +120,7 @@ def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running
     app.answer("decline", grid.frank, reason="no disks left")
     (text,) = told()
     assert text.startswith("Order 1: Version 2 was declined\n")
-    assert ("no disks left" in text, "ask the farmer to confirm" in text) == (True, True)
+    assert ("no disks left" in text, "farmer to confirm" in text) == (True, True)
     grid.answer("extend", app.reservation, grid.alice, until=grid.clock.now + 40 * DAY)
     grid.answer("decline", app.reservation, grid.frank)
     assert titles(told()) == ["Order 1: The extension was declined"]

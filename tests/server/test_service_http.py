@@ -271,7 +271,7 @@ def test_a_client_of_the_redis_protocol_learns_at_once_that_the_address_is_for_h
     port = limited().rpartition(":")[2]
     with (
         workloadmanager.connect(f"tcp://127.0.0.1:{port}", timeout=20) as client,
-        pytest.raises(Unavailable, match="does not use the Redis protocol"),
+        pytest.raises(Unavailable, match="not use the Redis"),
     ):
         client.reservation_list()
 

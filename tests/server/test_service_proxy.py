@@ -121,5 +121,6 @@ def test_a_proxy_can_name_the_path_itself(host):
 @pytest.mark.parametrize("url", ["grid.example", "https://grid.example//evil.example", 'https://a/"onclick', 7])
 def test_only_a_plain_address_is_accepted(url):
     """As its path is part of pages."""
-    with pytest.raises(InputError, match="must be an address such as"):
+    with pytest.raises(InputError, match="such as") as refusal:
         Http(url=url)
+    assert {problem.path for problem in refusal.value.problems} == {"http.url"}

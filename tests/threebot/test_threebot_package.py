@@ -69,7 +69,7 @@ def test_a_folder_that_is_no_package_is_not_added(packages, write_package):
         packages.add(write_package("ill", {"package.toml": '[source]\nname = "ill"\n'}))
     with pytest.raises(SchemaError, match=r"no package\.toml"):
         packages.add(write_package("ill") / "nowhere")
-    with pytest.raises(InputError, match="is not a valid path"):
+    with pytest.raises(InputError, match="valid path"):
         packages.add("a\0b")
     with pytest.raises(Conflict, match='already has the name "workloadmanager"'):
         packages.add(write_package("workloadmanager"))

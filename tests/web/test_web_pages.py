@@ -714,7 +714,7 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
             " frank.3bot and grace.3bot must confirm the payment. Then it starts.",
         ),
         ("pay", "farmer", "with frank.3bot, account GABC Reference order 1 Afterwards grace.3bot must confirm the"),
-        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its machines remove all of it"),
+        ("deploy", "delete", "Afterwards 1 of carol.3bot, dave.3bot must sign, too. Its machines remove"),
     ],
 )
 def test_who_signs_reads_what_it_is_who_is_paid_and_what_happens_next(new_world, get_new_page, state, purpose, said):

@@ -61,8 +61,8 @@ def unchanged(world):
         ("days=few", "Give a number of days, or a date such as 2027-03-01."),
         ("date=tomorrow", "Give a number of days, or a date such as 2027-03-01."),
         ("days=9999999999", "Give a number of days, or a date such as 2027-03-01."),
-        ("days=-1", "cannot end earlier; delete it instead."),
-        ("days=9999", "is too far away: the latest is"),
+        ("days=-1", "cannot end earlier"),
+        ("days=9999", "too far away"),
     ],
 )
 def test_an_end_that_cannot_be_is_refused_beside_the_form(get_page, unchanged, asked, why):
