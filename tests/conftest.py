@@ -146,7 +146,7 @@ def clock():
 
 
 @pytest.fixture(params=["memory", "lmdb"])
-def place(request, tmp_path):
+def store_path(request, tmp_path):
     """Where a store is: in memory, and in a folder."""
     return ":memory:" if request.param == "memory" else str(tmp_path / "store")
 

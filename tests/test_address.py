@@ -48,7 +48,7 @@ def test_a_secret_may_stand_before_the_host_and_is_never_shown(text, role, secre
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "fragment"),
     [
         ("127.0.0.1:8901", "is not an address: write tcp://127.0.0.1:8901"),
         ("redis://host:1", "is not an address"),
@@ -74,11 +74,11 @@ def test_a_secret_may_stand_before_the_host_and_is_never_shown(text, role, secre
         (8901, "give an address as a string"),
     ],
 )
-def test_what_is_no_address_is_refused_with_an_example(text, words):
+def test_what_is_no_address_is_refused_with_an_example(text, fragment):
     """The sentence says what to write instead."""
     with pytest.raises(InputError) as refusal:
         parse_address(text, path="listen")
-    assert words in refusal.value.message
+    assert fragment in refusal.value.message
     assert refusal.value.path == "listen"
 
 

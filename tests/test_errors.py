@@ -1,4 +1,4 @@
-"""What an error says of the mistakes that it was made of."""
+"""What an error says of the problems that it was made of."""
 
 import pickle
 
@@ -9,7 +9,7 @@ from workloadmanager.schema import Registry
 
 
 def problems(count):
-    """That many mistakes, each with its number."""
+    """That many problems, each with its number."""
     return [Problem(f"mistake {number}", path="field") for number in range(count)]
 
 
@@ -53,7 +53,7 @@ def test_a_text_of_nothing_but_mistakes_makes_a_short_error():
 
 
 def test_a_sentence_that_quotes_a_long_text_is_cut_in_the_middle():
-    """It begins and ends as it did; a hundred mistakes may quote the same text, which was sent once."""
+    """It begins and ends as it did; a hundred problems may quote the same text, which was sent once."""
     sentence = f"node '{'x' * 100_000}' is not in the directory"
     for message in (Problem(sentence).message, NotFound(sentence).message, InputError.of([Problem(sentence)]).message):
         assert len(message) == 600

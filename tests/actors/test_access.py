@@ -104,8 +104,10 @@ def test_a_signature_counts_whoever_brings_it(world, who):
 
 def test_a_logged_in_node_speaks_for_itself_alone(world):
     south, running = node(world.south), world.bring("delete", world.every_kind())
-    told = [each.workload_id for each in world.call("workloads_list", caller=south).workloads]
-    assert [gwid for gwid in told if gwid.startswith(f"{running.id}-")] == [f"{running.id}-{n}" for n in (5, 4, 1)]
+    workload_ids = [each.workload_id for each in world.call("workloads_list", caller=south).workloads]
+    assert [gwid for gwid in workload_ids if gwid.startswith(f"{running.id}-")] == [
+        f"{running.id}-{n}" for n in (5, 4, 1)
+    ]
     for call, arguments in (
         ("workloads_list", {}),
         ("workload_deleted", {"workload_id": f"{running.id}-1"}),

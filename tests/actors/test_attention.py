@@ -96,8 +96,8 @@ def test_what_waits_for_nodes_is_told_to_the_operator_and_to_guests(world):
     world.bring("sign")
     world.bring("deploy")
     for caller, sees in ((OPERATOR, True), (GUEST, True), (user(world.alice), False), (node(world.north), False)):
-        told = {each[1] for each in waiting(world, caller)}
-        assert ("sign_provision" in told, "set_workload_result" in told) == (True, sees)
+        tasks = {each[1] for each in waiting(world, caller)}
+        assert ("sign_provision" in tasks, "set_workload_result" in tasks) == (True, sees)
 
 
 def test_it_says_for_how_long_a_node_has_not_polled(world, monkeypatch):
@@ -147,7 +147,7 @@ def test_money_that_has_to_go_back_waits_until_it_is_back(world):
 
 
 def test_one_person_is_told_only_their_own_tasks_and_what_to_pay(world):
-    """Whom the customer has to pay confirms that, so that nobody else is told of the payment."""
+    """Whom the customer has to pay confirms that, so that nobody else is notified of the payment."""
     world.bring("sign", world.order(**in_days(2)))
     one = world.bring("pay", world.order(**in_days(1)))
     for person, tasks in (world.alice, ["pay"]), (world.frank, ["sign_farmer"]), (world.mallory, []):
@@ -195,7 +195,7 @@ def test_a_change_by_another_server_counts_at_once_and_nothing_else_is_read(new_
 @pytest.mark.slow
 def test_after_catching_up_a_page_has_nothing_left_to_read_or_write(world, read):
     context = world.context()
-    for _ in range(251):  # the sums of room wait for more than 250
+    for _ in range(251):  # the capacity totals wait for more than 250
         world.register()
     catch_up(context)
     read.clear()
@@ -231,8 +231,8 @@ def poll(world, machine):
 def test_a_farmer_is_named_while_her_nodes_wait_for_approval(world):
     for machine in (world.north, world.named):
         world.call("nodes_approve", node_id=machine.node_id, approved=False)
-    told = [("frank.3bot", "nodes_approve", sorted([world.north.node_id, "node-1"]), [])]
-    assert about_nodes(world, caller=user(world.frank)) == about_nodes(world, who=str(world.frank.tid)) == told
+    tasks = [("frank.3bot", "nodes_approve", sorted([world.north.node_id, "node-1"]), [])]
+    assert about_nodes(world, caller=user(world.frank)) == about_nodes(world, who=str(world.frank.tid)) == tasks
     assert about_nodes(world, who=str(world.grace.tid)) == about_nodes(world, who="node-1") == []
     for machine in (world.north, world.named):
         world.call("nodes_approve", node_id=machine.node_id, approved=True)

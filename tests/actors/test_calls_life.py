@@ -31,10 +31,12 @@ def test_a_reservation_of_every_kind_lives_from_register_to_deleted(kind, tmp_pa
         for machine, each in work[:-1]:
             assert world.gone(each.workload_id, machine).next_action == "delete"
         assert world.report(work[-1][1].workload_id, world.south, "deleted").next_action == "deleted"
-        told, north, south = world.get(one), world.north.node_id, world.south.node_id
-        assert len(told.reservation.results) == 6
+        stored, north, south = world.get(one), world.north.node_id, world.south.node_id
+        assert len(stored.reservation.results) == 6
         assert world.manager.store.check() == []
-    assert [(each.epoch - one.epoch, each.call, each.who, each.from_state, each.to_state) for each in told.history] == [
+    assert [
+        (each.epoch - one.epoch, each.call, each.who, each.from_state, each.to_state) for each in stored.history
+    ] == [
         (0, "reservation_register", "1", "", "create"),
         (1, "sign_customer", "1", "create", "sign"),
         (1, "sign_provision", "2", "sign", "sign"),

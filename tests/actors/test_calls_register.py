@@ -1,4 +1,4 @@
-"""Registering: one good order, a table of single mistakes in it, and what a repeat comes to."""
+"""Registering: one good order, a table of single errors in it, and what a repeat comes to."""
 
 import gc
 import json
@@ -58,7 +58,7 @@ def put(document, path, value):
 
 
 def refused(world, reservation):
-    """The mistakes with which a registration is refused, after which nothing is stored."""
+    """The problems with which a registration is refused, after which nothing is stored."""
     error = world.refused("reservation_register", reservation=reservation)
     assert isinstance(error, InputError)
     return list(error.errors) or [Problem(error.message, error.path)]
@@ -71,7 +71,7 @@ def pass_time(world, seconds):
 
 
 def paths(problems):
-    """Where mistakes are."""
+    """Where errors are."""
     return [problem.path for problem in problems]
 
 
@@ -241,19 +241,19 @@ FOLLOWING = {
     f"{RESOURCE}.node_id": {f"{MACHINE}.network_id"},
     f"{RESOURCE}.iprange": {f"{MACHINE}.ipaddress"},
 }
-"""What some mistakes make wrong as well: the mount of that volume, and what is in the network there."""
+"""What some errors make wrong as well: the mount of that volume, and what is in the network there."""
 
 
-@pytest.mark.parametrize(("path", "value", "words"), ROWS)
-def test_a_single_mistake_is_reported_with_its_path(world, path, value, words):
+@pytest.mark.parametrize(("path", "value", "fragment"), ROWS)
+def test_a_single_mistake_is_reported_with_its_path(world, path, value, fragment):
     reservation = order(world)
     put(reservation, path, value)
-    if words is None:
+    if fragment is None:
         assert world.call("reservation_register", reservation=reservation).id
         return
     where = f"{path}.quorum_min" if path in (PROVISION, DELETE) else path
     problems = refused(world, reservation)
-    assert [problem.path for problem in problems if words in problem.message] == [where]
+    assert [problem.path for problem in problems if fragment in problem.message] == [where]
     assert set(paths(problems)) - FOLLOWING.get(path, set()) == {where}
 
 
@@ -272,16 +272,16 @@ def test_an_order_of_nothing_by_nobody_is_refused(world):
     assert "the reservation has no workloads" in [problem.message for problem in refused(world, {"customer_tid": 1})]
     assert paths(refused(world, {"data_reservation": world.order()})) == ["customer_tid"]
     volumes = [{"workload_id": each, "node_id": world.north.node_id, "size": 1} for each in (1, 3)]
-    for some, words in (
+    for some, fragment in (
         (volumes, "the ids of 2 workloads are 1 to 2"),
         (volumes[1:], "the id of a single workload is 1"),
     ):
         (problem,) = refused(world, {"customer_tid": 1, DATA: world.order(volumes=some)})
-        assert problem.message == f"is 3; {words}"
+        assert problem.message == f"is 3; {fragment}"
 
 
 @pytest.mark.parametrize(
-    ("subnets", "words"),
+    ("subnets", "fragments"),
     [
         (["10.1.1.0/24", "10.1.1.128/25"], {1: "10.1.1.128/25 overlaps 10.1.1.0/24 of"}),
         (["10.1.1.128/25", "10.1.1.0/24"], {1: "10.1.1.0/24 overlaps 10.1.1.128/25 of"}),
@@ -292,7 +292,7 @@ def test_an_order_of_nothing_by_nobody_is_refused(world):
         (["10.1.1.0/32", "10.1.1.1/32", "10.1.1.2/31"], {}),
     ],
 )
-def test_subnets_that_overlap_are_reported_at_the_later_one(world, subnets, words):
+def test_subnets_that_overlap_are_reported_at_the_later_one(world, subnets, fragments):
     machines = (world.north, world.south, world.named)
     resources = [
         {"node_id": machine.node_id, "iprange": subnet, "wireguard_listen_port": 2000}
@@ -300,12 +300,14 @@ def test_subnets_that_overlap_are_reported_at_the_later_one(world, subnets, word
     ]
     network = {"workload_id": 1, "name": "net", "iprange": "10.1.0.0/16", "network_resources": resources}
     data = world.order(volumes=[], networks=[network])
-    if not words:
+    if not fragments:
         assert world.register(data).id
         return
     problems = {problem.path: problem.message for problem in refused(world, {"customer_tid": 1, DATA: data})}
-    assert set(problems) == {f"{NETWORK}.network_resources[{place}].iprange" for place in words}
-    assert all(problems[f"{NETWORK}.network_resources[{place}].iprange"].startswith(words[place]) for place in words)
+    assert set(problems) == {f"{NETWORK}.network_resources[{index}].iprange" for index in fragments}
+    assert all(
+        problems[f"{NETWORK}.network_resources[{index}].iprange"].startswith(fragments[index]) for index in fragments
+    )
 
 
 def test_what_has_to_be_unique_is_reported_the_second_time(world):
@@ -365,10 +367,10 @@ def test_a_workload_is_no_larger_than_what_its_node_has(new_world):
 @pytest.mark.parametrize("new_world", [{"unknown_nodes": "declared"}], indirect=True, ids=["declared"])
 def test_a_declared_farmer_counts_if_the_operator_says_so(new_world):
     volume = {"workload_id": 1, "node_id": "unknown-node", "size": 1}
-    for farmer, words in ((UNSET, "nobody could sign as its farmer"), (77, "threebot 77 is not in the phonebook")):
+    for farmer, fragment in ((UNSET, "nobody could sign as its farmer"), (77, "threebot 77 is not in the phonebook")):
         data = new_world.order(volumes=[{**volume, "farmer_tid": farmer}])
         (problem,) = refused(new_world, {"customer_tid": 1, DATA: data})
-        assert (problem.path, words in problem.message) == (f"{VOLUME}.farmer_tid", True)
+        assert (problem.path, fragment in problem.message) == (f"{VOLUME}.farmer_tid", True)
     assert new_world.register(new_world.every_kind()).id, "the directory knows these nodes"
     one = new_world.bring("pay", new_world.order(volumes=[{**volume, "farmer_tid": new_world.grace.tid}]))
     assert new_world.sign(one, "farmer", new_world.grace).next_action == "deploy"
@@ -450,8 +452,8 @@ def test_a_volume_of_another_reservation_can_be_mounted(new_world):
     one, damaged, over = new_world.bring("deploy"), new_world.bring("deploy"), new_world.bring("delete")
     new_world.spoil(damaged)
     mounted = new_world.call("reservation_register", reservation=mounting(f"{one.id}-1"))
-    told = new_world.call("workload_get", gwid=f"{mounted.id}-2").content
-    assert [each["volume_id"] for each in told["volumes"]] == [f"{one.id}-1"]
+    content = new_world.call("workload_get", gwid=f"{mounted.id}-2").content
+    assert [each["volume_id"] for each in content["volumes"]] == [f"{one.id}-1"]
     elsewhere = mounting(f"{one.id}-1")
     put(elsewhere, f"{CONTAINER}.node_id", new_world.south.node_id)
     put(elsewhere, f"{CONNECTION}.ipaddress", "10.1.2.12")
@@ -528,7 +530,7 @@ def test_a_json_text_has_dates_in_any_form_that_is_absolute(world):
 
 
 @pytest.mark.parametrize(
-    ("place", "name"),
+    ("path", "name"),
     [
         (DATA, "currencies"),
         (CONTAINER, "logs"),
@@ -537,17 +539,17 @@ def test_a_json_text_has_dates_in_any_form_that_is_absolute(world):
         (MACHINE, "read only"),
     ],
 )
-def test_an_unknown_field_is_ignored_only_if_it_is_signed(world, place, name):
-    """Real clients send some; in the data alone it is a typing mistake."""
+def test_an_unknown_field_is_ignored_only_if_it_is_signed(world, path, name):
+    """Real clients send some; in the data alone it is a typo."""
     reservation = order(world)
     plain = json.dumps(reservation[DATA])
-    at(reservation, place)[name] = [{"type": "redis"}, None]
+    at(reservation, path)[name] = [{"type": "redis"}, None]
     text = json.dumps(reservation[DATA])
     stored = world.call("reservation_register", reservation={**reservation, "json": text})
     assert stored.json == text
     assert stored.data_reservation == world.register({"zdbs": []}, json=plain).data_reservation
     for unsigned in ("", plain):
-        assert paths(refused(world, {**reservation, "json": unsigned})) == [f"{place}.{name}"]
+        assert paths(refused(world, {**reservation, "json": unsigned})) == [f"{path}.{name}"]
 
 
 def test_a_private_key_is_refused_in_a_field_that_only_the_signed_text_has(world):
@@ -559,7 +561,7 @@ def test_a_private_key_is_refused_in_a_field_that_only_the_signed_text_has(world
 def test_signed_extras_hide_no_other_mistake(world):
     """However many there are."""
     volume = {"node_id": world.north.node_id, "size": 1, "extra": 1}
-    data = world.order(volumes=[{**volume, "workload_id": place} for place in range(1, 61)], extra=1)
+    data = world.order(volumes=[{**volume, "workload_id": path} for path in range(1, 61)], extra=1)
     text = json.dumps(data)
     assert world.register(data, json=text).json == text
     data["volumes"][7]["type"] = "tape"

@@ -1,11 +1,11 @@
-"""A revision that waits while a node is given up."""
+"""A revision that waits while a node is marked as lost."""
 
 from support.revisions import App
 from support.world import World
 
 
 def test_giving_up_a_node_withdraws_the_waiting_revision_that_touches_it():
-    """Otherwise its signers are asked for ever, and room that was paid for counts as if it had run."""
+    """Otherwise its signers are asked for ever, and resources that were paid for count as if they had run."""
     with World() as world:
         app = App(world)
         app.change(app.edited(2, size=20))

@@ -1,4 +1,4 @@
-"""Running reservations with a later end: who signs, what counts for whom, and what happens at the end."""
+"""Running reservations with an extension: who signs, what counts for whom, and what happens at the end."""
 
 import pytest
 

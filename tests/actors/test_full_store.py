@@ -48,7 +48,7 @@ def test_deadlines_that_have_passed_count_for_everybody_who_reads(full):
 
 
 def test_a_dry_run_stores_nothing_and_needs_no_room_for_it():
-    """Also where the server counts the room that is reserved."""
+    """Also where the server counts the reserved capacity."""
     with World({"map_size": 2**20, "overbooking": "refuse"}) as world:
         world.register()
         _fill(world.manager.store)

@@ -1,4 +1,4 @@
-"""The room that revisions add: who confirms it, what it costs, and what is left when it shrinks."""
+"""The resources that revisions add: who confirms them, what they cost, and what is left when they shrink."""
 
 import pytest
 from support.money import DAY, books, owed

@@ -23,7 +23,7 @@ def on_both(new_world):
 
 
 def lose(new_world, machine, caller=None):
-    """Let its farmer give up a node."""
+    """Let its farmer mark a node as lost."""
     new_world.call("nodes_remove", caller=caller or user(new_world.frank), node_id=machine.node_id, lost=True)
 
 
@@ -150,7 +150,7 @@ def test_money_that_is_back_for_an_order_that_never_ran_leaves_nodes_in_peace(ne
 
 
 def test_other_nodes_of_a_farmer_with_a_lost_one_go_on(new_world):
-    """Also when the money is back, and with a later end, which is paid for them alone."""
+    """Also when the money is back, and with an extension, which is paid for them alone."""
     west = new_world.machine("west", new_world.frank)
     nodes = enumerate((new_world.north, west), 1)
     volumes = [{"workload_id": number, "node_id": each.node_id, "size": 10} for number, each in nodes]

@@ -1,4 +1,4 @@
-"""Each call with each mistake: the kind of the error, the path of the argument, and nothing stored."""
+"""Each call with each bad argument: the kind of the error, the path of the argument, and nothing stored."""
 
 from functools import reduce
 
@@ -105,7 +105,7 @@ def test_a_number_out_of_range_is_named(unchanged, call, argument):
         assert error.path == argument
 
 
-MISTAKES = [
+BAD_INPUTS = [
     *((call, {"reservation_id": 0}, InputError, "reservation_id") for call in GOOD if "reservation_id" in GOOD[call]),
     ("reservation_get", {"reservation_id": 10**9}, NotFound, "reservation_id"),
     ("sign_customer", {"reservation_id": 10**9}, NotFound, "reservation_id"),
@@ -138,7 +138,7 @@ MISTAKES = [
 ]
 
 
-@pytest.mark.parametrize(("call", "change", "kind", "path"), MISTAKES, ids=lambda value: str(value)[:40])
+@pytest.mark.parametrize(("call", "change", "kind", "path"), BAD_INPUTS, ids=lambda value: str(value)[:40])
 def test_a_single_mistake_is_named(unchanged, call, change, kind, path):
     error = refused(unchanged, call, {**GOOD[call], **change})
     assert (type(error), error.path) == (kind, path)

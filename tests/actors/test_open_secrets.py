@@ -7,7 +7,7 @@ import pytest
 from workloadmanager.errors import InputError
 from workloadmanager.signing import Key, seal
 
-PLACES = {
+SECRET_FIELDS = {
     "zdbs[0].password": lambda data, text: data["zdbs"][0].update(password=text),
     "kubernetes[0].cluster_secret": lambda data, text: data["kubernetes"][0].update(cluster_secret=text),
     "containers[0].secret_environment.PIN": lambda data, text: data["containers"][0].update(
@@ -22,10 +22,10 @@ PLACES = {
 }
 
 
-def refusals(world, place, text, *, as_json=False):
-    """Try an order with a text in a secret field, and return the paths of its mistakes."""
+def refusals(world, field, text, *, as_json=False):
+    """Try an order with a text in a secret field, and return the paths of its errors."""
     data = world.every_kind()
-    PLACES[place](data, text)
+    SECRET_FIELDS[field](data, text)
     order = {"json": json.dumps(data)} if as_json else {"data_reservation": data}
     try:
         world.manager.reservation_register(reservation={"customer_tid": world.alice.tid, **order}, dry_run=True)
@@ -35,15 +35,15 @@ def refusals(world, place, text, *, as_json=False):
     return []
 
 
-@pytest.mark.parametrize("place", PLACES)
-def test_a_secret_that_others_could_read_is_refused_and_not_quoted(world, place):
+@pytest.mark.parametrize("field", SECRET_FIELDS)
+def test_a_secret_that_others_could_read_is_refused_and_not_quoted(world, field):
     for text in ("my usual password", "4711", "${PIN}", "9f86d081884c7d659a2feaa0c55ad015"):
-        assert refusals(world, place, text) == refusals(world, place, text, as_json=True) == [place]
+        assert refusals(world, field, text) == refusals(world, field, text, as_json=True) == [field]
 
 
-@pytest.mark.parametrize("place", PLACES)
-def test_sealed_and_empty_secrets_are_taken_and_the_fillers_of_programs(world, place):
+@pytest.mark.parametrize("field", SECRET_FIELDS)
+def test_sealed_and_empty_secrets_are_taken_and_the_fillers_of_programs(world, field):
     for text in (seal(Key.generate().node_id, "a"), ""):
-        assert refusals(world, place, text) == []
+        assert refusals(world, field, text) == []
     for filler in ("0000", "ab" * 20):
-        assert refusals(world, place, filler) == ([place] if place.endswith("password") else [])
+        assert refusals(world, field, filler) == ([field] if field.endswith("password") else [])

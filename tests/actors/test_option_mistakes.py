@@ -1,4 +1,4 @@
-"""Mistakes in options: all at once, with their paths, at registration and in what was sealed."""
+"""Errors in options: all at once, with their paths, at registration and in what was sealed."""
 
 import base64
 import json
@@ -29,7 +29,7 @@ def world():
         yield shared
 
 
-def mistakes(world, data):
+def problems_of(world, data):
     """The messages by their paths in the options; the same whether they come as data or as the signed text."""
     as_data, as_text = (
         world.refused("reservation_register", reservation={"customer_tid": world.alice.tid, **sent}).problems
@@ -45,14 +45,14 @@ def unsealed(hidden, content=None, **clear):
     return rules.unseal_options(options, lambda box: unseal(KEY, box), content)
 
 
-def sealed_mistakes(hidden, content=None, **clear):
+def sealed_problems_of(hidden, content=None, **clear):
     with pytest.raises(InputError) as caught:
         unsealed(hidden, content, **clear)
     assert "hunter2" not in str(caught.value)
     return [each.path for each in caught.value.problems]
 
 
-SEALABLE_MISTAKES = [
+SEALABLE_PROBLEMS = [
     ({"command": "run hunter2"}, "command"),
     ({"command": ["hunter2\0"]}, "command"),
     ({"command": ["hunter2" * 10_000]}, "command"),
@@ -83,7 +83,7 @@ SEALABLE_MISTAKES = [
     ({"healthcheck": {"retries": 2**70}}, "healthcheck.retries"),
     ({"healthcheck": {"disable": True}}, "healthcheck.disable"),
 ]
-OTHER_MISTAKES = [
+OTHER_PROBLEMS = [
     *[({"name": name}, "name") for name in ("2", "7-2", "10.1.1.2", "7/db", "-a", "a b", "ü", "a" * 64, "LocalHost")],
     ({"name": "db\n"}, "name"),
     ({"name": "db", "aliases": ["a", "DB"]}, "aliases[1]"),
@@ -110,16 +110,16 @@ OTHER_MISTAKES = [
 ]
 
 
-@pytest.mark.parametrize(("fields", "path"), SEALABLE_MISTAKES + OTHER_MISTAKES, ids=lambda each: ascii(each)[:40])
+@pytest.mark.parametrize(("fields", "path"), SEALABLE_PROBLEMS + OTHER_PROBLEMS, ids=lambda each: ascii(each)[:40])
 def test_a_mistake_is_refused_with_its_path(world, fields, path):
-    found = mistakes(world, order(world, [{"workload_id": DB, **fields}]))
+    found = problems_of(world, order(world, [{"workload_id": DB, **fields}]))
     assert list(found) == [f"[0].{path}"]
     assert "hunter2" not in str(found.values()) or path == "name"
 
 
-@pytest.mark.parametrize(("fields", "path"), SEALABLE_MISTAKES, ids=lambda each: ascii(each)[:40])
+@pytest.mark.parametrize(("fields", "path"), SEALABLE_PROBLEMS, ids=lambda each: ascii(each)[:40])
 def test_a_node_finds_the_same_mistake_in_what_was_sealed(fields, path):
-    assert sealed_mistakes(fields, {"volumes": [{"mountpoint": "/data"}]}) == [f"sealed.{path}"]
+    assert sealed_problems_of(fields, {"volumes": [{"mountpoint": "/data"}]}) == [f"sealed.{path}"]
 
 
 def test_every_option_is_accepted_as_people_use_it(world):
@@ -156,7 +156,7 @@ def test_all_mistakes_come_at_once_with_those_of_the_workloads(world):
         {"name": "nothing"},
         "text",
     ]
-    found = mistakes(world, order(world, options, capacity={"memory": -1}))
+    found = problems_of(world, order(world, options, capacity={"memory": -1}))
     assert found.keys() == {
         *("[0].comand", "[0].init", "[0].user", "[4].aliases", "[6]"),
         *(f"[{position}].workload_id" for position in (1, 2, 3, 5)),
@@ -199,22 +199,22 @@ def test_options_in_the_data_are_a_list(world):
 
 def test_a_volume_and_a_container_cannot_share_a_name(world):
     options = [{"workload_id": DB, "name": "db"}, {"workload_id": VOLUME, "name": "DB"}]
-    assert list(mistakes(world, order(world, options))) == ["[1].name"]
+    assert list(problems_of(world, order(world, options))) == ["[1].name"]
 
 
 def test_an_entrypoint_is_given_once(world):
     data = order(world, [{"workload_id": DB, "entrypoint": ["sh"]}], entrypoint="sh")
-    assert list(mistakes(world, data)) == ["[0].entrypoint"]
-    assert sealed_mistakes({"entrypoint": ["sh"]}, {"entrypoint": "sh"}) == ["sealed.entrypoint"]
+    assert list(problems_of(world, data)) == ["[0].entrypoint"]
+    assert sealed_problems_of({"entrypoint": ["sh"]}, {"entrypoint": "sh"}) == ["sealed.entrypoint"]
 
 
 def test_nobody_gets_many_cores_for_the_price_of_a_fraction(world):
-    found = mistakes(world, order(world, [{"workload_id": DB, "millicores": 250}], capacity={"cpu": 8}))
+    found = problems_of(world, order(world, [{"workload_id": DB, "millicores": 250}], capacity={"cpu": 8}))
     assert found == {"[0].millicores": "is 250; with capacity.cpu 8 it is 7001 to 8000"}
 
 
 @pytest.mark.parametrize(
-    ("db", "condition", "path", "words"),
+    ("db", "condition", "path", "fragment"),
     [
         ({}, "service_completed_successfully", "[1].depends_on.db", "never completes"),
         ({"healthcheck": {"test": ["NONE"]}}, "service_healthy", "[1].depends_on.db", "never becomes healthy"),
@@ -223,9 +223,9 @@ def test_nobody_gets_many_cores_for_the_price_of_a_fraction(world):
         ({"depends_on": {"app": "service_started"}}, "service_started", "[0].depends_on", "db waits for app waits for"),
     ],
 )
-def test_a_container_cannot_wait_for_what_never_happens(world, db, condition, path, words):
+def test_a_container_cannot_wait_for_what_never_happens(world, db, condition, path, fragment):
     app = {"workload_id": APP, "name": "app", "depends_on": {"db": condition}}
-    assert words in mistakes(world, order(world, [{"workload_id": DB, "name": "db", **db}, app]))[path]
+    assert fragment in problems_of(world, order(world, [{"workload_id": DB, "name": "db", **db}, app]))[path]
 
 
 def test_a_container_waits_only_for_those_on_its_node(world):
@@ -233,7 +233,7 @@ def test_a_container_waits_only_for_those_on_its_node(world):
     data = order(world, [{"workload_id": DB, "name": "db"}, app])
     data["containers"][1]["node_id"] = world.south.node_id
     data["containers"][1]["network_connection"][0]["ipaddress"] = "10.1.2.3"
-    assert "another node" in mistakes(world, data)["[1].depends_on.db"]
+    assert "another node" in problems_of(world, data)["[1].depends_on.db"]
 
 
 def test_what_was_sealed_joins_the_other_options():
@@ -259,4 +259,4 @@ def test_what_was_sealed_joins_the_other_options():
     ],
 )
 def test_what_was_sealed_cannot_replace_what_the_signers_read_or_pass_a_limit(hidden, clear, path):
-    assert sealed_mistakes(hidden, **clear) == [path]
+    assert sealed_problems_of(hidden, **clear) == [path]

@@ -1,4 +1,4 @@
-"""What nodes offer to containers, what they refuse before anybody pays, and the room that containers take."""
+"""What nodes offer to containers, what they refuse before anybody pays, and the resources that containers take."""
 
 import pytest
 from support.option_orders import APP, DB, VOLUME, offer, order
@@ -11,7 +11,7 @@ REFUSING = pytest.mark.parametrize("new_world", [{"overbooking": "refuse"}], ind
 FIRST = "data_reservation.containers[0]"
 
 
-def mistakes(world, data):
+def problems_of(world, data):
     with pytest.raises(InputError) as caught:
         world.register(data)
     return {each.path: each.message for each in caught.value.problems}
@@ -57,7 +57,7 @@ def test_a_node_that_does_not_announce_options_gets_none(new_world, has_offered)
     if has_offered:
         offer(new_world, new_world.north, features=[])
     options = [{"workload_id": DB, "init": True}, {"workload_id": VOLUME, "name": "data"}]
-    assert mistakes(new_world, order(new_world, options)).keys() == {
+    assert problems_of(new_world, order(new_world, options)).keys() == {
         f"{FIRST}.node_id",
         "data_reservation.volumes[0].node_id",
     }
@@ -69,7 +69,7 @@ def test_a_container_beside_named_ones_needs_a_node_that_knows_names(new_world):
     data = order(new_world, [{"workload_id": DB, "name": "db"}])
     data["containers"][1]["node_id"] = new_world.south.node_id
     data["containers"][1]["network_connection"][0]["ipaddress"] = "10.1.2.3"
-    assert list(mistakes(new_world, data)) == ["data_reservation.containers[1].node_id"]
+    assert list(problems_of(new_world, data)) == ["data_reservation.containers[1].node_id"]
     new_world.register(data | {"options": [{"workload_id": DB, "init": True}]})
 
 
@@ -82,7 +82,7 @@ def test_several_networks_need_a_node_that_joins_them_or_made_no_offer(new_world
 
     new_world.register(in_two())
     offer(new_world, new_world.north, features=["options"])
-    assert list(mistakes(new_world, in_two())) == [f"{FIRST}.network_connection[1]"]
+    assert list(problems_of(new_world, in_two())) == [f"{FIRST}.network_connection[1]"]
     offer(new_world, new_world.north)
     new_world.register(in_two())
 
@@ -92,7 +92,7 @@ def test_a_node_that_made_an_offer_keeps_its_system_ports(new_world):
     for resource in data["networks"][0]["network_resources"]:
         resource["wireguard_listen_port"] = 1023
     offer(new_world, new_world.north, features=[])
-    assert list(mistakes(new_world, data)) == [
+    assert list(problems_of(new_world, data)) == [
         "data_reservation.networks[0].network_resources[0].wireguard_listen_port"
     ]
     data["networks"][0]["network_resources"][0]["wireguard_listen_port"] = 1024
@@ -106,7 +106,7 @@ def test_a_private_registry_needs_the_consent_of_the_farmer(new_world):
     offer(new_world, new_world.north)
     assert (
         "10.0.0.5:5000, which is a private address; ask its farmer"
-        in mistakes(new_world, order(new_world, flist=image))[f"{FIRST}.flist"]
+        in problems_of(new_world, order(new_world, flist=image))[f"{FIRST}.flist"]
     )
     new_world.register(order(new_world, flist="docker://localhost/app:1"))
     offer(new_world, new_world.north, registries=["10.0.0.5"])
@@ -140,7 +140,7 @@ def test_a_registry_that_is_allowed_with_a_port_is_allowed_only_there():
 def test_a_mountpoint_has_no_colon_at_a_node_with_options(new_world):
     offer(new_world, new_world.north)
     data = order(new_world, volumes=[{"volume_id": f"-{VOLUME}", "mountpoint": "/data:ro"}])
-    assert list(mistakes(new_world, data)) == [f"{FIRST}.volumes[0].mountpoint"]
+    assert list(problems_of(new_world, data)) == [f"{FIRST}.volumes[0].mountpoint"]
 
 
 @REFUSING
@@ -156,7 +156,7 @@ def test_fractions_fill_the_cores_exactly(new_world, millicores, orders):
     node = found(new_world)
     assert (node.reserved.cpu, node.free.cpu, node.free.millicores) == (2, 0, 2 * millicores)
     last = new_world.register(fractions(new_world, millicores))
-    message = mistakes(new_world, fractions(new_world, millicores))[f"{FIRST}.capacity.cpu"]
+    message = problems_of(new_world, fractions(new_world, millicores))[f"{FIRST}.capacity.cpu"]
     assert message.startswith(f"needs {millicores / 1000} cores, but its node has 0 cores free")
     new_world.sign(last, "delete", new_world.bob, new_world.carol)
     assert found(new_world).free.millicores == 2 * millicores
@@ -175,12 +175,12 @@ def test_a_quarter_of_a_core_costs_a_quarter_and_roots_cost_nothing(new_world):
 
 def test_roots_have_to_fit_beside_the_volumes_of_an_order(new_world):
     equip(new_world, root_size=2, hru=13)
-    words = (
+    fragment = (
         "needs 14 GiB of hard disk with the workloads before it and the roots of its containers, but its node has 13"
     )
-    assert mistakes(new_world, order(new_world))["data_reservation.volumes[0].size"].startswith(words)
+    assert problems_of(new_world, order(new_world))["data_reservation.volumes[0].size"].startswith(fragment)
     equip(new_world, root_size=2, hru=10, sru=3)
-    assert mistakes(new_world, order(new_world)) == {
+    assert problems_of(new_world, order(new_world)) == {
         "data_reservation.containers[1].node_id": (
             "needs 4 GiB of solid-state disk for its root with the workloads before it, "
             "but its node has 3 GiB of solid-state disk"
@@ -192,7 +192,7 @@ def test_a_node_with_roots_never_has_its_disk_overbooked_but_its_cores(new_world
     equip(new_world, root_size=2)
     new_world.register(order(new_world))
     new_world.register(order(new_world))
-    assert "72 GiB of hard disk free" in mistakes(new_world, disk(new_world, 73))["data_reservation.volumes[0].size"]
+    assert "72 GiB of hard disk free" in problems_of(new_world, disk(new_world, 73))["data_reservation.volumes[0].size"]
     dry = {"customer_tid": new_world.alice.tid, "data_reservation": disk(new_world, 73)}
     with pytest.raises(InputError):
         new_world.call("reservation_register", reservation=dry, dry_run=True)

@@ -29,7 +29,7 @@ def contents(world, reservation, machine=None):
     return {each.content["workload_id"]: each.content for each in world.polled(machine or world.north, reservation)}
 
 
-def mistakes(world, **reservation):
+def problems_of(world, **reservation):
     refusal = world.refused("reservation_register", reservation={"customer_tid": world.alice.tid, **reservation})
     return [problem.path for problem in refusal.problems]
 
@@ -114,7 +114,7 @@ def test_a_client_can_still_sign_a_field_of_its_own_that_is_called_options(world
 def test_options_beside_a_signed_text_have_to_be_those_of_the_text(world, signed):
     data = order(world, NAMED)
     text = json.dumps({**data, "options": signed})
-    assert mistakes(world, data_reservation=data, json=text) == ["data_reservation.options"]
+    assert problems_of(world, data_reservation=data, json=text) == ["data_reservation.options"]
 
 
 def test_a_reservation_that_was_returned_can_be_registered_with_its_options(world):

@@ -1,4 +1,4 @@
-"""What orders cost: the prices of farms, in the text that customers sign, and for later ends."""
+"""What orders cost: the prices of farms, in the text that customers sign, and for extensions."""
 
 import json
 
@@ -139,7 +139,7 @@ def test_added_time_is_not_rounded_twice(priced):
 
 
 def test_a_payment_to_return_has_its_amount(priced):
-    """A farmer is paid for the order, and for a later end of an order that is deleted before its first end."""
+    """A farmer is paid for the order, and for an extension of an order that is deleted before its first end."""
     one = priced.bring("deploy", order(priced, priced.north))
     until = one.data_reservation.expiration_reservation + 60 * DAY
     priced.extend(one, until, priced.frank)

@@ -18,9 +18,9 @@ def message(world, reservation):
     return status.status, status.message
 
 
-def say(world, reservation, words, **details):
+def say(world, reservation, text, **details):
     """Let the node ``north`` say what it does."""
-    return world.call("workload_progress", **{"gwid": f"{reservation.id}-1", "message": words, **details})
+    return world.call("workload_progress", **{"gwid": f"{reservation.id}-1", "message": text, **details})
 
 
 def test_it_is_told_while_the_workload_is_pending(world, running):
@@ -62,8 +62,8 @@ def test_each_node_of_a_network_speaks_for_itself(world):
     one = world.bring("deploy", world.every_kind())
     assert isinstance(world.refused("workload_progress", gwid=f"{one.id}-1", message="x"), InputError)
     say(world, one, "making the tunnel", node_id=world.south.node_id)
-    told = world.call("reservation_get", reservation_id=one.id, status=True).status.workloads
-    assert {each.node_id: each.message for each in told if each.workload_id == f"{one.id}-1"} == {
+    statuses = world.call("reservation_get", reservation_id=one.id, status=True).status.workloads
+    assert {each.node_id: each.message for each in statuses if each.workload_id == f"{one.id}-1"} == {
         world.north.node_id: "",
         world.south.node_id: "making the tunnel",
     }

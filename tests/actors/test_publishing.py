@@ -36,7 +36,7 @@ def priced(world):
     offer_gateway(world, world.south, name_price="3")
 
 
-def mistakes(world, data, customer=None):
+def problems_of(world, data, customer=None):
     with pytest.raises(InputError) as refusal:
         world.register_signed(data, customer)
     return [each.path.removeprefix("data_reservation.") for each in refusal.value.problems]
@@ -113,18 +113,18 @@ def test_a_key_of_one_order_is_refused_for_the_same_with_another_name(world):
     ],
 )
 def test_a_name_with_a_mistake_is_refused_with_its_path(shared, fields, path):
-    assert mistakes(shared, website(shared, site(shared) | fields)) == [f"publish[0].{path}"]
+    assert problems_of(shared, website(shared, site(shared) | fields)) == [f"publish[0].{path}"]
 
 
 def test_a_name_needs_a_gateway_that_reaches_its_container(world):
-    assert mistakes(world, website(world, site(world, node_id=world.north.node_id))) == ["publish[0].node_id"]
+    assert problems_of(world, website(world, site(world, node_id=world.north.node_id))) == ["publish[0].node_id"]
     alone = [container(world, 2, network_connection=[])]
-    assert "publish[0].workload_id" in mistakes(world, website(world, site(world, workload_id=2), containers=alone))
+    assert "publish[0].workload_id" in problems_of(world, website(world, site(world, workload_id=2), containers=alone))
 
 
 def test_an_order_has_each_name_once_and_at_most_twenty(world):
-    assert mistakes(world, website(world, site(world), site(world, port=81))) == ["publish[1].name"]
-    assert mistakes(world, website(world, *[site(world, f"n{number}") for number in range(21)])) == ["publish"]
+    assert problems_of(world, website(world, site(world), site(world, port=81))) == ["publish[1].name"]
+    assert problems_of(world, website(world, *[site(world, f"n{number}") for number in range(21)])) == ["publish"]
 
 
 def test_a_name_is_held_from_the_signature_of_its_customer(world):

@@ -16,7 +16,7 @@ def order(new_world):
     return one
 
 
-def told(new_world, machine, reservation):
+def node_tasks(new_world, machine, reservation):
     """What a node has to do, by the number of the workload."""
     polled = new_world.polled(machine, reservation)
     return [(each.workload_id.partition("-")[2], "delete" if each.to_delete else "run") for each in polled]
@@ -30,9 +30,9 @@ def test_a_failed_container_is_deleted_and_runs_again(new_world, order):
     gwid = f"{order.id}-2"
     new_world.report(gwid, new_world.north, "error", message="no such image")
     new_world.call("workload_retry", gwid=gwid)
-    assert told(new_world, new_world.north, order) == [("2", "delete")]
+    assert node_tasks(new_world, new_world.north, order) == [("2", "delete")]
     new_world.gone(gwid, new_world.north)
-    assert told(new_world, new_world.north, order) == [("2", "run")]
+    assert node_tasks(new_world, new_world.north, order) == [("2", "run")]
     assert statuses(new_world, order)["2"] == "pending"
     new_world.report(gwid, new_world.north)
     assert set(statuses(new_world, order).values()) == {"ok"}
@@ -45,7 +45,7 @@ def test_a_failed_disk_needs_a_word_and_takes_its_container_along(new_world, ord
         new_world.call("workload_retry", gwid=gwid)
     assert refusal.value.next_step == f"workload retry {gwid} --delete-data"
     new_world.call("workload_retry", gwid=gwid, delete_data=True)
-    assert told(new_world, new_world.north, order) == [("2", "delete"), ("3", "delete")]
+    assert node_tasks(new_world, new_world.north, order) == [("2", "delete"), ("3", "delete")]
 
 
 def test_asking_twice_is_asking_once(new_world, order):
@@ -78,7 +78,7 @@ def test_a_node_that_deletes_what_should_run_makes_it_an_error(new_world, order)
     new_world.report(f"{order.id}-2", new_world.north, "deleted")
     assert statuses(new_world, order)["2"] == "error"
     new_world.call("workload_retry", gwid=f"{order.id}-2")
-    assert told(new_world, new_world.north, order) == [("2", "delete")]
+    assert node_tasks(new_world, new_world.north, order) == [("2", "delete")]
 
 
 def test_who_tried_again_has_nothing_to_look_at(new_world, order):
@@ -93,7 +93,7 @@ def test_a_network_that_fails_on_one_node_after_another_is_tried_again_on_both(n
     for machine in (new_world.north, new_world.south):
         new_world.report(gwid, machine, "error")
         new_world.call("workload_retry", gwid=gwid)
-        assert ("1", "delete") in told(new_world, machine, order)
+        assert ("1", "delete") in node_tasks(new_world, machine, order)
 
 
 def test_what_ended_while_it_was_tried_again_does_not_run_again(new_world, order):
@@ -104,7 +104,7 @@ def test_what_ended_while_it_was_tried_again_does_not_run_again(new_world, order
     new_world.extend(order, until, new_world.grace)
     new_world.answer("decline", order, new_world.frank)
     new_world.clock.now = until - 1
-    assert ("2", "delete") in told(new_world, new_world.north, order)
+    assert ("2", "delete") in node_tasks(new_world, new_world.north, order)
     new_world.gone(f"{order.id}-2", new_world.north)
     assert statuses(new_world, order)["2"] == "deleted"
 

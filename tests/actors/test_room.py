@@ -1,4 +1,4 @@
-"""What reservations keep on their nodes, and what no node has room for."""
+"""What reservations keep on their nodes, and what no node has capacity for."""
 
 from __future__ import annotations
 
@@ -48,13 +48,13 @@ def test_workloads_that_fit_alone_but_not_together_are_refused(world: World) -> 
 def test_a_machine_needs_what_its_size_stands_for(world: World) -> None:
     machine = {"workload_id": 1, "node_id": world.north.node_id, "size": 3, "network_id": "net"}
     found = refused(world, world.order(volumes=[], kubernetes=[machine]))
-    words = "needs 150 GiB of solid-state disk, but its node has 100 GiB of solid-state disk"
-    assert found["data_reservation.kubernetes[0].size"] == words
+    expected = "needs 150 GiB of solid-state disk, but its node has 100 GiB of solid-state disk"
+    assert found["data_reservation.kubernetes[0].size"] == expected
     large = {"cru": 9, "mru": 8, "hru": 0, "sru": 999}
     world.call("nodes_update_total_capacity", node_id=world.north.node_id, resource=large)
     found = refused(world, world.order(volumes=[], kubernetes=[{**machine, "size": 5}]))
-    words = "needs 10240 MiB of memory, but its node has 8192 MiB of memory"
-    assert found["data_reservation.kubernetes[0].size"] == words
+    expected = "needs 10240 MiB of memory, but its node has 8192 MiB of memory"
+    assert found["data_reservation.kubernetes[0].size"] == expected
 
 
 def test_a_container_needs_the_capacity_that_it_names(world: World) -> None:

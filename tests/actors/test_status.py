@@ -8,8 +8,8 @@ from workloadmanager.schema import to_dict
 
 def doing(world, reservation):
     """The summary of a reservation, and each workload with its status and message."""
-    told = world.call("reservation_get", reservation_id=reservation.id, status=True).status
-    return told.summary, [(each.workload_id.partition("-")[2], each.status, each.message) for each in told.workloads]
+    reply = world.call("reservation_get", reservation_id=reservation.id, status=True).status
+    return reply.summary, [(each.workload_id.partition("-")[2], each.status, each.message) for each in reply.workloads]
 
 
 def test_each_workload_has_a_status_on_its_node(world):
@@ -29,7 +29,7 @@ def test_each_workload_has_a_status_on_its_node(world):
 
 
 @pytest.mark.parametrize(
-    ("state", "words"),
+    ("state", "text"),
     [
         ("create", "waits for alice.3bot to sign, 10 minutes left"),
         ("sign", "waits for 2 of bob.3bot, carol.3bot, dave.3bot to sign, 10 minutes left"),
@@ -37,8 +37,8 @@ def test_each_workload_has_a_status_on_its_node(world):
         ("invalid", "was not deployed in time"),
     ],
 )
-def test_a_reservation_that_waits_says_for_whom_and_how_long(world, state, words):
-    assert doing(world, world.bring(state))[0] == words
+def test_a_reservation_that_waits_says_for_whom_and_how_long(world, state, text):
+    assert doing(world, world.bring(state))[0] == text
 
 
 def test_a_status_says_who_has_to_do_what_until_when_and_how_many_have(new_world):
@@ -50,8 +50,8 @@ def test_a_status_says_who_has_to_do_what_until_when_and_how_many_have(new_world
     )
 
     def tasks():
-        told = new_world.call("reservation_get", reservation_id=one.id, status=True).status.tasks
-        return [(each.who, each.does, each.until, each.done, each.needed) for each in told]
+        reply = new_world.call("reservation_get", reservation_id=one.id, status=True).status.tasks
+        return [(each.who, each.does, each.until, each.done, each.needed) for each in reply]
 
     assert tasks() == [(tid, "sign_provision", due, 0, 2) for tid in (bob, carol, dave)]
     new_world.sign(one, "provision", new_world.carol)
@@ -69,9 +69,9 @@ def test_the_time_that_is_left_is_told_in_the_largest_fitting_unit(new_world):
     days, hours, minutes = 2 * 86400, 2 * 3600, 120
     one = new_world.register(new_world.order(expiration_provisioning=NOW + days, expiration_reservation=NOW + days))
     left = {days: "2 days", days - 1: "47 hours", hours: "2 hours", hours - 1: "119 minutes"}
-    for seconds, words in (left | {minutes: "2 minutes", minutes - 1: "119 seconds"}).items():
+    for seconds, text in (left | {minutes: "2 minutes", minutes - 1: "119 seconds"}).items():
         new_world.clock.now = NOW + days - seconds
-        assert doing(new_world, one)[0] == f"waits for alice.3bot to sign, {words} left"
+        assert doing(new_world, one)[0] == f"waits for alice.3bot to sign, {text} left"
 
 
 def test_a_list_tells_the_status_of_each(world):
@@ -81,8 +81,8 @@ def test_a_list_tells_the_status_of_each(world):
     assert [each.id for each in reply.reservations] == [one.id, other.id]
     assert [each.summary for each in reply.statuses] == [doing(world, each)[0] for each in (one, other)]
     assert set(to_dict(world.call("reservation_list", cursor=one.id))) == {"reservations"}
-    told = world.call("reservation_get", reservation_id=one.id, history=True, status=True)
-    assert (told.history[0].call, told.status.workloads[0].status) == ("reservation_register", "waiting")
+    reported = world.call("reservation_get", reservation_id=one.id, history=True, status=True)
+    assert (reported.history[0].call, reported.status.workloads[0].status) == ("reservation_register", "waiting")
 
 
 def test_a_status_has_the_address_of_a_workload(new_world):
@@ -92,8 +92,8 @@ def test_a_status_has_the_address_of_a_workload(new_world):
     reservation = new_world.bring("deploy", order)
 
     def addresses():
-        told = new_world.call("reservation_get", reservation_id=reservation.id, status=True).status.workloads
-        return {each.workload_id.partition("-")[2]: each.address for each in told}
+        reply = new_world.call("reservation_get", reservation_id=reservation.id, status=True).status.workloads
+        return {each.workload_id.partition("-")[2]: each.address for each in reply}
 
     ordered = {"1": "", "2": "10.1.1.10", "3": "", "4": "", "5": "10.1.2.10"}
     assert addresses() == ordered

@@ -1,4 +1,4 @@
-"""Containers that use disks and networks of other orders: both sides are told before something is lost."""
+"""Containers that use disks and networks of other orders: both sides are warned before something is lost."""
 
 import pytest
 

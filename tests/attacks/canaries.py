@@ -4,14 +4,14 @@ import time
 
 from workloadmanager import signing
 
-__all__ = ["CANARY", "NODE", "SEALED", "SECRET_PLACES", "exchanged", "settle", "with_canaries"]
+__all__ = ["CANARY", "NODE", "SEALED", "SECRET_PATHS", "exchanged", "settle", "with_canaries"]
 
 CANARY = "ca9a41e5"  # hex, as sealed fields take nothing else
 SEALED = CANARY * 12
 NODE = "node-1"
 CUSTOMER = signing.Key(bytes([1]) * 32)
 
-SECRET_PLACES = (
+SECRET_PATHS = (
     ("containers", "environment"),
     ("containers", "secret_environment"),
     ("containers", "stats_aggregator", "secret"),
@@ -64,11 +64,11 @@ def with_canaries():
     }
 
 
-def exchanged(place, value):
+def exchanged(path, value):
     """Return the same with another value in one secret field."""
     reservation = with_canaries()
     parts = reservation["data_reservation"]
-    for name in place[:-1]:
+    for name in path[:-1]:
         parts = parts[name][0]
-    parts[place[-1]] = value
+    parts[path[-1]] = value
     return reservation

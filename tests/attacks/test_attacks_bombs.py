@@ -80,7 +80,7 @@ def test_a_bomb_in_the_text_that_is_signed_registers_nothing(world, field):
 
 
 def test_a_long_text_is_not_told_again_in_each_mistake(world):
-    """A name of half a megabyte that twenty mistakes are about would come back twenty times."""
+    """A name of half a megabyte that twenty errors are about would come back twenty times."""
     data = world.every_kind()
     data["volumes"][0]["node_id"] = "\x1b" * 100_000
     data["containers"] = [{**data["containers"][0], "workload_id": 6 + number} for number in range(20)]

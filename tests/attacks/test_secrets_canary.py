@@ -14,7 +14,7 @@ from workloadmanager.server import Gedis, logging_to
 from workloadmanager.server.gedis._commands import COMMANDS  # all that is answered without an actor
 
 from ..server.hosting import Client, command, write_gates
-from .canaries import CANARY, SEALED, SECRET_PLACES, exchanged, settle, with_canaries
+from .canaries import CANARY, SEALED, SECRET_PATHS, exchanged, settle, with_canaries
 
 OPERATOR = f"{CANARY}-operator-secret-0123456789"
 WORKLOADS = "tfgrid.workloads.workload_manager"
@@ -49,9 +49,9 @@ def client(manager):
     client.close()
 
 
-def ask(client, *words):
+def ask(client, *argv):
     """Send a command, and return its reply."""
-    client.send(command(*words))
+    client.send(command(*argv))
     return client.reply()
 
 
@@ -89,18 +89,18 @@ def test_no_object_shows_a_secret(manager, made):
     assert workload.content["environment"] == {"TOKEN": f"{CANARY}-environment"}
 
 
-@pytest.mark.parametrize("place", SECRET_PLACES, ids=lambda place: place[-1])
-def test_no_sentence_about_a_wrong_secret_quotes_it(manager, client, place):
-    """Whatever is there in its place, the mistake has its path and says what it should be, and no more."""
+@pytest.mark.parametrize("path", SECRET_PATHS, ids=lambda path: path[-1])
+def test_no_sentence_about_a_wrong_secret_quotes_it(manager, client, path):
+    """Whatever is there in its place, the error has its path and says what it should be, and no more."""
     for value in WRONG_TYPES:
-        wrong = exchanged(place, value)
+        wrong = exchanged(path, value)
         with pytest.raises(InputError) as caught:
             manager.reservation_register(reservation=wrong)
-        told = json.dumps(caught.value.as_dict()) + repr(caught.value)
-        told += str(ask(client, f"{WORKLOADS}.reservation_register", json.dumps({"reservation": wrong})))
-        assert place[-1] in told
-        assert CANARY not in told.replace(f"{CANARY}-name", "")  # the name of a variable is none
-        assert "4242424242" not in told
+        output = json.dumps(caught.value.as_dict()) + repr(caught.value)
+        output += str(ask(client, f"{WORKLOADS}.reservation_register", json.dumps({"reservation": wrong})))
+        assert path[-1] in output
+        assert CANARY not in output.replace(f"{CANARY}-name", "")  # the name of a variable is none
+        assert "4242424242" not in output
 
 
 def test_no_sentence_about_what_is_beside_a_secret_quotes_it(manager, client):
@@ -138,6 +138,6 @@ def test_an_actor_that_dies_takes_what_it_was_told_along(client, log):
     """The reply says that there was a fault and the log where; what was sent is in neither."""
     text = json.dumps({"word": "die", "times": 1})
     assert CANARY not in str(ask(client, "test.gates.hold", text))
-    told = ask(client, "test.gates.pass_on", json.dumps({"word": f"{CANARY}-word", "times": f"{CANARY}-times"}))
-    assert f"{CANARY}-word" not in str(told)
+    output = ask(client, "test.gates.pass_on", json.dumps({"word": f"{CANARY}-word", "times": f"{CANARY}-times"}))
+    assert f"{CANARY}-word" not in str(output)
     assert "hold" in log()

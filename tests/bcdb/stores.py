@@ -43,13 +43,13 @@ def keeps(wanted, record):
 
 
 def interrupt_at(turn):
-    """Return a progress that ends the work when it is told once more than so many times."""
-    told = []
+    """Return a progress that ends the work when it is called once more than so many times."""
+    progress_calls = []
 
     def listen(done, _total):
-        if len(told) == turn:
+        if len(progress_calls) == turn:
             raise KeyboardInterrupt
-        told.append(done)
+        progress_calls.append(done)
 
     return listen
 

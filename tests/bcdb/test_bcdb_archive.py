@@ -195,10 +195,10 @@ def test_a_large_archive_is_streamed(store, other, tmp_path):
     """Through a file, entries longer than any buffer too; who interrupts the loading finds nothing stored."""
     store.write(insert(*range(1, 1200), body=b"x" * 300))
     store.write(insert(5000, body=bytes(300_000)))
-    told = []
+    progress_calls = []
 
     def listen(done, total):
-        told.append((done, total))
+        progress_calls.append((done, total))
 
     def interrupt(_done, _total):
         raise KeyboardInterrupt
@@ -211,7 +211,7 @@ def test_a_large_archive_is_streamed(store, other, tmp_path):
         assert other.statistics().reservations == {}
         stream.seek(0)
         assert other.load(stream, listen) == 1202
-    assert told == [(512, 1202), (1024, 1202), (1202, 1202), (512, 0), (1024, 0), (1202, 1202)]
+    assert progress_calls == [(512, 1202), (1024, 1202), (1202, 1202), (512, 0), (1024, 0), (1202, 1202)]
 
 
 @pytest.mark.parametrize("buffering", [0, -1], ids=["at the first write", "at the end"])

@@ -61,9 +61,9 @@ def names(folder):
 
 def test_a_backup_says_what_it_is(tmp_path, filled):
     """In a file beside the copy; the digest is that of the copy. Everything is for its owner alone."""
-    folder, told = tmp_path / "backup", []
+    folder, progress_calls = tmp_path / "backup", []
     folder.mkdir(mode=0o700)  # an empty one may be there
-    backup = filled.backup(folder, progress=lambda done, total: told.append((done, total)))
+    backup = filled.backup(folder, progress=lambda done, total: progress_calls.append((done, total)))
     data = (folder / "data.mdb").read_bytes()
     assert json.loads((folder / "backup.json").read_text()) == {
         "format": "workloadmanager.backup",
@@ -78,7 +78,7 @@ def test_a_backup_says_what_it_is(tmp_path, filled):
         "verified": True,
         "store_id": backup.store_id,
     }
-    assert told == [(44, 44), (backup.size, backup.size)]
+    assert progress_calls == [(44, 44), (backup.size, backup.size)]
     modes = {path.name: path.stat().st_mode & 0o777 for path in (folder, *folder.iterdir())}
     assert modes == {"backup": 0o700, "data.mdb": 0o600, "backup.json": 0o600}
     assert names(tmp_path) == ["backup", "store"]

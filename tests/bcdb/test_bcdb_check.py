@@ -142,7 +142,7 @@ def test_a_counter_that_is_too_low_never_replaces_a_reservation(sound):
 def test_one_damaged_document_does_not_break_a_list(sound, caplog):
     """It is left out with a warning; asking for it alone says what is wrong, and so does an archive."""
     garbage = (("reservations", ID(2)), ("documents", keys.document("users", 1)))
-    plant(sound, ("delete", "reservations", ID(4)), *[("put", *place, b"\xc1") for place in garbage])
+    plant(sound, ("delete", "reservations", ID(4)), *[("put", *entry, b"\xc1") for entry in garbage])
     with caplog.at_level(logging.WARNING), sound.read() as reader:
         assert [found.id for found in reader.find(Filter(states=(3,)))] == [1, 3]
         assert [found.id for found in reader.get_each([1, 2, 3])] == [1, 3]
@@ -189,15 +189,15 @@ def test_a_sample_finds_what_is_damaged(sound):
 
 def test_progress_is_told_to_the_end_and_waits_for_no_change(sound):
     """Of each document and row. It may read, and a change that it waits for is refused."""
-    told = []
+    progress_calls = []
 
     def listen(done, total):
         with sound.read() as reader:
-            told.append((done, total, reader.get(1).id))
+            progress_calls.append((done, total, reader.get(1).id))
 
     sound.check(listen)
     sound.rebuild(listen)
-    assert told == [(23, 23, 1), (6, 6, 1)]
+    assert progress_calls == [(23, 23, 1), (6, 6, 1)]
     with pytest.raises(Internal, match="cannot wait"):
         sound.rebuild(lambda _done, _total: sound.write(lambda _: None))
     assert sound.write(lambda _: "on") == "on"

@@ -289,7 +289,7 @@ def test_documents_and_look_ups_go_on_after_a_key(store):
 
 
 def test_a_unique_value_is_for_one_document(store):
-    """No other may carry it, not even as a value that is not unique there, until it is given up."""
+    """No other may carry it, not even as a value that is not unique there, until it is released."""
     put(store, 1, unique={"name": "ann"})
     put(store, 3, indexed={"name": "bob"})
     for rows, owner in (({"indexed": {"name": "ann"}}, 1), ({"unique": {"name": "bob"}}, 3)):

@@ -64,7 +64,7 @@ def test_a_store_is_opened_once_in_a_process(directory, tmp_path):
             open_store(path)
     with open_store(tmp_path / "other") as other:
         assert other.write(count) == store.write(count) == 1
-    thread = store._writer._thread  # behind the doorway: only its end shows that the store was given up
+    thread = store._writer._thread  # behind the doorway: only its end shows that the store was closed
     future = store.submit(count)
     del store
     gc.collect()

@@ -179,9 +179,9 @@ class Model(RuleBasedStateMachine):
             assert all(reader.signature_use(*signature) == use for signature, use in self.uses.items())
             assert all([*reader.history(number)] == entries for number, entries in self.histories.items())
             assert [*reader.documents("users")] == [(key, self.documents[key][0]) for key in ordered]
-            for place, index in ((1, "name"), (2, "farm")):
+            for position, index in ((1, "name"), (2, "farm")):
                 for value in (1, "one", "two"):
-                    carrying = [key for key in ordered if self.documents[key][place].get(index) == value]
+                    carrying = [key for key in ordered if self.documents[key][position].get(index) == value]
                     assert [*reader.lookup("users", index, value)] == carrying
 
 

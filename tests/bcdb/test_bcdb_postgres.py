@@ -302,5 +302,5 @@ def test_what_is_needed_to_reach_a_database_is_named(monkeypatch):
 def test_settings_that_can_lose_changes_are_described(settings, sentences):
     found = describe(settings, standbys=0)
     assert len(found) == len(sentences)
-    assert all(words in promise.sentence for words, promise in zip(sentences, found, strict=True))
+    assert all(fragment in promise.sentence for fragment, promise in zip(sentences, found, strict=True))
     assert all(promise.following for promise in found)

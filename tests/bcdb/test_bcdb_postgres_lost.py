@@ -47,8 +47,8 @@ def counted(store):
 def test_a_change_is_stored_once_when_the_connection_breaks(store, way):
     """Whether the answer to the commit was lost, or the commit was never sent. Reading goes on, too."""
     store.write(register)
-    for number, words in enumerate((b"COMMIT", b"READ WRITE", b"FOR UPDATE") * 2, 2):
-        way.cut_behind = words
+    for number, statement in enumerate((b"COMMIT", b"READ WRITE", b"FOR UPDATE") * 2, 2):
+        way.cut_behind = statement
         assert store.write(register) == number
     with store.read() as reader:
         assert list(reader.find_ids()) == list(range(1, 8))

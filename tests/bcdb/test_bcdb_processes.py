@@ -90,8 +90,8 @@ with open_store(sys.argv[1]) as store:
         assert store.check() == []
 
 
-@pytest.mark.parametrize("place", [":memory:", "on disk"])
-def test_a_forked_process_opens_the_store_anew(tmp_path, run, place):
+@pytest.mark.parametrize("store_path", [":memory:", "on disk"])
+def test_a_forked_process_opens_the_store_anew(tmp_path, run, store_path):
     """The parent's store refuses it at once; its own works, and the parent's goes on."""
     program = """
 store = open_store(sys.argv[1])
@@ -112,8 +112,8 @@ if not (child := os.fork()):
     raise SystemExit(0)
 print(os.waitpid(child, 0)[1], store.write(register), store.check())
 """
-    own = place == "on disk"
-    assert run(program, tmp_path if own else place) == (0, "", f"0 {2 + own} []\n")
+    own = store_path == "on disk"
+    assert run(program, tmp_path if own else store_path) == (0, "", f"0 {2 + own} []\n")
 
 
 @pytest.mark.parametrize(("use", "printed"), [("write", "True\n"), ("read", "2\n")])
@@ -219,7 +219,7 @@ store.write(enlarge)
 print(store.check(), store.statistics().reservations)
 """
     code, complaints, said = run(program, tmp_path)
-    assert (code, complaints) == (0, "")  # without a log, the caller alone is told
+    assert (code, complaints) == (0, "")  # without a log, the caller alone gets the error
     names, heard, rest = said.splitlines()
     assert names.startswith("['NoneType', 'NoneType', 'Unavailable', 'NoneType']")
     assert "the disk is full or fails; look at its free space" in names

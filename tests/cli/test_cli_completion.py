@@ -22,10 +22,10 @@ NAME = """Ann $(touch oops) "O'Neil": *"""
 def complete(cli, monkeypatch):
     """Ask for what may follow some words, as bash does; it takes a word apart at ``:`` and ``=``."""
 
-    def ask(*words):
+    def ask(*argv):
         monkeypatch.setenv("_WORKLOADMANAGER_COMPLETE", "complete_bash")
-        monkeypatch.setenv("COMP_WORDS", "\n".join(("workloadmanager", *words)))
-        monkeypatch.setenv("COMP_CWORD", str(len(words)))
+        monkeypatch.setenv("COMP_WORDS", "\n".join(("workloadmanager", *argv)))
+        monkeypatch.setenv("COMP_CWORD", str(len(argv)))
         finished = cli()
         assert (finished.status, finished.err) == (0, "")
         return list(finished.out.splitlines())
@@ -34,7 +34,7 @@ def complete(cli, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("words", "expected"),
+    ("argv", "expected"),
     [
         (["reservation", "li"], ["list"]),
         (["reservation", "list", "--st"], ["--state", "--store"]),
@@ -57,8 +57,8 @@ def complete(cli, monkeypatch):
     ids=" ".join,
 )
 @pytest.mark.usefixtures("registered")
-def test_what_may_follow_is_completed(complete, words, expected):
-    assert complete(*words) == expected
+def test_what_may_follow_is_completed(complete, argv, expected):
+    assert complete(*argv) == expected
 
 
 def test_letters_of_any_script_stay_as_they_are(complete, keys):
@@ -95,9 +95,9 @@ def test_nodes_have_names_and_ids(complete, grid):
     assert complete("node", "show", NODE.node_id[:3]) == [NODE.node_id]
 
 
-def ask_in_a_process(*words):
+def ask_in_a_process(*argv):
     """Complete in a process of its own, as fish does, and return what it writes: it ends where a server is slow."""
-    typed = " ".join(("workloadmanager", *words))
+    typed = " ".join(("workloadmanager", *argv))
     environment = {**os.environ, "_WORKLOADMANAGER_COMPLETE": "complete_fish", "_TYPER_COMPLETE_ARGS": typed}
     finished = subprocess.run(COMMAND, env=environment, capture_output=True, text=True, timeout=20, check=True)
     return finished.stdout + finished.stderr

@@ -122,9 +122,9 @@ def test_the_grid_of_the_dashboard_does_not_fill_up_while_it_is_looked_at(grid):
 def test_the_whole_story_is_told_in_order(tmp_path, command, extra, encoding):
     status, printed = run(tmp_path, command, PYTHONIOENCODING=encoding)
     steps = (*STEPS[:6], *extra, *STEPS[6:])
-    places = [printed.find(step) for step in steps]
-    assert [step for step, place in zip(steps, places, strict=True) if place < 0] == []
-    assert places == sorted(places)
+    indexes = [printed.find(step) for step in steps]
+    assert [step for step, index in zip(steps, indexes, strict=True) if index < 0] == []
+    assert indexes == sorted(indexes)
     assert status == 0
     assert list(tmp_path.iterdir()) == []
 

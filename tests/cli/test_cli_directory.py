@@ -81,7 +81,7 @@ def test_a_simulated_node_takes_everything(cli):
     assert any(each["public_ip6"] for each in cli("node", "find", "--json").document["nodes"])
 
 
-MISTAKES = {
+CORRECTIONS = {
     "a node in the wrong farm": ("node edit machine --farm blue", "node show machine", {"farm_id": 2}),
     "a node that was sold": ("node edit machine --farm bobs", "node show machine", {"farm_id": 3}),
     "the wrong key of a node": (f"node edit machine --public-key {KEY.public_key}", "node show machine", KEY_OF_NODE),
@@ -97,13 +97,13 @@ MISTAKES = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("mistake", MISTAKES)
+@pytest.mark.parametrize("case", CORRECTIONS)
 @pytest.mark.usefixtures("grid", "served")
-def test_a_mistake_is_put_right_by_one_command(cli, mistake):
+def test_a_mistake_is_put_right_by_one_command(cli, case):
     cli("farm", "add", "blue", "--farmer", "farmer")
     cli("farm", "add", "bobs", "--farmer", "bob")
     cli("node", "add", "node-1", "--farm", "green", "--name", "machine", "--public-key", BOB.public_key)
-    correction, question, answer = MISTAKES[mistake]
+    correction, question, answer = CORRECTIONS[case]
     corrected = cli(*correction.split())
     assert (corrected.status, corrected.err) == (0, "")
     shown = cli(*question.split(), "--json")

@@ -283,7 +283,7 @@ def test_a_server_is_looked_at(examine, nobody):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("told", "lacks", "release", "advice"),
+    ("reported", "lacks", "release", "advice"),
     [
         ("0.1.0", "sign_extend reservations_attention", "0.1.0", "ask its operator"),
         ("0.1.0", "sign_extend", "0.1.0.post1", "ask its operator"),
@@ -291,7 +291,7 @@ def test_a_server_is_looked_at(examine, nobody):
         ("99.0.0", "", "99.0.0", "upgrade this command"),
     ],
 )
-def test_releases_are_told_apart_even_if_they_give_one_version(examine, monkeypatch, told, lacks, release, advice):
+def test_releases_are_told_apart_even_if_they_give_one_version(examine, monkeypatch, reported, lacks, release, advice):
     """The server of this version stands in for the others: it tells their version, and hides what they lack."""
     call, info, hidden = Client.call, Client.info, tuple(lacks.split())
 
@@ -302,7 +302,7 @@ def test_releases_are_told_apart_even_if_they_give_one_version(examine, monkeypa
         return reply
 
     monkeypatch.setattr(Client, "call", answer)
-    monkeypatch.setattr(Client, "info", property(lambda own: info.fget(own) | {"workloadmanager_version": told}))
+    monkeypatch.setattr(Client, "info", property(lambda own: info.fget(own) | {"workloadmanager_version": reported}))
     with workloadmanager.start(":memory:", gedis=Gedis(listen="tcp://127.0.0.1:0")) as manager:
         (found,) = examine("--connect", manager.addresses[0])
     assert (found.about, f"the server has version {release}," in found.sentence) == ("version", True)

@@ -28,7 +28,7 @@ def terms(cli, *options):
     return finished.document["terms"]
 
 
-def words(finished):
+def text_of(finished):
     return " ".join(finished.out.split())
 
 
@@ -36,7 +36,7 @@ def words(finished):
 def test_a_farm_has_its_price_in_any_currency(cli):
     edited = cli("farm", "edit", "green", "--price", "jpy cpu=300 ssd=0,5", "--json").document
     assert (edited["resource_prices"], edited["terms"]["currency"], edited["terms"]["digits"]) == ([], "JPY", 0)
-    shown = words(cli("farm", "show", "green"))
+    shown = text_of(cli("farm", "show", "green"))
     assert "core 300 JPY GiB of memory free GiB of hard disk free GiB of SSD 0.5 JPY" in shown
     assert "EUR" not in shown
 
@@ -62,7 +62,7 @@ def test_a_farmer_is_warned_of_free_resources_and_of_prices_without_an_account(c
 def test_prices_of_zero_are_free_and_no_prices_are_not(cli):
     assert "free" not in cli("farm", "show", "green").out
     edited = cli("farm", "edit", "green", "--price", "EUR:cru=0")
-    assert "price for 30 days free" in words(edited)
+    assert "price for 30 days free" in text_of(edited)
     assert not {"EUR", "--wallet."} & {*edited.out.split()}
 
 
@@ -76,7 +76,7 @@ def test_a_user_who_is_logged_in_is_the_farmer_of_her_new_farm(cli):
 @pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_farmer_trusts_customers_and_takes_it_back(cli):
-    assert "on credit alice, bob" in words(cli("farm", "edit", "green", "--accept", "Alice", "--accept", "2"))
+    assert "on credit alice, bob" in text_of(cli("farm", "edit", "green", "--accept", "Alice", "--accept", "2"))
     assert terms(cli, "--accept", "carol", "--no-accept", "alice")["customers"] == [2, 3]
     cli("user", "remove", "bob")
     assert "2 (removed), carol" in cli("farm", "show", "green").out
@@ -144,7 +144,7 @@ def test_a_node_is_made_free_to_use_and_back(cli):
 @pytest.mark.usefixtures("grid", "served")
 def test_a_farm_has_a_contact_until_an_empty_text_removes_it(cli):
     cli("farm", "add", "green", "--farmer", "farmer", "--contact", "Bob, +32 9 123")
-    assert "contact Bob, +32 9 123" in words(cli("farm", "show", "green"))
+    assert "contact Bob, +32 9 123" in text_of(cli("farm", "show", "green"))
     assert terms(cli, "--wallet", "BE68")["contact"] == "Bob, +32 9 123"
     assert terms(cli, "--contact", "")["contact"] == ""
 
@@ -167,7 +167,7 @@ def test_a_server_without_terms_still_takes_and_shows_prices(cli, monkeypatch):
         return call(client, name, **arguments)
 
     monkeypatch.setattr(workloadmanager.client.Client, "call", as_released)
-    assert "core 3.00 USD" in words(cli("farm", "edit", "green", "--price", f"USD:{FULL}"))
+    assert "core 3.00 USD" in text_of(cli("farm", "edit", "green", "--price", f"USD:{FULL}"))
     assert cli("farm", "show", "green", "--json").document["terms"] is None
     assert "older" in cli("farm", "edit", "green", "--accept", "alice").err
 
@@ -194,7 +194,7 @@ def test_earnings_are_shown_by_month_and_by_payment_with_their_sum(cli):
     _, *months, total = cli("farm", "earnings", "green", *login("farmer")).out.splitlines()
     assert [line.split()[:4] for line in months] == [["2025-11", "2", "EUR", "2.00"], ["2025-12", "1", "EUR", "1.00"]]
     assert total.startswith("Sum: 3.00 EUR earned with 3 payments")
-    assert "2025-12-01 00:00 order 3 =alice paid EUR 1.00" in words(cli("farm", "earnings", "1", "--by", "payment"))
+    assert "2025-12-01 00:00 order 3 =alice paid EUR 1.00" in text_of(cli("farm", "earnings", "1", "--by", "payment"))
     document = cli("farm", "earnings", "green", "--json").document
     assert (len(document["months"]), len(document["payments"]), document["sums"][0]["earned"]) == (2, 3, "3.00")
     assert cli("farm", "earnings", "green", *login("bob"), "--json").error["kind"] == "permission"

@@ -27,8 +27,8 @@ def test_a_passphrase_is_chosen_for_the_key_of_a_new_user(on_a_terminal, cli):
 @pytest.mark.slow
 def test_a_name_that_no_key_can_have_needs_a_key_of_another_name(cli, keys):
     refused = cli("user", "add", "Smith/Alice")
-    told = "create one with another name, and name it with --key"
-    assert (refused.status, refused.err.strip().rpartition("; ")[2]) == (1, told)
+    advice = "create one with another name, and name it with --key"
+    assert (refused.status, refused.err.strip().rpartition("; ")[2]) == (1, advice)
     assert cli("user", "add", "Smith/Alice", "--key", "alice").status == 0
     assert len(list(keys.iterdir())) == 5
 

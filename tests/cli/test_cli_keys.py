@@ -139,8 +139,8 @@ def test_a_code_takes_a_key_to_a_phone(cli, keys):
     assert seed not in code
     assert len({len(line) for line in code.splitlines()}) == 1
     assert set(code) <= set(" ▀▄█\n")
-    told = cli("key", "show", "alice", "--qr", "--web", "https://grid.example/", "--json").document
-    assert told["link"] == f"https://grid.example/login#key={seed}&name=alice"
+    output = cli("key", "show", "alice", "--qr", "--web", "https://grid.example/", "--json").document
+    assert output["link"] == f"https://grid.example/login#key={seed}&name=alice"
     assert cli("key", "show", "alice", "--qr", "--json").document["link"] == f"workloadmanager:#key={seed}&name=alice"
 
 

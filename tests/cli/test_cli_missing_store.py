@@ -22,13 +22,13 @@ def commands():
     for first in program.commands:
         found = program.get_command(None, first)
         verbs = {f"{first} {verb}": found.get_command(None, verb) for verb in getattr(found, "commands", ())}
-        for words, command in (verbs or {first: found}).items():
+        for command_line, command in (verbs or {first: found}).items():
             if any(each.name == "store" for each in command.params):
                 needed = [each for each in command.params if each.required]
                 flags = [each.opts[:1] if each.param_type_name == "option" else [] for each in needed]
                 known = VALUES | ({"FOLDER": "/data"} if first == "workload" else {})
                 values = [[*flag, known.get(each.metavar, "1")] for flag, each in zip(flags, needed, strict=True)]
-                yield words, [word for value in values for word in value] + MORE.get(words, [])
+                yield command_line, [word for value in values for word in value] + MORE.get(command_line, [])
 
 
 @pytest.mark.slow
@@ -38,22 +38,26 @@ def test_no_other_command_creates_a_store_at_a_mistyped_place(cli, keys, folder)
         archive.add("compose.yaml")
     tried = dict(each for each in commands() if each[0] not in FIRST | OF_THE_MACHINE)
     assert {"metrics", "clock confirm", "user notify", "reservation sign", "node pause", "reservation new"} <= {*tried}
-    for words, values in tried.items():
-        finished = cli(*words.split(), *values, "--store", "stroe")
-        assert not (keys.parent / "stroe").exists(), words
-        if words not in WITHOUT_MANAGER:
-            assert (words, finished.status, "there is no store at stroe" in finished.err) == (words, 1, True)
+    for command_line, values in tried.items():
+        finished = cli(*command_line.split(), *values, "--store", "stroe")
+        assert not (keys.parent / "stroe").exists(), command_line
+        if command_line not in WITHOUT_MANAGER:
+            assert (command_line, finished.status, "there is no store at stroe" in finished.err) == (
+                command_line,
+                1,
+                True,
+            )
 
 
 @pytest.mark.parametrize("command", ["reservation list", "user show alice", "attention", "clock confirm"])
 def test_an_empty_folder_and_a_variable_are_no_excuse(cli, folder, monkeypatch, command):
     (folder / "empty").mkdir()
-    for place in ("stroe", "empty"):
-        refused = cli(*command.split(), "--store", place)
+    for location in ("stroe", "empty"):
+        refused = cli(*command.split(), "--store", location)
         assert refused.status == 1
-        assert f"there is no store at {place}; name another one with --store" in refused.err
-        monkeypatch.setenv("WORKLOADMANAGER_STORE", place)
-        assert f"there is no store at {place}; name another one" in cli(*command.split()).err
+        assert f"there is no store at {location}; name another one with --store" in refused.err
+        monkeypatch.setenv("WORKLOADMANAGER_STORE", location)
+        assert f"there is no store at {location}; name another one" in cli(*command.split()).err
     assert sorted(path.name for path in folder.glob("*/*.mdb")) == []
     assert not (folder / "stroe").exists()
 

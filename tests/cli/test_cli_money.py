@@ -50,9 +50,9 @@ def swapped(shop):
     return shop
 
 
-def command_after(words, finished):
+def command_after(fragment, finished):
     """Return the command that a refusal gives in the line with some words."""
-    (line,) = (each for each in finished.err.splitlines() if words in each)
+    (line,) = (each for each in finished.err.splitlines() if fragment in each)
     return line.partition("workloadmanager reservation ")[2]
 
 

@@ -166,8 +166,8 @@ def public_half(private_key):
 
 def order_on(cli, folder, *nodes, options=()):
     """Write an order for a container on each of these nodes; return its network by node, and what was printed."""
-    places = [text for name in nodes for text in ("--container", FLIST, "--node", name)]
-    finished = cli("reservation", "new", "shop.json", "--customer", "alice", "--yes", *places, *options)
+    node_options = [text for name in nodes for text in ("--container", FLIST, "--node", name)]
+    finished = cli("reservation", "new", "shop.json", "--customer", "alice", "--yes", *node_options, *options)
     assert finished.status == 0, finished.err
     (network,) = json.loads((folder / "shop.json").read_text())["networks"]
     return {each["node_id"]: each for each in network["network_resources"]}, finished.out
@@ -278,8 +278,8 @@ def test_a_new_file_is_registered_as_it_is(cli, nodes, ending):
     """With everything that can be in it, whatever its format; a person finds names in it, and no ids."""
     options = ["--container", FLIST, "--env", "LANG=C: # ja, nein\nüber", "--volume", "10GiB:/data", "--volume", "1TiB"]
     options += ["--zdb", "5GiB", "--kubernetes", "2", "--ssh-key", "id.pub", "--for", "2 weeks"]
-    places = [text for name in ("home", "six", "public") for text in ("--node", name)]
-    made = cli("reservation", "new", f"shop.{ending}", "--customer", "alice", *options, *places)
+    node_options = [text for name in ("home", "six", "public") for text in ("--node", name)]
+    made = cli("reservation", "new", f"shop.{ending}", "--customer", "alice", *options, *node_options)
     assert made.out.splitlines()[-1] == f"Next: workloadmanager reservation register shop.{ending} --sign-with alice"
     text = (nodes / f"shop.{ending}").read_text()
     assert ("alice" in text, HOME.node_id in text) == (True, False)
@@ -407,7 +407,7 @@ def test_what_fits_nowhere_is_said_with_the_numbers(cli, served):
 
 @pytest.mark.slow
 def test_a_node_that_is_silent_for_a_day_is_named_before_anybody_pays(cli, grid):
-    """And only chosen if there is no other, however much room it has."""
+    """And only chosen if there is no other, however much capacity it has."""
     with workloadmanager.start(grid / "store", clock=lambda: time.time() - 40 * 86400) as manager:
         manager.directory.add_node(node_id=HOME.node_id, farm_id=1, name="home")
         manager.nodes_update_total_capacity(node_id=HOME.node_id, resource={"cru": 8, "mru": 32, "sru": 500})

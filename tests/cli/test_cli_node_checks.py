@@ -1,4 +1,4 @@
-"""What a machine lacks to be a node, told with the command that mends it."""
+"""What a machine lacks to be a node, reported with the command that repairs it."""
 
 import os
 import shutil

@@ -66,6 +66,6 @@ def test_without_a_terminal_the_key_has_to_be_named(is_refused, cli):
 
 
 @pytest.mark.usefixtures("is_refused")
-@pytest.mark.parametrize("words", [("7", "--folder", "."), ("bob", "--folder", "."), ("1", "--folder", "elsewhere")])
-def test_an_unknown_customer_or_folder_is_named(cli, words):
-    assert cli("node", "trust", *words, "--json").error["kind"] == "not_found"
+@pytest.mark.parametrize("argv", [("7", "--folder", "."), ("bob", "--folder", "."), ("1", "--folder", "elsewhere")])
+def test_an_unknown_customer_or_folder_is_named(cli, argv):
+    assert cli("node", "trust", *argv, "--json").error["kind"] == "not_found"

@@ -1,4 +1,4 @@
-"""Notifications from the command line: a trial of each service, and what a user wants to be told."""
+"""Notifications from the command line: a test message for each service, and a user's preferences."""
 
 import pytest
 from support.receivers import serving_hooks, serving_mail

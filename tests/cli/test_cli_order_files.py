@@ -356,7 +356,7 @@ def test_memory_is_counted_in_mib(text, size):
 
 
 @pytest.mark.parametrize(
-    ("text", "unit", "told"),
+    ("text", "unit", "fragment"),
     [
         ("1.500 GB", "GiB", "write 1500GB or 2GiB$"),
         ("1,024GB", "GiB", "write 1024GB or 2GiB$"),
@@ -372,6 +372,6 @@ def test_memory_is_counted_in_mib(text, size):
         ("1e3 GiB", "GiB", "is not a size; examples: 10GiB"),
     ],
 )
-def test_a_size_that_is_not_clear_is_refused_with_what_to_type(text, unit, told):
-    with pytest.raises(InputError, match=told):
+def test_a_size_that_is_not_clear_is_refused_with_what_to_type(text, unit, fragment):
+    with pytest.raises(InputError, match=fragment):
         size_in(text, unit)

@@ -33,7 +33,7 @@ def test_a_price_is_read_as_people_type_it(cli, typed, wanted):
 
 
 @pytest.mark.parametrize(
-    ("typed", "words"),
+    ("typed", "fragment"),
     [
         ("EUR", "write it as EUR:cru=3"),
         ("EUR:3", '"3" is not clear'),
@@ -45,8 +45,8 @@ def test_a_price_is_read_as_people_type_it(cli, typed, wanted):
     ],
 )
 @pytest.mark.usefixtures("grid")
-def test_a_price_that_is_not_clear_is_refused(cli, typed, words):
-    assert words in cli("farm", "add", "blue", "--farmer", "farmer", "--price", typed).err
+def test_a_price_that_is_not_clear_is_refused(cli, typed, fragment):
+    assert fragment in cli("farm", "add", "blue", "--farmer", "farmer", "--price", typed).err
     assert cli("farm", "show", "blue").status == 1
 
 

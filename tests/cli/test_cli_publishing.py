@@ -162,13 +162,13 @@ def test_signers_and_farmers_see_the_names_that_they_sign_for(shop):
     order = "signing_request_provision: {signers: [bob]}\ncontainers: [{name: web, flist: nginx, publish: 'choir:80'}]"
     shop.write(order, "order.yaml")
     assert "It costs 2.50 EUR" in shop.up("order.yaml", 3).out
-    for words in ("provision 1 --key bob", "farmer 1 --key farmer"):
-        assert "It publishes https://choir.gw.example" in shop.run(f"reservation sign {words}").out
+    for command_line in ("provision 1 --key bob", "farmer 1 --key farmer"):
+        assert "It publishes https://choir.gw.example" in shop.run(f"reservation sign {command_line}").out
     shop.up("order.yaml")
     shop.edit("'choir:80'", "[choir, 'sing:80']", "order.yaml")
     assert [each["status"] for each in shop.up("order.yaml --json", 3).document["sites"]] == ["ok", "waiting"]
-    for words in ("change 1 --key bob", "change-paid 1 --key farmer"):
-        assert "publish sing.gw.example" in shop.run(f"reservation sign {words}").out
+    for command_line in ("change 1 --key bob", "change-paid 1 --key farmer"):
+        assert "publish sing.gw.example" in shop.run(f"reservation sign {command_line}").out
     assert "2.50 EUR each for 30 days" in shop.run("node list").out
     assert "names below gw.example and own domains cost 2.50 EUR" in shop.run("node show harbour").out
     assert shop.run("node show harbour --json").document["gateway"] == "gw.example"
@@ -176,10 +176,10 @@ def test_signers_and_farmers_see_the_names_that_they_sign_for(shop):
 
 @pytest.mark.slow
 def test_a_new_file_has_the_names_of_its_first_container_and_registers(shop):
-    words = "reservation new choir.yaml --customer alice --yes --container nginx --container redis"
-    assert "as in choir:80" in shop.run(f"{words} --publish choir", 1).err
-    assert shop.run(f"{words} --gateway north --json", 1).error["path"] == "--gateway"
-    shop.run(f"{words} --publish Choir:80 --gateway gw.example")
+    command_line = "reservation new choir.yaml --customer alice --yes --container nginx --container redis"
+    assert "as in choir:80" in shop.run(f"{command_line} --publish choir", 1).err
+    assert shop.run(f"{command_line} --gateway north --json", 1).error["path"] == "--gateway"
+    shop.run(f"{command_line} --publish Choir:80 --gateway gw.example")
     first, second = yaml.safe_load((shop.folder / "choir.yaml").read_text())["containers"]
     assert first["publish"] == [{"name": "choir.gw.example", "port": 80, "gateway": "harbour"}]
     assert "publish" not in second

@@ -1,4 +1,4 @@
-"""How a run ends and what it writes: exit statuses, one line for each mistake, colours for terminals alone."""
+"""How a run ends and what it writes: exit statuses, one line for each error, colours for terminals alone."""
 
 import json
 import os

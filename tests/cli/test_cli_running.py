@@ -1,4 +1,4 @@
-"""What people decide about a running reservation: a later end, another attempt, money that has to go back."""
+"""What people decide about a running reservation: an extension, another attempt, money that has to go back."""
 
 import pytest
 
@@ -39,7 +39,7 @@ def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
 
 
 @pytest.mark.parametrize(
-    ("line", "words"),
+    ("line", "fragment"),
     [
         ("--key bob", "nobody asked for an extension yet; give --for or --until to do so"),
         ("--key bob --for 30d", "only the customer, alice, can ask for another end"),
@@ -49,8 +49,8 @@ def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
     ],
 )
 @pytest.mark.usefixtures("deployed")
-def test_an_end_that_cannot_be_is_refused_with_the_way_out(cli, line, words):
-    assert words in cli("reservation", "extend", "1", *line.split()).err
+def test_an_end_that_cannot_be_is_refused_with_the_way_out(cli, line, fragment):
+    assert fragment in cli("reservation", "extend", "1", *line.split()).err
 
 
 @pytest.mark.slow

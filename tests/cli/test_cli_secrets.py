@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from ..attacks.canaries import CANARY, SEALED, SECRET_PLACES, exchanged, with_canaries
+from ..attacks.canaries import CANARY, SEALED, SECRET_PATHS, exchanged, with_canaries
 from .conftest import NODE
 
 FOR_PEOPLE = (
@@ -73,14 +73,14 @@ def test_an_archive_and_a_backup_have_everything_and_are_for_their_owner(cli, ke
         assert "secret" in cli("bcdb", verb, "--help").out
 
 
-@pytest.mark.parametrize("place", SECRET_PLACES, ids=lambda place: place[-1])
+@pytest.mark.parametrize("path", SECRET_PATHS, ids=lambda path: path[-1])
 @pytest.mark.usefixtures("asked")
-def test_no_refusal_of_a_file_quotes_a_secret(cli, place):
-    text = on_the_grid(exchanged(place, [CANARY]))
+def test_no_refusal_of_a_file_quotes_a_secret(cli, path):
+    text = on_the_grid(exchanged(path, [CANARY]))
     for options in ((), ("--json",)):
         finished = cli("reservation", "register", "-", *options, stdin=text)
         assert finished.status == 1
-        assert place[-1] in finished.err
+        assert path[-1] in finished.err
         assert CANARY not in finished.err
     assert CANARY not in cli("reservation", "register", "-", stdin=text[:-1]).err
 
@@ -91,7 +91,7 @@ def test_no_refusal_of_a_file_quotes_a_secret(cli, place):
 def test_no_line_of_the_log_of_a_service_shows_a_secret(cli, serve, form):
     service = serve("--log-level", "debug", "--log-format", form)
     at = ("--connect", service.address)
-    for text in (on_the_grid(as_text(with_canaries())), on_the_grid(exchanged(SECRET_PLACES[-1], [CANARY]))):
+    for text in (on_the_grid(as_text(with_canaries())), on_the_grid(exchanged(SECRET_PATHS[-1], [CANARY]))):
         cli("reservation", "register", "-", *at, stdin=text)
     for command in (("reservation", "get", "1", "--json"), ("workload", "list"), ("doctor",)):
         cli(*command, *at)

@@ -19,16 +19,16 @@ from .conftest import COMMAND
 TEXT = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (DEBUG|INFO|WARNING|ERROR) +[\w.]+: .+")
 
 
-def ask(port, *words):
+def ask(port, *argv):
     """Send one command and return what comes back first."""
     with socket.create_connection(("127.0.0.1", port), timeout=30) as connection:
-        connection.sendall(command(*words))
+        connection.sendall(command(*argv))
         return connection.recv(65536)
 
 
-def command(*words):
+def command(*argv):
     """A command as it is sent."""
-    return b"".join((f"*{len(words)}\r\n".encode(), *(f"${len(word)}\r\n{word}\r\n".encode() for word in words)))
+    return b"".join((f"*{len(argv)}\r\n".encode(), *(f"${len(word)}\r\n{word}\r\n".encode() for word in argv)))
 
 
 @pytest.mark.slow
@@ -143,9 +143,9 @@ def waiting(folder):
 def in_flight(serve, waiting):
     """A service that was told to stop while a call waits, and the connection of who made the call."""
     service = serve("--config", "serve.toml")
-    words = json.dumps({"begun": str(waiting / "begun"), "go": str(waiting / "go")})
+    payload = json.dumps({"begun": str(waiting / "begun"), "go": str(waiting / "go")})
     with socket.create_connection(("127.0.0.1", service.port), timeout=30) as connection:
-        connection.sendall(command("tfgrid.waiting.pipe_read", words))
+        connection.sendall(command("tfgrid.waiting.pipe_read", payload))
         (waiting / "begun").read_text()
         service.process.send_signal(signal.SIGTERM)
         yield service, connection

@@ -139,7 +139,7 @@ def test_the_host_can_be_typed_as_people_do(setup, typed):
 
 
 @pytest.mark.parametrize(
-    ("host", "options", "told"),
+    ("host", "options", "fragment"),
     [
         ("grid.example:8900", (), "without port and path"),
         ("grid", (), "not a name in DNS"),
@@ -150,9 +150,9 @@ def test_the_host_can_be_typed_as_people_do(setup, typed):
         ("grid.example", ("--tls-certificate", "missing.pem"), "--tls-certificate: "),
     ],
 )
-def test_a_mistake_is_refused_before_anything_is_written(setup, root, host, options, told):
+def test_a_mistake_is_refused_before_anything_is_written(setup, root, host, options, fragment):
     refused = setup(*options, host=host)
-    assert (refused.status, told in refused.err) == (1, True), refused.err
+    assert (refused.status, fragment in refused.err) == (1, True), refused.err
     assert [each.name for each in (root / "etc").iterdir()] == ["letsencrypt"]
 
 

@@ -59,7 +59,7 @@ def test_a_node_without_ssh_is_named_as_the_reason_and_an_export_leaves_no_file(
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("command_line", "said"),
     [
         ("forward 1-1 80:http", "example: 8080:80"),
         ("forward 1-1 8080:0", "example: 8080:80"),
@@ -74,11 +74,11 @@ def test_a_node_without_ssh_is_named_as_the_reason_and_an_export_leaves_no_file(
         ("import 1-1 /data empty.tar", "is empty"),
     ],
 )
-def test_bad_input_is_refused_before_anything_is_asked(cli, folder, words, said):
+def test_bad_input_is_refused_before_anything_is_asked(cli, folder, command_line, said):
     files = {"cut.tar": archive()[:2048], "packed.tgz": gzip.compress(archive()), "empty.tar": b""}
     for name, content in files.items():
         (folder / name).write_bytes(content)
-    refused = cli("workload", *words.split())
+    refused = cli("workload", *command_line.split())
     assert (refused.status, said in refused.err) == (1, True), refused.err
 
 

@@ -138,7 +138,7 @@ WRONG_PEOPLE = [
 
 
 def test_errors_are_those_of_the_handle(world, client):
-    """The same class, sentence and path, and all mistakes; what was made for the wire is not mentioned."""
+    """The same class, sentence and path, and all errors; what was made for the wire is not mentioned."""
     world.register()
     for name, arguments in WRONG:
         assert refusal(getattr(client, name), **arguments) == refusal(getattr(world.manager, name), **arguments)

@@ -127,7 +127,7 @@ def test_a_server_that_comes_back_is_found_again():
         client.reservation_register(reservation={})
 
 
-def given_up(address, ask):
+def timed_out(address, ask):
     """Return the error of a call that is never answered; it gets more time if it was not even sent in time."""
     for timeout in (0.2, 1, 5, 25):
         with connect(address, timeout=timeout) as client, pytest.raises(Unavailable) as raised:
@@ -142,7 +142,7 @@ def test_an_answer_that_never_comes_ends_with_the_time(world, line):
     """What may have been carried out is said so."""
     line.lose("silence", b"reservation_register", times=4)
     order = world.reservation()
-    assert "not known" in given_up(line.address, lambda client: client.reservation_register(reservation=order))
+    assert "not known" in timed_out(line.address, lambda client: client.reservation_register(reservation=order))
 
 
 def test_an_answer_that_trickles_ends_with_the_time_too():
@@ -154,7 +154,7 @@ def test_an_answer_that_trickles_ends_with_the_time_too():
             client.sendall(b".")
 
     with pretender(trickle) as address:
-        given_up(address, lambda client: client.reservation_list())
+        timed_out(address, lambda client: client.reservation_list())
 
 
 def test_a_server_that_accepts_and_is_silent_is_given_up():
@@ -203,8 +203,8 @@ ANSWERS = [
 ]
 
 
-@pytest.mark.parametrize(("line", "kind", "words"), ANSWERS)
-def test_whatever_answers_the_caller_gets_an_error_of_ours(line, kind, words):
+@pytest.mark.parametrize(("line", "kind", "fragment"), ANSWERS)
+def test_whatever_answers_the_caller_gets_an_error_of_ours(line, kind, fragment):
     """In plain words, and at once."""
 
     def answer(client, _):
@@ -214,7 +214,7 @@ def test_whatever_answers_the_caller_gets_an_error_of_ours(line, kind, words):
     with pretender(answer) as address, connect(address, timeout=20) as client, pytest.raises(kind) as raised:
         client.reservation_list()
     assert type(raised.value) is kind
-    assert words in str(raised.value)
+    assert fragment in str(raised.value)
 
 
 def test_newer_fields_of_a_reply_are_ignored():

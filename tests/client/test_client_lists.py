@@ -27,16 +27,16 @@ def world(request):
     shared.clock.now += 1
     shared.sign(reservation, "delete", shared.bob, shared.carol)
     for number in range(7):
-        place = {"location": CAIRO} if number % 2 else {}
-        farm = {"name": f"farm {number}", "threebot_id": 1, "wallet_addresses": ["x" * 200], **place}
+        location = {"location": CAIRO} if number % 2 else {}
+        farm = {"name": f"farm {number}", "threebot_id": 1, "wallet_addresses": ["x" * 200], **location}
         farm_id = shared.manager.farms_register(farm=farm).farm_id
-        shared.manager.nodes_add(node={"node_id": f"ñode-{number}", "farm_id": farm_id - number % 4, **place})
+        shared.manager.nodes_add(node={"node_id": f"ñode-{number}", "farm_id": farm_id - number % 4, **location})
     yield shared
     shared.manager.stop()
 
 
 LIMITS = [{}, *({"limit": limit} for limit in (0, 2, 3, 5, "5", 100, 2147483647))]
-PLACES = [{"city": "cairo"}, {"country": "eg", "limit": 3}, {"country": "be"}]
+LOCATIONS = [{"city": "cairo"}, {"country": "eg", "limit": 3}, {"country": "be"}]
 LISTS = {
     "reservation_list": [
         *LIMITS,
@@ -65,7 +65,7 @@ LISTS = {
     ],
     "nodes_list": [
         *LIMITS,
-        *PLACES,
+        *LOCATIONS,
         {"farm_id": 1},
         {"farm_id": 4, "city": "CAIRO"},
         {"farm_id": 99},
@@ -73,7 +73,7 @@ LISTS = {
         {"cursor": "~"},
         {"cursor": "ñode", "limit": 3, "farm_id": 4},
     ],
-    "farms_list": [*LIMITS, *PLACES, {"cursor": 3}, {"cursor": "4", "limit": 3}, {"cursor": 99}],
+    "farms_list": [*LIMITS, *LOCATIONS, {"cursor": 3}, {"cursor": "4", "limit": 3}, {"cursor": 99}],
     "users_list": [*LIMITS, {"cursor": 3}, {"name": "alice.3bot"}],
 }
 

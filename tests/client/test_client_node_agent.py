@@ -454,8 +454,10 @@ def test_run_makes_rounds_until_it_is_told_to_stop(node):
         assert stop.seconds == [7, 7, 7]
         node.lost = {"workloads_list"}
         agent.run(away)
-    longest = [1, 2, 4, 8, 16, 32, *[60] * 1094]
-    assert all(most / 2 <= seconds <= most for seconds, most in zip(away.seconds, longest, strict=True))
+    max_delays = [1, 2, 4, 8, 16, 32, *[60] * 1094]
+    assert all(
+        max_delay / 2 <= seconds <= max_delay for seconds, max_delay in zip(away.seconds, max_delays, strict=True)
+    )
 
 
 def test_workloads_are_looked_after_as_often_while_the_server_is_away(node, keeper):
@@ -481,13 +483,13 @@ def test_one_journal_has_one_agent(world, node, path):
             node.agent()
     with pytest.raises(Conflict, match="belongs to node"):
         node.agent(key=world.south.key)
-    for text, words in (
+    for text, fragment in (
         (b"[]", "not a journal"),
         (b'{"node_id": "\xff"}', "not a journal"),
         (b'{"version": 99}', "newer version"),
     ):
         path.write_bytes(text)
-        with pytest.raises(InputError, match=words):
+        with pytest.raises(InputError, match=fragment):
             node.agent()
 
 

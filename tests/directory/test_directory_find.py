@@ -1,4 +1,4 @@
-"""Nodes are found by the room that is left on them."""
+"""Nodes are found by the capacity that is left on them."""
 
 import msgspec
 import pytest
@@ -13,7 +13,7 @@ AMOUNT = {"cru": 4, "mru": 8, "hru": 1000, "sru": 100}
 
 @pytest.fixture
 def world(new_world):
-    """A grid of two nodes of which the room is known, ``north`` the larger one, and ``named`` that never told."""
+    """A grid of two nodes of known capacity, ``north`` the larger one, and ``named`` that reported none."""
     for machine, amount in ((new_world.north, AMOUNT), (new_world.south, {**AMOUNT, "sru": 50})):
         new_world.call("nodes_update_total_capacity", node_id=machine.node_id, resource=amount)
     return new_world
@@ -85,13 +85,13 @@ def container(world, capacity):
 
 
 @pytest.mark.parametrize(
-    ("capacity", "room"), [({}, (1, 1024)), ({"cpu": 2}, (2, 1024)), ({"cpu": 0, "memory": 512}, (1, 512))]
+    ("capacity", "resources"), [({}, (1, 1024)), ({"cpu": 2}, (2, 1024)), ({"cpu": 0, "memory": 512}, (1, 512))]
 )
-def test_a_container_without_capacity_gets_one_core_and_one_gibibyte(world, capacity, room):
+def test_a_container_without_capacity_gets_one_core_and_one_gibibyte(world, capacity, resources):
     one = world.register(container(world, capacity))
-    assert reserved(world)[world.north.node_id][:2] == room
+    assert reserved(world)[world.north.node_id][:2] == resources
     asked = one.data_reservation.containers[0].capacity
-    assert tuple(container_resources({"cpu": asked.cpu, "memory": asked.memory}))[:2] == room
+    assert tuple(container_resources({"cpu": asked.cpu, "memory": asked.memory}))[:2] == resources
 
 
 def test_sums_that_an_earlier_version_made_by_other_rules_are_made_again(world):

@@ -12,7 +12,7 @@ JOE, FARM, NODE = (
     {"node_id": "n", "farm_id": 1},
 )
 
-MISTAKES = [
+BAD_INPUTS = [
     ("add", JOE, {"name": 5}, InputError, "must be a text"),
     ("add", JOE, {"public_key": KEY[:-1] + "g"}, InputError, "64 digits"),
     ("add", JOE, {"tid": 0}, InputError, "whole number from 1"),
@@ -36,9 +36,9 @@ MISTAKES = [
 
 
 def test_a_mistake_names_its_argument(world):
-    for method, good, wrong, error, words in MISTAKES:
+    for method, good, wrong, error, fragment in BAD_INPUTS:
         holder = world.manager.phonebook if method == "add" else world.manager.directory
-        with pytest.raises(error, match=words) as refusal:
+        with pytest.raises(error, match=fragment) as refusal:
             getattr(holder, method)(**good | wrong)
         assert refusal.value.path == next(iter(wrong))  # type: ignore[attr-defined]
 

@@ -1,4 +1,4 @@
-"""One mistake in a good call: an error with its path, and nothing is changed."""
+"""One bad field in a good call: an error with its path, and nothing is changed."""
 
 import json
 
@@ -83,22 +83,25 @@ USERS = [
     ({"signature": ""}, "signature", "is not a field of an entry"),
 ]
 FIELDS = [
-    *(("farms_register", {"farm": FARM | wrong}, InputError, f"farm.{path}", words) for wrong, path, words in FARMS),
-    *(("nodes_add", {"node": NODE | wrong}, InputError, f"node.{path}", words) for wrong, path, words in NODES),
     *(
-        ("nodes_set_public_iface", {"public": PUBLIC | wrong}, InputError, f"public.{path}", words)
-        for wrong, path, words in PUBLICS
+        ("farms_register", {"farm": FARM | wrong}, InputError, f"farm.{path}", fragment)
+        for wrong, path, fragment in FARMS
     ),
-    *(("nodes_add_proof", {"proof": wrong}, InputError, f"proof.{path}", words) for wrong, path, words in PROOFS),
+    *(("nodes_add", {"node": NODE | wrong}, InputError, f"node.{path}", fragment) for wrong, path, fragment in NODES),
     *(
-        (call, {**whose, "json": json.dumps(ENTRY | wrong)}, InputError, f"json.{path}", words)
-        for wrong, path, words in USERS
+        ("nodes_set_public_iface", {"public": PUBLIC | wrong}, InputError, f"public.{path}", fragment)
+        for wrong, path, fragment in PUBLICS
+    ),
+    *(("nodes_add_proof", {"proof": wrong}, InputError, f"proof.{path}", fragment) for wrong, path, fragment in PROOFS),
+    *(
+        (call, {**whose, "json": json.dumps(ENTRY | wrong)}, InputError, f"json.{path}", fragment)
+        for wrong, path, fragment in USERS
         for call, whose in (("users_register", {}), ("users_update", {"tid": 1}))
     ),
 ]
 TEXTS = [
-    ("users_register", {"json": text}, InputError, "json", words)
-    for text, words in (
+    ("users_register", {"json": text}, InputError, "json", fragment)
+    for text, fragment in (
         ("{", "is not valid JSON"),
         ("[]", "must be a JSON object, not a list"),
         ("[" * 8000, "is not valid JSON"),
@@ -108,8 +111,8 @@ TEXTS = [
     )
 ]
 ARGUMENTS = [
-    (call, arguments, InputError, path, words)
-    for call, arguments, path, words in (
+    (call, arguments, InputError, path, fragment)
+    for call, arguments, path, fragment in (
         ("nodes_list", {"farm": 1}, "farm", "not an argument of nodes_list"),
         ("nodes_list", {"limit": -1}, "limit", "0 or more"),
         ("nodes_list", {"cursor": "é" * 128}, "cursor", "the last node id of the previous page"),
@@ -170,12 +173,12 @@ def stored(world):
     return [to_json(getattr(world.manager, f"{kind}_list")()) for kind in ("users", "farms", "nodes")]
 
 
-@pytest.mark.parametrize(("call", "arguments", "error", "path", "words"), CASES)
-def test_a_mistake_is_refused(*, world, call, arguments, error, path, words):
+@pytest.mark.parametrize(("call", "arguments", "error", "path", "fragment"), CASES)
+def test_a_mistake_is_refused(*, world, call, arguments, error, path, fragment):
     """The tables above have each once."""
     needs_node = call.startswith("nodes_") and call not in ("nodes_add", "nodes_list")
     before = stored(world)
-    with pytest.raises(error, match=words) as raised:
+    with pytest.raises(error, match=fragment) as raised:
         getattr(world.manager, call)(**({"node_id": "node-1"} if needs_node else {}) | arguments)
     refusal = raised.value
     assert path in (refusal.path, *(problem.path for problem in refusal.errors))

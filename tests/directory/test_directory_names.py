@@ -22,7 +22,7 @@ def nodes(world):
 
 
 def test_a_node_is_found_by_its_id_and_by_its_name(nodes, ask):
-    """Names are told of nodes that have one."""
+    """Names are returned for nodes that have one."""
     for text in ("machine-a", "Nordlys 1", "NORDLYS 1"):
         reply = ask("nodes_resolve", {"name": text})
         assert (nodes.find_node(text), reply.node_id, reply.name) == ("machine-a", "machine-a", "Nordlys 1")

@@ -16,8 +16,8 @@ def world(new_world):
     return new_world
 
 
-def mistakes(world, data):
-    """The paths of the mistakes in an order, with their messages."""
+def problems_of(world, data):
+    """The paths of the errors in an order, with their messages."""
     refusal = world.refused(
         "reservation_register", reservation={"customer_tid": world.alice.tid, "data_reservation": data}
     )
@@ -48,7 +48,7 @@ def test_an_order_that_a_node_does_not_offer_is_refused_with_every_mistake(world
         world.call("nodes_offer", caller=node(machine), node_id=machine.node_id, **REAL)
     order = world.every_kind()
     order["containers"][0]["network_connection"][0]["public_ip6"] = True
-    found = mistakes(world, order)
+    found = problems_of(world, order)
     assert found.keys() == {
         "containers[0].flist",
         "containers[0].network_connection[0].public_ip6",
@@ -74,7 +74,7 @@ def test_a_node_for_flists_takes_no_images_of_docker(world):
     order = world.every_kind()
     assert world.register(order).id
     order["containers"][0]["flist"] = "docker://docker.io/library/nginx:1.27"
-    assert mistakes(world, order).keys() == {"containers[0].flist"}
+    assert problems_of(world, order).keys() == {"containers[0].flist"}
 
 
 def test_an_offer_has_known_words_and_something_in_it(world):
@@ -105,7 +105,7 @@ def test_a_found_node_says_what_it_offers_and_whether_it_gets_orders(world):
 
 def test_a_node_that_adds_itself_gets_orders_after_its_farmer_approves_it(world):
     node_id = join(world, None, approved=True)
-    message = mistakes(world, volume(world, node_id))["volumes[0].node_id"]
+    message = problems_of(world, volume(world, node_id))["volumes[0].node_id"]
     assert f"{node_id!r} gets no orders until its farmer approves it; workloadmanager node list" in message
     world.call("nodes_approve", caller=user(world.frank), node_id=node_id)
     assert world.register(volume(world, node_id)).id
@@ -123,7 +123,7 @@ def test_a_node_whose_approval_is_revoked_gets_nothing_new_and_goes_on(world):
     running = world.bring("deploy")
     node_id = world.north.node_id
     assert not world.call("nodes_approve", node_id=node_id, approved=False).approved
-    assert "volumes[0].node_id" in mistakes(world, volume(world, node_id))
+    assert "volumes[0].node_id" in problems_of(world, volume(world, node_id))
     assert world.polled(world.north, running)
     world.call("nodes_add", caller=GUEST, node={"node_id": node_id, "farm_id": found(world, node_id).farm_id})
     assert not found(world, node_id).approved
@@ -137,7 +137,7 @@ def test_a_paused_node_gets_nothing_new_and_goes_on(world):
     assert world.call("nodes_pause", caller=frank, node_id=node_id).node_id == node_id
     world.call("nodes_offer", node_id=node_id, **REAL)
     world.call("nodes_approve", node_id=node_id)
-    assert "as its farmer paused it" in mistakes(world, volume(world, node_id))["volumes[0].node_id"]
+    assert "as its farmer paused it" in problems_of(world, volume(world, node_id))["volumes[0].node_id"]
     assert world.polled(world.north, running)
     assert (found(world, node_id).paused, world.call("nodes_find").nodes[-1].node_id) == (True, node_id)
     world.call("nodes_pause", caller=frank, node_id=node_id, paused=False)

@@ -50,7 +50,7 @@ class DraftingWorld:
         """Try one container with some more fields in YAML."""
         return self.register(container_with(fields), dry_run=True, **sources)
 
-    def mistakes(self, text, name="order.yaml", **sources):
+    def problems_of(self, text, name="order.yaml", **sources):
         with pytest.raises(InputError) as refused:
             self.register(text, name, dry_run=True, **sources)
         return refused.value.problems

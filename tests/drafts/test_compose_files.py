@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from support.composing import mistakes, one, project_of, service_with
+from support.composing import one, problems_of, project_of, service_with
 
 from workloadmanager.drafts import Choices, compose_file_in, folder_at
 from workloadmanager.rules import File
@@ -112,7 +112,7 @@ def test_configs_and_secrets_are_files():
     "about", ["{external: true}", "{file: gone}", "{file: ../private.key}", "{environment: UNSET}"]
 )
 def test_a_secret_needs_its_content(folder, about):
-    (refusal,) = mistakes(f"{service_with('secrets: [key]')}secrets:\n  key: {about}\n", folder_at(folder))
+    (refusal,) = problems_of(f"{service_with('secrets: [key]')}secrets:\n  key: {about}\n", folder_at(folder))
     assert (refusal.line, refusal.path.startswith("secrets.key")) == (6, True)
 
 
@@ -148,7 +148,7 @@ def test_a_tmpfs_can_be_written_in_both_ways():
 )
 def test_a_mount_that_cannot_work_is_refused_with_a_way_round(mount, way_round):
     files = {"big": "x" * (2**17 + 1), "small": "x", "resolving.conf": "resolver 127.0.0.11;"}
-    (refusal,) = mistakes(service_with(f"volumes: [{quoted(mount)}]"), files | {f"many/{n}": "" for n in range(129)})
+    (refusal,) = problems_of(service_with(f"volumes: [{quoted(mount)}]"), files | {f"many/{n}": "" for n in range(129)})
     assert (refusal.line, refusal.path.startswith("services.web.volumes")) == (4, True)
     assert way_round in refusal.message
 
@@ -159,19 +159,19 @@ def quoted(mount):
 
 @pytest.mark.parametrize("about", ["external: true", "driver: nfs", "driver_opts: {o: bind}"])
 def test_storage_outside_the_project_is_refused(about):
-    (refusal,) = mistakes(f"{service_with('volumes: [rows:/a]')}volumes:\n  rows:\n    {about}\n")
+    (refusal,) = problems_of(f"{service_with('volumes: [rows:/a]')}volumes:\n  rows:\n    {about}\n")
     assert refusal.line == 7
 
 
 @pytest.mark.parametrize(("first", "second"), [("./data", "./data/db"), ("./a/b", "./a.b")])
 def test_two_disks_are_neither_inside_each_other_nor_of_one_name(first, second):
-    assert mistakes(service_with(f"volumes: [{first}:/a, {second}/:/b]"))[0].path == "services.web.volumes[1]"
+    assert problems_of(service_with(f"volumes: [{first}:/a, {second}/:/b]"))[0].path == "services.web.volumes[1]"
 
 
 def test_the_files_of_all_services_share_the_limit():
     text = service_with("volumes: [./half:/a]") + "  b: {image: a, volumes: [./half:/a]}\n"
     assert len(project_of(text, {"half": "x" * 2**16}).services) == 2
-    assert mistakes(text, {"half": "x" * (2**16 + 1)})[0].path == "services.b.volumes[0]"
+    assert problems_of(text, {"half": "x" * (2**16 + 1)})[0].path == "services.b.volumes[0]"
 
 
 @pytest.mark.parametrize(
@@ -190,14 +190,14 @@ def test_nothing_outside_the_folder_is_read_through_links_neither(folder, fields
     (folder / "link").symlink_to("../private.key")
     (folder / "conf" / "sites" / "link").symlink_to(folder.parent / "private.key")
     (folder / "up").symlink_to("..")
-    (refusal,) = mistakes(service_with(fields.format(outside=folder.parent)), folder_at(folder))
+    (refusal,) = problems_of(service_with(fields.format(outside=folder.parent)), folder_at(folder))
     assert (refusal.line, "project's folder" in refusal.message) == (4, True)
 
 
 @pytest.mark.parametrize("name", [".env", "compose.override.yaml"])
 def test_a_file_that_docker_reads_by_itself_cannot_lead_outside(folder, name):
     (folder / name).symlink_to("../private.key")
-    assert "leads out" in mistakes(service_with(""), folder_at(folder), merges_override=True)[0].message
+    assert "leads out" in problems_of(service_with(""), folder_at(folder), merges_override=True)[0].message
 
 
 @pytest.mark.parametrize(
@@ -212,7 +212,7 @@ def test_a_file_that_docker_reads_by_itself_cannot_lead_outside(folder, name):
 )
 def test_a_folder_with_something_that_cannot_be_copied_is_refused(folder, make):
     make(folder / "conf" / "odd")
-    (refusal,) = mistakes(service_with("volumes: [./conf:/a]"), folder_at(folder))
+    (refusal,) = problems_of(service_with("volumes: [./conf:/a]"), folder_at(folder))
     assert refusal.path == "services.web.volumes[0]"
 
 
@@ -256,7 +256,7 @@ def test_an_override_file_is_merged_by_the_rules_of_docker():
 
 
 def test_a_refusal_names_the_file_that_has_its_key():
-    found = mistakes(BASE, {"docker-compose.override.yml": "services:\n  web:\n    pid: host"}, merges_override=True)
+    found = problems_of(BASE, {"docker-compose.override.yml": "services:\n  web:\n    pid: host"}, merges_override=True)
     assert [each.place for each in found] == ["compose.yaml:10", "docker-compose.override.yml:3"]
 
 

@@ -4,7 +4,7 @@ import json
 import time
 
 import pytest
-from support.composing import mistakes, project_of
+from support.composing import problems_of, project_of
 
 from workloadmanager.drafts import App, Customer, Sources
 from workloadmanager.signing import Key
@@ -35,14 +35,14 @@ def manager(shared):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("most", "make"), SERVICES.values(), ids=SERVICES)
-def test_the_largest_project_that_is_read_passes_at_a_server(manager, most, make):
+@pytest.mark.parametrize(("maximum", "make"), SERVICES.values(), ids=SERVICES)
+def test_the_largest_project_that_is_read_passes_at_a_server(manager, maximum, make):
     environ = {f"{letter}{at}": "x" for letter in "AB" for at in range(200)}
     largest, too_large = (
         json.dumps({"services": {f"s{at}": each | {"mem_limit": "16m"} for at, each in enumerate(make(count))}})
-        for count in (most, most + 1)
+        for count in (maximum, maximum + 1)
     )
-    assert mistakes(too_large, FILES, environ=environ)[0].path.startswith("services")
+    assert problems_of(too_large, FILES, environ=environ)[0].path.startswith("services")
     project = project_of(largest, FILES, environ=environ)
     app = App(manager, project, "compose.yaml", int(time.time()), Sources(), "large", "")
     dry_run = app.first(Customer(1, ALICE)).dry_run.reservation

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from support.composing import mistakes, one, project_of, service_with
+from support.composing import one, problems_of, project_of, service_with
 
 from workloadmanager.drafts import Choices, is_compose, read_compose, reservation_name
 from workloadmanager.errors import InputError, Problem
@@ -83,14 +83,14 @@ def test_a_file_as_people_save_it_gives_the_same(saved):
 def test_json_is_read_with_its_lines():
     text = json.dumps({"services": {"web": {"image": "nginx", "init": True, "privileged": True}}}, indent="\t")
     assert is_compose(text, "app.json")
-    assert [(each.path, each.line) for each in mistakes(text)] == [("services.web.privileged", 6)]
+    assert [(each.path, each.line) for each in problems_of(text)] == [("services.web.privileged", 6)]
 
 
 def test_an_order_file_is_no_compose_file():
     assert not is_compose("containers:\n  - flist: example/services\n", "order.yaml")
     assert not is_compose('[[containers]]\nflist = "example/services"\n', "order.toml")
     assert is_compose("services:\n  web: [", "broken.yaml")
-    assert "is service meant" in mistakes("service:\n  web: {image: nginx}\n")[0].message
+    assert "is service meant" in problems_of("service:\n  web: {image: nginx}\n")[0].message
 
 
 @pytest.mark.parametrize(
@@ -204,7 +204,7 @@ def test_what_works_otherwise_than_in_docker_gets_a_note_with_its_line(fields):
     ],
 )
 def test_what_cannot_run_is_refused_with_its_line_and_a_way_round(fields, way_round):
-    (refusal,) = mistakes(service_with(fields))
+    (refusal,) = problems_of(service_with(fields))
     assert (refusal.source, refusal.line) == ("compose.yaml", 4)
     assert refusal.path.startswith(f"services.web.{fields.partition(':')[0]}")
     assert way_round in refusal.message
@@ -212,7 +212,7 @@ def test_what_cannot_run_is_refused_with_its_line_and_a_way_round(fields, way_ro
 
 def test_all_refusals_come_at_once_in_the_order_of_their_lines():
     text = "include: [a.yaml]\nservices:\n  a:\n    pid: host\n  b:\n  c:\n    image: Redis\n    ports: {a: b}\n"
-    assert [(each.line, each.path) for each in mistakes(text)] == [
+    assert [(each.line, each.path) for each in problems_of(text)] == [
         (1, "include"),
         (3, "services.a"),
         (4, "services.a.pid"),
@@ -224,12 +224,12 @@ def test_all_refusals_come_at_once_in_the_order_of_their_lines():
 
 def test_a_merged_key_has_the_line_of_its_anchor_and_an_own_one_its_own():
     text = "x-a: &a\n  pid: host\n  ipc: host\nservices:\n  web:\n    ipc: host\n    <<: [*a]\n    image: nginx\n"
-    assert [(each.line, each.path) for each in mistakes(text)] == [(2, "services.web.pid"), (6, "services.web.ipc")]
+    assert [(each.line, each.path) for each in problems_of(text)] == [(2, "services.web.pid"), (6, "services.web.ipc")]
 
 
 @pytest.mark.parametrize("name", ["_web", "web-", "123", "localhost", "a" * 64, "DB"])
 def test_a_service_whose_name_is_no_host_name_has_to_be_renamed(name):
-    (refusal,) = mistakes(f"services:\n  db: {{image: redis}}\n  {name}: {{image: nginx}}\n")
+    (refusal,) = problems_of(f"services:\n  db: {{image: redis}}\n  {name}: {{image: nginx}}\n")
     assert (refusal.line, refusal.message.partition(":")[0]) == (3, "rename this service")
 
 
@@ -252,7 +252,7 @@ def test_a_service_that_another_waits_to_end_runs_once():
 
 def test_nothing_waits_for_the_health_of_a_service_without_a_check():
     waiting = service_with("depends_on: {db: {condition: service_healthy}}")
-    (refusal,) = mistakes(f"{waiting}  db: {{image: a, healthcheck: {{test: [NONE]}}}}\n")
+    (refusal,) = problems_of(f"{waiting}  db: {{image: a, healthcheck: {{test: [NONE]}}}}\n")
     assert refusal.path == "services.web.depends_on.db"
 
 
@@ -262,8 +262,8 @@ def test_a_service_with_a_profile_is_left_out_unless_dotenv_chooses_it():
     assert (list(project_of(text).services), len(project_of(text).notes)) == (["web"], 2)
     assert list(project_of(text, {".env": "COMPOSE_PROFILES=a,tools"}).services) == ["web", "debug"]
     assert list(project_of(text, environ={"COMPOSE_PROFILES": "tools"}).services) == ["web"]
-    assert "profiles" in mistakes(service_with("depends_on: [debug]") + debug)[0].message
-    assert mistakes(f"services:\n{debug}")[0].path == "services"
+    assert "profiles" in problems_of(service_with("depends_on: [debug]") + debug)[0].message
+    assert problems_of(f"services:\n{debug}")[0].path == "services"
 
 
 def test_options_win_over_x_workloadmanager_and_that_over_the_keys():
@@ -279,15 +279,20 @@ def test_options_win_over_x_workloadmanager_and_that_over_the_keys():
 
 def test_a_wrong_choice_names_its_option():
     choices = Choices(images={"wep": "a"}, cpus={"db": "0"}, memory={"db": "4"}, volume_sizes={"rows": "0"})
-    assert [each.path for each in mistakes(APP, choices=choices)] == ["--image", "--cpu", "--memory", "--volume-size"]
-    assert mistakes(f"{APP}x-workloadmanager: {{farms: a}}\n")[0].message.endswith("did you mean farm?")
+    assert [each.path for each in problems_of(APP, choices=choices)] == [
+        "--image",
+        "--cpu",
+        "--memory",
+        "--volume-size",
+    ]
+    assert problems_of(f"{APP}x-workloadmanager: {{farms: a}}\n")[0].message.endswith("did you mean farm?")
 
 
 def test_a_service_that_is_built_takes_an_image_or_keeps_that_of_its_reservation():
     text = "services:\n  web:\n    build: .\n"
     assert project_of(text, choices=Choices(images={"web": "ghcr.io/a/b:1"})).services["web"].image.endswith("/a/b:1")
     (reading,) = project_of(text, may_keep=True).readings
-    assert (reading.service, reading.field, reading.refusal) == ("web", "image", mistakes(text)[0])
+    assert (reading.service, reading.field, reading.refusal) == ("web", "image", problems_of(text)[0])
 
 
 def test_the_name_of_a_project_is_one_that_a_reservation_can_have():
@@ -298,7 +303,7 @@ def test_the_name_of_a_project_is_one_that_a_reservation_can_have():
         "a" * 63,
     ]
     assert project_of(service_with(""), {".env": "COMPOSE_PROJECT_NAME=Choir"}).name == "choir"
-    assert mistakes(f"name: 日本\n{service_with('')}")[0].path == "name"
+    assert problems_of(f"name: 日本\n{service_with('')}")[0].path == "name"
 
 
 def test_a_mistake_that_a_server_finds_gets_its_place_in_the_file():
@@ -337,12 +342,12 @@ def test_a_file_past_a_limit_is_refused_at_once(text, limit):
 
 @pytest.mark.slow
 def test_a_project_has_no_more_than_a_reservation_holds():
-    assert "253" in mistakes("services:\n" + many("  s{}: {{image: a}}\n", 254))[-1].message
-    assert "511" in mistakes(service_with(f"volumes: [{many('/d{}, ', 511)}]"))[-1].message
+    assert "253" in problems_of("services:\n" + many("  s{}: {{image: a}}\n", 254))[-1].message
+    assert "511" in problems_of(service_with(f"volumes: [{many('/d{}, ', 511)}]"))[-1].message
     reading = service_with(f"command: {many('$V{} ', 512)}")
-    assert "512" in mistakes(reading, {".env": many("V{}=1\n", 512)})[-1].message
+    assert "512" in problems_of(reading, {".env": many("V{}=1\n", 512)})[-1].message
     variables = "x-a: &a {image: a, environment: {" + many("V{}: $LONG, ", 20) + "}}\n"
-    (refusal,) = mistakes(f"{variables}services: {{a: *a, b: *a}}\n", environ={"LONG": "x" * 8000})
+    (refusal,) = problems_of(f"{variables}services: {{a: *a, b: *a}}\n", environ={"LONG": "x" * 8000})
     assert (refusal.path, "1 MiB" in refusal.message) == ("services.b", True)
-    assert "4 MiB" in mistakes(service_with(f"ports: [{'1-65535,' * 10}]"))[-1].message
-    assert len(mistakes(service_with(many("key{}: 1\n", 300)))) == 100
+    assert "4 MiB" in problems_of(service_with(f"ports: [{'1-65535,' * 10}]"))[-1].message
+    assert len(problems_of(service_with(many("key{}: 1\n", 300)))) == 100

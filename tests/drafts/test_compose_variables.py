@@ -5,7 +5,7 @@ import json
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support.composing import mistakes, one, project_of, service_with
+from support.composing import one, problems_of, project_of, service_with
 
 from workloadmanager.errors import InputError
 
@@ -43,7 +43,7 @@ def test_each_form_of_interpolation_gives_what_compose_gives(written, value):
     "written", ["${", "${}", "${1}", "${SET:0:3}", "${UNSET?}", "${EMPTY:?}", "${U:-" * 20 + "}" * 20]
 )
 def test_a_variable_that_cannot_be_read_is_refused_without_the_text_around_it(written):
-    (refusal,) = mistakes(service_with(reading(f"hunter2{written}")), environ=SHELL)
+    (refusal,) = problems_of(service_with(reading(f"hunter2{written}")), environ=SHELL)
     assert (refusal.path, refusal.line) == ("services.web.environment.V", 4)
     assert "hunter2" not in refusal.message
 
@@ -109,10 +109,10 @@ b"
 
 
 def test_each_wrong_line_of_a_file_of_variables_is_named_but_not_quoted():
-    found = mistakes(service_with(""), {".env": "A=1\nhunter2 is the password\nB='hunter2\nC=${\n"})
+    found = problems_of(service_with(""), {".env": "A=1\nhunter2 is the password\nB='hunter2\nC=${\n"})
     assert [each.place for each in found] == [".env:2", ".env:3", ".env:4"]
     assert "hunter2" not in str(found)
-    assert mistakes(service_with(""), {".env": "A=1\nB=é".encode("latin-1")})[0].place == ".env:2"
+    assert problems_of(service_with(""), {".env": "A=1\nB=é".encode("latin-1")})[0].place == ".env:2"
 
 
 def test_the_shell_wins_over_dotenv_and_environment_over_the_files_in_their_order():
@@ -167,8 +167,8 @@ def test_what_a_second_computer_lacks_is_refused_unless_a_reservation_may_have_i
         ("environment", "A", ("TOKEN",)),
         ("files", "/tls.key", ("./tls.key",)),
     ]
-    assert tuple(each.refusal for each in readings) == mistakes(service_with(fields))
-    assert mistakes(service_with("user: ${WHO:?}"), may_keep=True)[0].path == "services.web.user"
+    assert tuple(each.refusal for each in readings) == problems_of(service_with(fields))
+    assert problems_of(service_with("user: ${WHO:?}"), may_keep=True)[0].path == "services.web.user"
 
 
 def test_an_optional_file_of_variables_can_be_missing():
@@ -177,17 +177,17 @@ def test_an_optional_file_of_variables_can_be_missing():
 
 
 def test_an_image_names_the_variable_that_it_lacks():
-    assert "variable TAG" in mistakes("services:\n  web:\n    image: app:$TAG\n")[0].message
+    assert "variable TAG" in problems_of("services:\n  web:\n    image: app:$TAG\n")[0].message
 
 
 @pytest.mark.parametrize("entry", ["A: b", "A = b", "=b", "A=$LONG", "A=$BYTES", '"A=\\0"'])
 def test_a_variable_that_no_container_can_have_is_refused(entry):
     shell = {"LONG": "x" * 8145, "BYTES": "\udce9"}
-    (refusal,) = mistakes(service_with(f"environment:\n  - {entry}"), environ=shell)
+    (refusal,) = problems_of(service_with(f"environment:\n  - {entry}"), environ=shell)
     assert (refusal.path, refusal.line) == ("services.web.environment[0]", 5)
 
 
 def test_variables_that_repeat_each_other_are_refused_before_they_fill_the_memory():
     lines = "V0=x\n" + "".join(f"V{n + 1}=$V{n}$V{n}\n" for n in range(60))
-    assert mistakes(service_with(""), {".env": lines})[0].place == ".env:20"
-    assert "256 KiB" in mistakes(service_with(""), {".env": "#" * (2**18 + 1)})[0].message
+    assert problems_of(service_with(""), {".env": lines})[0].place == ".env:20"
+    assert "256 KiB" in problems_of(service_with(""), {".env": "#" * (2**18 + 1)})[0].message

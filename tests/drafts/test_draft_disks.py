@@ -40,8 +40,8 @@ def test_a_node_with_room_on_ssd_comes_first(mixed):
 
 
 def test_the_room_for_a_price_has_the_kind_of_disk_that_is_ordered(mixed):
-    ((_, room),) = farms_with_capacity(mixed.manager, Requirements(disks=[500]))[1]
-    assert (room.hdd, room.ssd) == (500, 0)
+    ((_, capacity),) = farms_with_capacity(mixed.manager, Requirements(disks=[500]))[1]
+    assert (capacity.hdd, capacity.ssd) == (500, 0)
 
 
 def test_a_file_gets_hard_disks_too_and_keeps_the_types_that_it_names(mixed):

@@ -111,14 +111,14 @@ def test_an_order_file_has_short_and_long_forms(home, written):
     ],
 )
 def test_a_mistake_in_a_name_has_its_line_also_if_the_server_finds_it(home, entry, path, message):
-    (problem,) = home.mistakes(container_with(f"publish:\n- a:80\n- {entry}"))
+    (problem,) = home.problems_of(container_with(f"publish:\n- a:80\n- {entry}"))
     assert (problem.line, problem.path, message in problem.message) == (7, f"containers[0].publish{path}", True)
 
 
 def test_too_many_names_and_names_outside_a_container_are_refused(home):
-    (problem,) = home.mistakes(container_with(f"publish: {[f'n{each}:80' for each in range(21)]}"))
+    (problem,) = home.problems_of(container_with(f"publish: {[f'n{each}:80' for each in range(21)]}"))
     assert (problem.line, "at most 20" in problem.message) == (5, True)
-    (problem,) = home.mistakes(container_with("") + "publish: [choir]\n")
+    (problem,) = home.problems_of(container_with("") + "publish: [choir]\n")
     assert "belongs to a container" in problem.message
 
 
@@ -130,7 +130,7 @@ def test_other_names_are_another_order(grid):
 
 def test_a_written_network_has_to_have_the_gateway(home):
     network = "networks: [{name: n, network_resources: [{node_id: north, wireguard_listen_port: 6001}]}]\n"
-    (problem,) = home.mistakes(container_with("publish: a:80") + network)
+    (problem,) = home.problems_of(container_with("publish: a:80") + network)
     assert (problem.line, "leave out networks" in problem.message) == (5, True)
 
 
@@ -187,7 +187,7 @@ def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_fa
     assert (nodes_of(made)[0], any("far has another farmer" in each for each in made.remarks)) == (FAR.node_id, True)
     real.nodes_pause(node_id=FAR.node_id)
     assert any("harbour is offline" in each for each in home.container("").remarks)
-    assert "paused" in home.mistakes(container_with("publish: a.far.example:80"))[0].message
+    assert "paused" in home.problems_of(container_with("publish: a.far.example:80"))[0].message
 
 
 def test_a_wish_has_names(home):

@@ -123,7 +123,7 @@ def test_a_string_entrypoint_stays_in_the_model_and_reads_no_variable(shared):
     ],
 )
 def test_a_wrong_option_is_the_only_mistake_and_has_its_line(shared, written, path, said):
-    (problem,) = shared.mistakes(container_with(written))
+    (problem,) = shared.problems_of(container_with(written))
     assert (problem.path, problem.line) == (f"containers[0].{path}", 5)
     assert said in problem.message
 
@@ -136,7 +136,7 @@ def test_a_wrong_option_is_the_only_mistake_and_has_its_line(shared, written, pa
     ],
 )
 def test_yaml_that_looks_right_is_refused_with_its_cause(shared, text, said):
-    assert said in shared.mistakes(text)[0].message
+    assert said in shared.problems_of(text)[0].message
 
 
 ANYTHING = st.recursive(
@@ -161,7 +161,7 @@ def test_any_value_is_read_or_refused(shared, fields):
 
 def test_the_mistakes_of_the_file_and_of_the_server_come_together(shared):
     text = container_with("name: web\nshm_size: much\ncommand: ${A}\nuser: a b") + "  - {name: WEB, flist: redis}\n"
-    found = shared.mistakes(text)
+    found = shared.problems_of(text)
     assert [each.line for each in found] == [6, 7, 8, 9]
     assert found[-1].message.startswith("containers[0].name has the name")
 
@@ -213,19 +213,19 @@ def test_no_file_outside_the_folder_is_read(grid, name):
     outside.write_text("private")
     grid.folder.mkdir()
     (grid.folder / "link").symlink_to(outside)
-    (problem,) = grid.mistakes(container_with(f"files:\n  /a: {name.format(outside=outside)}"))
+    (problem,) = grid.problems_of(container_with(f"files:\n  /a: {name.format(outside=outside)}"))
     assert (problem.line, "is outside the folder" in problem.message) == (6, True)
 
 
 def test_a_pipe_is_not_waited_for(shared):
     os.mkfifo(shared.folder / "pipe")
-    assert "regular file" in shared.mistakes(container_with("files: {/a: pipe}"))[0].message
+    assert "regular file" in shared.problems_of(container_with("files: {/a: pipe}"))[0].message
 
 
 def test_files_can_have_128_kib_together(shared):
     (shared.folder / "half").write_bytes(bytes(64 * 1024))
     assert len(shared.container("files: {/a: half, /b: half}").options[0].files) == 2
-    (problem,) = shared.mistakes(container_with("files: {/a: half, /b: half, /c: {content: x}}"))
+    (problem,) = shared.problems_of(container_with("files: {/a: half, /b: half, /c: {content: x}}"))
     assert (problem.path, "the most is 131072" in problem.message) == ("containers[0].files", True)
 
 

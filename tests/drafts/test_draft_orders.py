@@ -59,14 +59,14 @@ def test_workloads_without_a_node_join_the_only_one_that_is_named(grid):
     grid.add_node(OTHER, "south", cores=64)
     text = container_with("node_id: north") + "volumes: [{size: 1}]\n"
     assert grid.register(text, dry_run=True).data.volumes[0].node_id == NODE.node_id
-    (problem,) = grid.mistakes(f"{text}zdbs: [{{node_id: south, size: 1, disk_type: ssd}}]\n")
+    (problem,) = grid.problems_of(f"{text}zdbs: [{{node_id: south, size: 1, disk_type: ssd}}]\n")
     assert problem.path == "volumes[0].node_id"
 
 
 def test_a_mount_can_name_the_volume_of_another_reservation(grid):
     grid.register(f"{HEAD}volumes: [{{size: 1}}, {{name: data, size: 1}}]")
     assert grid.container("volumes: [1/data:/data]").data.containers[0].volumes[0].volume_id == "1-2"
-    assert "did you mean 'data'?" in grid.mistakes(container_with("volumes: [1/date:/data]"))[0].message
+    assert "did you mean 'data'?" in grid.problems_of(container_with("volumes: [1/date:/data]"))[0].message
 
 
 def test_options_go_to_a_node_that_has_them(grid):
@@ -130,7 +130,7 @@ def test_the_key_tells_nothing_about_variables_and_files(shared):
 
 def test_a_node_without_a_key_gets_no_secret(grid):
     grid.manager.directory.add_node(node_id="old", farm_id=1)
-    (problem,) = grid.mistakes(container_with("secret_environment: {A: '${A}'}\nnode_id: old"), variables={"A": "b"})
+    (problem,) = grid.problems_of(container_with("secret_environment: {A: '${A}'}\nnode_id: old"), variables={"A": "b"})
     assert (problem.line, "no key of its node is known" in problem.message) == (5, True)
 
 

@@ -139,7 +139,7 @@ def test_a_given_login_goes_only_with_the_images_of_its_registry(tried, registry
 
 @pytest.mark.parametrize(("tag", "made_for"), [("arm", "arm64"), ("single", "riscv64")])
 def test_an_image_for_another_processor_is_refused(grid, registry, tag, made_for):
-    (problem,) = grid.mistakes(container_with("", f"{registry.host}/public:{tag}"), asks_registries=True)
+    (problem,) = grid.problems_of(container_with("", f"{registry.host}/public:{tag}"), asks_registries=True)
     assert (problem.line, f"only for {made_for}, but node north has amd64" in problem.message) == (4, True)
     assert dict(registry.asked).get("/storage", "") == "", "a token does not follow a redirect"
 

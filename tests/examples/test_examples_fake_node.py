@@ -35,13 +35,13 @@ def node(script, address, folder, *arguments):
             process.kill()
 
 
-def read_until(process, words):
+def read_until(process, fragment):
     """Return the next line with some words in it."""
     assert process.stdout is not None
     for line in process.stdout:
-        if words in line:
+        if fragment in line:
             return line
-    raise AssertionError(f"it ended without a line with {words!r}")
+    raise AssertionError(f"it ended without a line with {fragment!r}")
 
 
 def order_volume(manager, load, key):

@@ -63,14 +63,14 @@ def test_the_loop_of_the_asyncio_host_is_never_held_up_for_long(examples, tmp_pa
     done = run(examples / "asyncio_host.py", tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
     assert [line for line in ASYNCIO_HOST if line not in done.stdout] == []
-    words = done.stdout.splitlines()[-1].split()
-    runs, milliseconds = int(words[4]), int(words[-2])
+    fields = done.stdout.splitlines()[-1].split()
+    runs, milliseconds = int(fields[4]), int(fields[-2])
     assert runs >= 2
     assert milliseconds < 1000
 
 
 def test_what_the_script_prints_is_read_by_the_command_line(load, capsys):
-    """A wrong argument is told with the usage."""
+    """A wrong argument is reported with the usage."""
     main = load("make_reservation").main
     assert main(["--template"]) == 0
     assert json.loads(capsys.readouterr().out)["data_reservation"]["expiration_reservation"] == "+30d"

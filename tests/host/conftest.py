@@ -39,7 +39,7 @@ def write_package(tmp_path):
 
 @pytest.fixture
 def write_echo(write_package):
-    """Write a package that works: a model, and the call ``<name>_echo``, which answers with what it is told."""
+    """Write a package that works: a model, and the call ``<name>_echo``, which answers with its input."""
 
     def write(name, files=None, *, more=""):
         works = {

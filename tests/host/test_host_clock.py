@@ -109,19 +109,19 @@ def test_commands_name_a_jump_and_confirm_the_clock(grid, capsys):
 
 
 def test_an_order_that_ran_before_the_manager_kept_the_time_ends_at_old_nodes_by_their_clocks(tmp_path):
-    """They got its end from version 0.1.0, so who extends it is told. Other orders run on."""
+    """They got its end from version 0.1.0, so who extends it is warned. Other orders run on."""
     with World(path=str(tmp_path / "store"), clock=Clock(int(time.time()) - 60)) as world:
         old, new = (world.bring("deploy") for _ in range(2))
         world.report(f"{old.id}-1", world.north)
     with workloadmanager.start(world.path, packages=None) as manager:
         manager.workloads_list(node_id=world.north.node_id)
         manager.set_workload_result(global_workload_id=f"{new.id}-1", result=world.north.result())
-        told, silent = (manager.reservation_get(reservation_id=one.id, status=True).status for one in (old, new))
+        warned, unaffected = (manager.reservation_get(reservation_id=one.id, status=True).status for one in (old, new))
     end = datetime.fromtimestamp(old.data_reservation.expiration_reservation, UTC)
-    assert told.warnings == [
+    assert warned.warnings == [
         f"a node of 2019 or 2020 deletes it at {end:%Y-%m-%d %H:%M:%S} UTC, even if it is extended"
     ]
-    assert silent.warnings == []
+    assert unaffected.warnings == []
 
 
 @pytest.mark.parametrize("is_off", [False, True])

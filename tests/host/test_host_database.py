@@ -94,7 +94,7 @@ def test_one_names_who_has_to_act_on_what_the_other_registers(world, other):
 
 
 def test_info_waits_for_no_database(world):
-    """It is answered in the thread of all connections; who can wait is told the figures of the store."""
+    """It is answered in the thread of all connections; who can wait gets the figures of the store."""
     with workloadmanager.connect(world.manager.addresses[0]) as client:
         info = client.info
         assert "used_memory_rss" in info

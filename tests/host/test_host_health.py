@@ -20,9 +20,9 @@ def check(health, name):
     return found
 
 
-def test_one_that_is_well_is_alive_and_ready(start, place):
+def test_one_that_is_well_is_alive_and_ready(start, store_path):
     """Every check is as it should be, and there is nothing to do."""
-    health = start(place).health()
+    health = start(store_path).health()
     assert (health.alive, health.ready) == (True, True)
     assert {(each.state, each.next) for each in health.checks} == {(State.ok, "")}
     assert all(each.sentence for each in health.checks)
@@ -165,7 +165,7 @@ def test_deadlines_that_nobody_applies_are_found(start, clock):
 
 
 def test_a_clock_that_was_set_back_is_found(start, clock):
-    """A little is a warning; more than an hour is wrong, and however much it is, it is told."""
+    """A little is a warning; more than an hour is wrong, and however much it is, it is reported."""
     manager = start()
     manager.store.write(lambda transaction: transaction.insert(Record(1, 3, clock(), 1, 0, (), b"\x90")))
     states = []

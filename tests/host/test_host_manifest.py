@@ -1,4 +1,4 @@
-"""The manifest: one good sample, and many single mistakes with the message, the path and the line of each."""
+"""The manifest: one good sample, and many single errors with the message, the path and the line of each."""
 
 import os
 from pathlib import Path
@@ -121,7 +121,7 @@ def test_calls_can_be_named_one_by_one(root):
     ids=str,
 )  # fmt: skip
 def test_a_single_mistake_has_its_message_path_and_line(root, good, bad, path, line, message):
-    """One change to the good sample, one mistake in the report, and a short one."""
+    """One change to the good sample, one error in the report, and a short one."""
     assert good in SAMPLE
     with pytest.raises(SchemaError) as refusal:
         parse(SAMPLE.replace(good, bad, 1), root)
@@ -140,7 +140,7 @@ def test_all_mistakes_are_reported_at_once(root):
 
 @pytest.mark.parametrize("table", ["source", "models", "requires"])
 def test_a_table_that_is_a_value_is_refused(root, table):
-    """`models = "models"` is a natural mistake, and the message says how to write it."""
+    """`models = "models"` is a natural slip, and the message says how to write it."""
     with pytest.raises(SchemaError, match=rf"write \[{table}\]"):
         parse(f'{table} = "models"\n', root)
 

@@ -23,10 +23,10 @@ def samples_of(text):
     return found
 
 
-def test_a_real_parser_reads_all_of_it(place, repository):
+def test_a_real_parser_reads_all_of_it(store_path, repository):
     """Each metric has a help, a type, our name, and an entry for operators; counters end as they should."""
     page = (repository / "docs" / "operating.md").read_text(encoding="utf-8")
-    with World(path=place) as world:
+    with World(path=store_path) as world:
         world.manager.reservation_list()
         families = list(text_string_to_metric_families(world.manager.metrics()))
     assert len(families) > 20
@@ -63,8 +63,8 @@ def test_nodes_that_poll_are_there_with_their_silence(start):
         manager.workloads_list(node_id=name)
     found = samples_of(manager.metrics())
     assert found["nodes_seen", ()] == 4
-    silent = {labels[0][1] for name, labels in found if name == "node_silence_seconds"}
-    assert silent == {"plain", 'no"de\\with\nlines', "é", "{}"}
+    offline = {labels[0][1] for name, labels in found if name == "node_silence_seconds"}
+    assert offline == {"plain", 'no"de\\with\nlines', "é", "{}"}
     assert found["nodes_silent", (("seconds", "60"),)] == 0
 
 

@@ -238,12 +238,12 @@ def test_a_package_that_is_started_again_has_its_new_code(start, write_echo):
 @pytest.mark.slow
 def test_every_entry_point_that_python_finds_is_followed(start, monkeypatch, tmp_path, information, is_zipped):
     """Whatever the name of the distribution is, and where it is."""
-    place = tmp_path / "installed"
-    (place / information).mkdir(parents=True)
-    (place / information / "METADATA").write_text("Name: workloadmanager.shop\n")
-    (place / information / "PKG-INFO").write_text("Name: workloadmanager.shop\n")
-    (place / information / "entry_points.txt").write_text("[threebot.packages]\nlost = no_such_package\n")
-    monkeypatch.syspath_prepend(shutil.make_archive(place, "zip", place) if is_zipped else place)
+    path = tmp_path / "installed"
+    (path / information).mkdir(parents=True)
+    (path / information / "METADATA").write_text("Name: workloadmanager.shop\n")
+    (path / information / "PKG-INFO").write_text("Name: workloadmanager.shop\n")
+    (path / information / "entry_points.txt").write_text("[threebot.packages]\nlost = no_such_package\n")
+    monkeypatch.syspath_prepend(shutil.make_archive(path, "zip", path) if is_zipped else path)
     assert "not an importable folder" in start(packages=()).packages["lost"].reason
 
 

@@ -216,12 +216,12 @@ def test_a_forked_child_does_not_stop_what_its_parent_runs(start, tmp_path):
     manager = start(tmp_path / "store")
     child = os.fork()
     if child == 0:
-        told = False
+        is_refused = False
         try:
             manager.reservation_list()
         except Unavailable as error:
-            told = "belongs to the parent process" in str(error)
+            is_refused = "belongs to the parent process" in str(error)
         manager.stop()
-        os._exit(0 if told else 1)
+        os._exit(0 if is_refused else 1)
     assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 0
     assert manager.reservation_list().reservations == []

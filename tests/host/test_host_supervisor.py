@@ -11,17 +11,17 @@ from workloadmanager.host._supervisor import Supervisor  # it has no public name
 
 from ..server.hosting import Logged
 
-PATIENCE = 10  # seconds that nothing here comes near
+TIMEOUT = 10  # seconds that nothing here comes near
 
 
 class Mortal(pykka.ThreadingActor):
-    """An actor that dies of an error that it is told, and waits for an event."""
+    """An actor that dies of an error that it is sent, and waits for an event."""
 
     def on_receive(self, message):
         """Answer, wait, or die."""
         if isinstance(message, BaseException):
             raise message
-        return message.wait(PATIENCE) if isinstance(message, threading.Event) else message
+        return message.wait(TIMEOUT) if isinstance(message, threading.Event) else message
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def supervisor():
 
 
 @pytest.fixture
-def told():
+def logged():
     """What the supervisor logs, so that a test waits for a restart and not for a while."""
     logger, handler = logging.getLogger("workloadmanager.host._supervisor"), Logged()
     logger.addHandler(handler)
@@ -45,7 +45,7 @@ def told():
 
 
 @pytest.mark.parametrize("end", [ValueError("something broke"), SystemExit(3), KeyboardInterrupt(), None], ids=repr)
-def test_an_actor_that_dies_or_is_stopped_from_outside_is_started_again(supervisor, told, end):
+def test_an_actor_that_dies_or_is_stopped_from_outside_is_started_again(supervisor, logged, end):
     """It ends alone: the name leads to the new actor, the restart is counted, and the old reference is dead."""
     first = supervisor.start("mortal", Mortal)
     if end is None:
@@ -54,15 +54,15 @@ def test_an_actor_that_dies_or_is_stopped_from_outside_is_started_again(supervis
         first.tell(end)
     else:
         with pytest.raises(Unavailable, match="this message stopped the actor"):
-            first.ask(end, timeout=PATIENCE)
-    assert told.wait_for("restarted the actor mortal")
-    assert [supervisor.actors[name].ask("well?", timeout=PATIENCE) for name in ("mortal", "keeper")] == ["well?"] * 2
+            first.ask(end, timeout=TIMEOUT)
+    assert logged.wait_for("restarted the actor mortal")
+    assert [supervisor.actors[name].ask("well?", timeout=TIMEOUT) for name in ("mortal", "keeper")] == ["well?"] * 2
     assert supervisor.restarts == {"keeper": 0, "mortal": 1}
     with pytest.raises(pykka.ActorDeadError):
-        first.ask("well?", timeout=PATIENCE)
+        first.ask("well?", timeout=TIMEOUT)
 
 
-def test_an_actor_that_does_not_start_again_is_tried_again_after_twice_the_pause(supervisor, told):
+def test_an_actor_that_does_not_start_again_is_tried_again_after_twice_the_pause(supervisor, logged):
     """Until it does."""
     starts = []
 
@@ -73,8 +73,8 @@ def test_an_actor_that_does_not_start_again_is_tried_again_after_twice_the_pause
                 raise ValueError("not yet")
 
     supervisor.start("invalid", Invalid).stop()
-    assert told.wait_for("restarted the actor invalid")
-    pauses = [line.split()[-2] for line in told.lines if "; restarting it in" in line]
+    assert logged.wait_for("restarted the actor invalid")
+    pauses = [line.split()[-2] for line in logged.lines if "; restarting it in" in line]
     assert pauses == ["0.001", "0.002", "0.004"]
 
 
@@ -97,12 +97,12 @@ def test_an_actor_that_does_not_start_is_reported_with_its_cause(supervisor):
 
 
 def test_nobody_waits_for_an_actor_that_neither_starts_nor_stops(caplog):
-    """Those that are busy are left behind after one patience for all of them; their threads are daemons."""
+    """Those that are busy are left behind after one timeout for all of them; their threads are daemons."""
     go_on = threading.Event()
 
     class Slow(Mortal):
         def on_start(self):
-            go_on.wait(PATIENCE)
+            go_on.wait(TIMEOUT)
 
     supervisor = Supervisor(timeout=0.05)
     answers = [supervisor.start(f"busy {number}", Mortal).ask(go_on, block=False) for number in range(3)]
@@ -111,8 +111,8 @@ def test_nobody_waits_for_an_actor_that_neither_starts_nor_stops(caplog):
     supervisor.stop()
     assert caplog.text.count("is busy and did not stop") == 3
     go_on.set()
-    pykka.get_all(answers, timeout=PATIENCE)
-    pykka.ActorRegistry.stop_all(timeout=PATIENCE)
+    pykka.get_all(answers, timeout=TIMEOUT)
+    pykka.ActorRegistry.stop_all(timeout=TIMEOUT)
 
 
 def test_stopping_all_actors_is_taken_for_a_stop():
@@ -121,7 +121,7 @@ def test_stopping_all_actors_is_taken_for_a_stop():
     supervisor = Supervisor(stopped.set, interval=0.005, first_backoff=1000)
     supervisor.start("one", Mortal)
     pykka.ActorRegistry.stop_all()
-    assert stopped.wait(PATIENCE)
+    assert stopped.wait(TIMEOUT)
     assert pykka.ActorRegistry.get_all() == []
     supervisor.stop()
     supervisor.stop()

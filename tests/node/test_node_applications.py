@@ -126,7 +126,7 @@ def test_a_customer_reads_and_follows_the_logs_of_a_database_that_failed(here):
         typed(here, f"reservation watch 1 --until running --timeout {START}", timeout=START + 10)
     connect(here)
     known = typed(here, "workload logs 1/db -n 100").count(cause)
-    words = ("workloadmanager", "workload", "logs", "1/db", "-f", "-n", "100")
-    follower = here.laptop.start("timeout", START, *words, stdout=subprocess.PIPE, text=True)
+    argv = ("workloadmanager", "workload", "logs", "1/db", "-f", "-n", "100")
+    follower = here.laptop.start("timeout", START, *argv, stdout=subprocess.PIPE, text=True)
     assert [cause in follower.stdout.readline() for _ in range(known + 1)] == [True] * (known + 1)
     assert known > 0

@@ -25,8 +25,8 @@ def here(grid, ctrl_c):  # noqa: ARG001
 
 
 def test_an_order_from_the_command_line_answers_to_its_customer(here):
-    def typed(words):
-        return here.laptop.run(*COMMAND, *words.split())
+    def typed(argv):
+        return here.laptop.run(*COMMAND, *argv.split())
 
     containers = " ".join(f"--container {IMAGE} --node {node.node_id}" for node in here.nodes)
     assert "wg-quick up" in typed(f"reservation new shop.yaml --customer alice.3bot --yes {containers}")

@@ -140,10 +140,10 @@ def test_the_disk_of_an_id_that_repeats_stays_with_its_customer(here, node):
     assert other.id == lost.id
     (fresh,) = set(node.path(node.folder).glob(f"workloads/{lost.id}-1.*/disk")) - {disk}
     assert (list(fresh.iterdir()), disk.is_mount()) == ([], False)
-    place = node.folder / disk.relative_to(node.path(node.folder))
-    node.run("mount", "-o", "loop", place.with_name("disk.img"), place)
+    path = node.folder / disk.relative_to(node.path(node.folder))
+    node.run("mount", "-o", "loop", path.with_name("disk.img"), path)
     assert (disk / "letter").read_text() == "dear Alice"
-    node.run("umount", place)
+    node.run("umount", path)
     here.delete(other)
     shutil.rmtree(disk.parent)
 
@@ -151,14 +151,14 @@ def test_the_disk_of_an_id_that_repeats_stays_with_its_customer(here, node):
 def test_a_disk_that_does_not_fit_is_an_error_that_says_so(here, node, order):
     """Its file does not stay, so what fits is deployed."""
     node.kill_agent()
-    place = node.folder / "workloads"
-    node.mount_disk(place, "2G")
+    path = node.folder / "workloads"
+    node.mount_disk(path, "2G")
     node.start_agent()
     large = here.wait(order(volumes=[{"node_id": node.node_id, "size": 5}]), "error")
     assert "No space left on device" in here.messages(large)["1"]
-    assert list(node.path(place).glob("*/disk.*")) == []
+    assert list(node.path(path).glob("*/disk.*")) == []
     fits = here.wait(order(volumes=[volume(node)]))
     here.delete(large)
     here.delete(fits)
     node.kill_agent()
-    node.run("umount", place)
+    node.run("umount", path)

@@ -70,8 +70,8 @@ class Lab:
     def shows(self, name, text):
         until(lambda: self.page(name) == text, f"{text} at {name}")
 
-    def says(self, reservation, words):
-        until(lambda: words in self.grid.messages(reservation)["1"], words)
+    def says(self, reservation, fragment):
+        until(lambda: fragment in self.grid.messages(reservation)["1"], fragment)
 
     def sites(self, reservation):
         return {each.name: each.status for each in self.grid.world.status(reservation).sites}
@@ -88,8 +88,8 @@ class Lab:
 
     def doctor(self, *options):
         """What ``node doctor`` finds of the gateway."""
-        words = ("node", "doctor", "--folder", self.node.folder, "--connect", self.grid.address, "--json", *options)
-        findings = json.loads(self.node.run(*self.node.program, *words, check=False))["findings"]
+        argv = ("node", "doctor", "--folder", self.node.folder, "--connect", self.grid.address, "--json", *options)
+        findings = json.loads(self.node.run(*self.node.program, *argv, check=False))["findings"]
         return {each["about"]: each["severity"] for each in findings if each["about"] in CHECKS}
 
     @contextmanager
@@ -248,8 +248,8 @@ def test_neither_a_container_nor_a_stale_route_reaches_another_customer(lab):
     bobs = lab.grid.wait(lab.order(lab.bob, "bob", "outer.gw.example"))
     address, port = lab.route("inner.gw.example")
     assert lab.node.fetch(f"http://{address}:{port}") == lab.page("inner.gw.example") == "alice"
-    places = (f"{address}:{port}", "169.254.0.1:2020", "169.254.0.1:80", f"{lab.node.address}:80", "10.10.1.2")
-    script = "".join(f"timeout 1 wget -S -qO- http://{place} 2>/dev/null || echo no &\n" for place in places)
+    targets = (f"{address}:{port}", "169.254.0.1:2020", "169.254.0.1:80", f"{lab.node.address}:80", "10.10.1.2")
+    script = "".join(f"timeout 1 wget -S -qO- http://{target} 2>/dev/null || echo no &\n" for target in targets)
     assert sorted(lab.grid.inside(bobs, 2, f"{script} wait").split()) == ["bob", *["no"] * 4]
     status = lab.node.run("cat", f"/proc/{lab.node.caddy()}/status")
     assert "Uid:\t0" not in status

@@ -46,5 +46,5 @@ def test_a_container_reaches_the_internet_and_neither_the_machine_nor_its_neighb
     assert {node.fetch(f"http://{address}") for address in own} == {"the machine"}
     assert {node.fetch(f"http://{address}") for address in others} == {"a neighbour"}
     assert fetched(f"{FAR}.80", "shop.example") == ["the internet"] * 2
-    silent = [*own, *others, *ports, *customers]
-    assert fetched(*silent) == sorted(f"{address} is silent" for address in silent)
+    unreachable = [*own, *others, *ports, *customers]
+    assert fetched(*unreachable) == sorted(f"{address} is silent" for address in unreachable)

@@ -15,8 +15,8 @@ TALK = f"pad=$(printf %01000d 0); i=0; while [ $i -lt {LINES} ]; do i=$((i + 1))
 
 def follow(host, url, *options):
     """Read an address to the end in the background, and return the process."""
-    words = ("curl", "--noproxy", "*", "-sSN", "--max-time", "60", *options, url)
-    return host.start(*words, stdout=subprocess.PIPE, text=True)
+    argv = ("curl", "--noproxy", "*", "-sSN", "--max-time", "60", *options, url)
+    return host.start(*argv, stdout=subprocess.PIPE, text=True)
 
 
 def test_a_customer_reads_and_follows_the_output_of_containers(grid):

@@ -37,8 +37,8 @@ def test_the_demo_runs_real_containers(grid):
     """Root sees a container on one node read the page of another one. Nothing is left."""
     here = grid(0)
     here.registry.push("library/busybox:stable", busybox())
-    told = here.laptop.run(sys.executable, "-m", "workloadmanager.cli", "demo")
-    assert "1-3 on node south reads the page of the shop on node north: fresh bread" in told
-    assert "Done: 19 steps" in told
+    output = here.laptop.run(sys.executable, "-m", "workloadmanager.cli", "demo")
+    assert "1-3 on node south reads the page of the shop on node north: fresh bread" in output
+    assert "Done: 19 steps" in output
     assert here.laptop.run("nft", "list", "ruleset") == ""
     assert "conmon" not in here.laptop.run("ps", "-e")

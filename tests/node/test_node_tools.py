@@ -44,15 +44,15 @@ def here(shared_grid):
     return grid
 
 
-def start(here, verb, *words, **how):
+def start(here, verb, *argv, **how):
     """Start a command of alice."""
     how = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | how
-    return here.laptop.start(*COMMAND, "workload", verb, "--key", "./alice.seed", *words, **how)
+    return here.laptop.start(*COMMAND, "workload", verb, "--key", "./alice.seed", *argv, **how)
 
 
-def typed(here, *words, stdin=b""):
+def typed(here, *argv, stdin=b""):
     """The exit status, stdout and stderr of a command of alice."""
-    with start(here, *words, stdin=subprocess.PIPE) as process:
+    with start(here, *argv, stdin=subprocess.PIPE) as process:
         out, err = process.communicate(stdin, TIMEOUT)
     return process.returncode, out, err.decode()
 
@@ -142,8 +142,8 @@ def test_a_shell_has_a_terminal_with_its_size_and_ctrl_c(here):
         del screen[: screen.index(text.encode()) + len(text)]
 
     resize(31, 101)
-    words = ("setsid", "--ctty", "--wait", *COMMAND, "workload", "exec", "1-3", "--key", "./alice.seed")
-    with here.laptop.start("env", "TERM=vt220", *words, stdin=device, stdout=device, stderr=device) as shell:
+    argv = ("setsid", "--ctty", "--wait", *COMMAND, "workload", "exec", "1-3", "--key", "./alice.seed")
+    with here.laptop.start("env", "TERM=vt220", *argv, stdin=device, stdout=device, stderr=device) as shell:
         try:
             shows("# ")
             assert not termios.tcgetattr(device)[3] & (termios.ECHO | termios.ICANON | termios.ISIG)

@@ -52,8 +52,8 @@ def test_an_ordinary_user_exports_a_database_orders_anew_and_imports_every_row(g
 
     def typed(line, status=0):
         as_user = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", *READS)
-        words = (*as_user, "sh", "-c", f"{' '.join(COMMAND)} {line}")
-        with laptop.start(*words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as run:
+        argv = (*as_user, "sh", "-c", f"{' '.join(COMMAND)} {line}")
+        with laptop.start(*argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as run:
             printed = run.communicate(timeout=START + 10)[0].decode().strip()
         assert run.returncode == status, printed
         return printed

@@ -112,7 +112,7 @@ def test_an_upgrade_leaves_containers_running_and_they_keep_their_data_and_image
     assert here.podman(reservation, 5, "exec --user 0", "sh", "-c", LOOK) == files
     here.delete(reservation)
     assert here.traces() == []
-    assert [node.run("podman", *words) for words in (("ps", "-aq"), ("images", "-aq"), ("secret", "ls", "-q"))] == [
+    assert [node.run("podman", *argv) for argv in (("ps", "-aq"), ("images", "-aq"), ("secret", "ls", "-q"))] == [
         ""
     ] * 3
 

@@ -139,8 +139,8 @@ def test_an_upload_of_1_gib_arrives_whole_and_the_gateway_does_not_hold_it(lab, 
     with closing(lab.visitor.connect(chat)) as connection:
         connection.request("PUT", "/", blocks(), {"Content-Length": str(1024 * MIB)})
         assert connection.getresponse().read().decode() == f"{1024 * MIB} {checksum.hexdigest()}"
-    most_kib = lab.gateway.run("awk", "/^VmHWM/ {print $2}", f"/proc/{lab.gateway.caddy()}/status")
-    assert int(most_kib) * 1024 < 256 * MIB
+    peak_kib = lab.gateway.run("awk", "/^VmHWM/ {print $2}", f"/proc/{lab.gateway.caddy()}/status")
+    assert int(peak_kib) * 1024 < 256 * MIB
 
 
 def test_an_open_websocket_outlives_the_new_name_of_another_customer_and_killed_agents(lab, chat, page):

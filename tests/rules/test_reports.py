@@ -104,13 +104,13 @@ def test_a_result_replaces_the_earlier_one_of_its_node(world):
     entries = len(world.get(one).history)
     world.report(f"{one.id}-1", world.north)
     world.report(f"{one.id}-1", world.north)
-    told = world.get(one)
-    assert [(each.workload_id[-1], each.state) for each in told.reservation.results] == [
+    stored = world.get(one)
+    assert [(each.workload_id[-1], each.state) for each in stored.reservation.results] == [
         ("1", "ok"),
         ("1", "ok"),
         ("3", "ok"),
     ]
-    assert len(told.history) == entries + 1  # the same result again changes nothing
+    assert len(stored.history) == entries + 1  # the same result again changes nothing
     assert [each.workload_id[-1] for each in world.polled(world.south, one)] == ["4", "5"]
 
 

@@ -75,17 +75,17 @@ def test_the_golden_signatures_stay_what_they_are(form):
 
 
 @pytest.mark.parametrize(
-    ("purpose", "words"),
+    ("purpose", "purpose_text"),
     [
         ("extend", "extend 12 7 3 1803600000"),
         ("extend-paid", "extend-paid 12 7 3 1803600000"),
         ("decline", "decline 12 7 3"),
     ],
 )
-def test_what_is_signed_about_a_later_end_names_the_request(purpose, words):
+def test_what_is_signed_about_a_later_end_names_the_request(purpose, purpose_text):
     request = {"number": 3, "until": 1_803_600_000}
     message = signed_bytes("bound", json=JSON, purpose=Purpose(purpose), reservation_id=12, tid=7, **request)
-    assert message == f"tfgrid.workloads/2 {words}\n{JSON}".encode()
+    assert message == f"tfgrid.workloads/2 {purpose_text}\n{JSON}".encode()
 
 
 @settings(deadline=None)

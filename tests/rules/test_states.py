@@ -88,8 +88,8 @@ def test_every_state_with_every_event(world, event, state, outcome):
 
 def test_a_result_that_comes_too_early_is_refused_by_what_it_says(world):
     one = world.register()
-    for state, words in (("ok", "ok or error"), ("deleted", "deleted")):
-        with pytest.raises(Conflict, match=f"set_workload_result with a result {words} is not possible"):
+    for state, text in (("ok", "ok or error"), ("deleted", "deleted")):
+        with pytest.raises(Conflict, match=f"set_workload_result with a result {text} is not possible"):
             world.report(f"{one.id}-1", world.north, state)
 
 
@@ -185,7 +185,7 @@ def test_a_network_is_deleted_when_each_of_its_nodes_has_said_so(world):
 
 
 @pytest.mark.parametrize(
-    ("state", "words"),
+    ("state", "text"),
     [
         ("create", "the signature of its customer, {alice}"),
         ("sign", "signatures for provision (0 of 2, missing {bob}, {carol}, {dave})"),
@@ -196,9 +196,9 @@ def test_a_network_is_deleted_when_each_of_its_nodes_has_said_so(world):
         ("deleted", "nothing: it is over"),
     ],
 )
-def test_every_state_says_what_it_waits_for(world, state, words):
+def test_every_state_says_what_it_waits_for(world, state, text):
     people = {name: getattr(world, name).tid for name in ("alice", "bob", "carol", "dave", "frank")}
-    assert world.get(world.bring(state)).waits_for == words.format(**people)
+    assert world.get(world.bring(state)).waits_for == text.format(**people)
 
 
 def test_the_rules_say_the_same_to_a_program_that_uses_them_alone(world):

@@ -1,4 +1,4 @@
-"""The language: expressions, names, both forms of a text, and where mistakes stand."""
+"""The language: expressions, names, both forms of a text, and where errors stand."""
 
 import textwrap
 
@@ -73,8 +73,8 @@ def load(text):
     return Registry().add_text(textwrap.dedent(text), source="models.toml")
 
 
-def mistakes(text):
-    """Return line, path and message of each mistake of a text."""
+def problems_of(text):
+    """Return line, path and message of each error of a text."""
     with pytest.raises(SchemaError) as caught:
         load(text)
     assert all(problem.source == "models.toml" for problem in caught.value.errors)
@@ -131,7 +131,7 @@ def test_a_tab_is_part_of_the_identity():
     ]
 )  # fmt: skip
 def test_a_mistake_has_its_line(text, line, path, message):
-    ((found_line, found_path, found_message),) = mistakes(text)
+    ((found_line, found_path, found_message),) = problems_of(text)
     assert (found_line, found_path) == (line, path)
     assert found_message.startswith(message)
 
@@ -144,8 +144,8 @@ def test_a_key_in_a_text_of_several_lines_is_not_taken_for_a_property():
 def test_dots_in_comments_and_defaults_are_no_nesting():
     (schema,) = load(f'["some.url.1"]\n# {"." * 200}\na = \'"{"." * 200}" (S)\'  # {"." * 200}')
     assert schema.properties[0].default == "." * 200
-    (mistake,) = mistakes('["some.url.1"]\n"\\""' + ".a" * 200 + '."b" = "(S)"')
-    assert mistake == (2, "", "this is not TOML: it is nested too deeply")
+    (problem,) = problems_of('["some.url.1"]\n"\\""' + ".a" * 200 + '."b" = "(S)"')
+    assert problem == (2, "", "this is not TOML: it is nested too deeply")
 
 
 def test_a_double_colon_in_a_default_is_kept():

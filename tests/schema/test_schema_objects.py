@@ -22,8 +22,8 @@ inner = (LO) !example.safe.1
 """
 
 
-def mistakes(schema, value, **options):
-    """Return path and message of each mistake."""
+def problems_of(schema, value, **options):
+    """Return path and message of each error."""
     with pytest.raises(InputError) as caught:
         schema.convert(value, **options)
     return {problem.path: problem.message for problem in caught.value.errors}
@@ -40,7 +40,7 @@ def test_every_mistake_is_reported_at_once_with_its_path(reservation):
             "networks": "none",
         },
     }
-    assert list(mistakes(reservation, value)) == [
+    assert list(problems_of(reservation, value)) == [
         "next_acton",
         "customer_tid",
         "next_action",
@@ -53,7 +53,7 @@ def test_every_mistake_is_reported_at_once_with_its_path(reservation):
 
 
 def test_a_field_that_the_schema_does_not_have_is_refused_with_a_guess(reservation):
-    assert mistakes(reservation, {"customer_id": 1, "zzz": 1, 5: 1}) == {
+    assert problems_of(reservation, {"customer_id": 1, "zzz": 1, 5: 1}) == {
         "customer_id": "is not a field of tfgrid.workloads.reservation.1; did you mean 'customer_tid'?",
         "zzz": "is not a field of tfgrid.workloads.reservation.1",
         "<int>": "is not a field of tfgrid.workloads.reservation.1",
@@ -80,8 +80,8 @@ def test_null_and_absent_mean_the_default(reservation, value):
     ]
 )  # fmt: skip
 def test_what_is_no_object_is_refused(reservation, value, message):
-    assert mistakes(reservation, value) == {"": message}
-    assert mistakes(reservation, value, path="reservation") == {"reservation": message}
+    assert problems_of(reservation, value) == {"": message}
+    assert problems_of(reservation, value, path="reservation") == {"reservation": message}
 
 
 def test_nothing_is_shared(reservation):
@@ -114,9 +114,9 @@ def test_nothing_is_shared(reservation):
 def test_an_object_of_another_schema_is_refused(registry, reservation):
     volume = registry.get("tfgrid.workloads.reservation.volume.1").new()
     message = "must be an object of {}, not of tfgrid.workloads.reservation.volume.1"
-    assert mistakes(reservation, volume) == {"": message.format("tfgrid.workloads.reservation.1")}
+    assert problems_of(reservation, volume) == {"": message.format("tfgrid.workloads.reservation.1")}
     assert reservation.new(data_reservation={"volumes": [volume]}).data_reservation.volumes == [volume]
-    assert mistakes(reservation, {"data_reservation": {"zdbs": [volume]}}) == {
+    assert problems_of(reservation, {"data_reservation": {"zdbs": [volume]}}) == {
         "data_reservation.zdbs[0]": message.format("tfgrid.workloads.reservation.zdb.1")
     }
 
@@ -126,7 +126,7 @@ def test_a_document_may_carry_its_number(reservation):
     for given, kept in ((7, 7), ("7", 7), (0, 0), ("", msgspec.UNSET), (None, msgspec.UNSET)):
         assert reservation.convert({"id": given}).id == kept
     for wrong in (-1, "x", True, 2**63, 1.0):
-        assert list(mistakes(reservation, {"id": wrong})) == ["id"]
+        assert list(problems_of(reservation, {"id": wrong})) == ["id"]
     made = reservation.new()
     assert "id" not in msgspec.msgpack.decode(reservation.encode(made)).keys() | reservation.to_dict(made).keys()
     assert "id" not in reservation.to_human(made)
@@ -134,13 +134,13 @@ def test_a_document_may_carry_its_number(reservation):
 
 
 def test_so_many_mistakes_are_cut_short(reservation):
-    found = mistakes(reservation, {f"junk{number}": number for number in range(50_000)})
+    found = problems_of(reservation, {f"junk{number}": number for number in range(50_000)})
     assert len(found) == 51
     assert found[""] == "there are more mistakes; these are the first 50"
 
 
 def test_what_cannot_be_printed_is_shown_as_its_escape(reservation):
-    for path, message in mistakes(
+    for path, message in problems_of(
         reservation, {"\x1b[31m\ud800": 1, "n" * 500: 1, "next_action": "\x07\ud800"}
     ).items():
         assert (path + message).isprintable()
@@ -156,7 +156,7 @@ def test_a_deep_value_is_refused_before_it_exhausts_anything():
     assert tree.decode(tree.encode(tree.convert(deep))) == tree.convert(deep)
     for _ in range(10_000):
         deep = {"children": [deep]}
-    (message,) = mistakes(tree, deep).values()
+    (message,) = problems_of(tree, deep).values()
     assert message == "must not be nested more than 64 deep"
 
 
@@ -342,7 +342,7 @@ def test_a_representation_shows_no_secret(safe, fields, shown):
 
 
 @pytest.mark.parametrize(
-    ("fields", "told"),
+    ("fields", "expected"),
     [
         ({"password": 1234}, {"password": "must be a text"}),
         ({"pin_": "x1234"}, {"pin_": "must be a whole number"}),
@@ -351,10 +351,10 @@ def test_a_representation_shows_no_secret(safe, fields, shown):
         ({"inner": [{"password": [1234]}, {"name": 1234}]}, {"inner[0].password": "must be a text"}),
     ],
 )
-def test_a_mistake_in_a_secret_does_not_quote_it(safe, fields, told):
+def test_a_mistake_in_a_secret_does_not_quote_it(safe, fields, expected):
     with pytest.raises(InputError) as caught:
         safe.convert(fields)
     found = {problem.path: problem.message for problem in caught.value.errors}
-    assert found.items() >= told.items()
+    assert found.items() >= expected.items()
     assert found.get("inner[1].name", "must be a text, not 1234") == "must be a text, not 1234"
     assert caught.value.__cause__ is None

@@ -66,7 +66,7 @@ EVERY = _every_type()
 
 
 def outcome(call):
-    """Return what a call returns, or the mistakes that it finds; any other error is the test's."""
+    """Return what a call returns, or the problems that it finds; any other error is the test's."""
     try:
         return call()
     except InputError as error:

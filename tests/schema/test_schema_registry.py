@@ -225,9 +225,9 @@ def test_a_block_does_not_change_a_schema_that_is_there():
 
 def test_a_toml_text_is_read_as_plain_data():
     assert read_tables('a = 1\n["b.1"]\nc = "x"', source="own.toml") == {"a": 1, "b.1": {"c": "x"}}
-    for text, words in (
+    for text, fragment in (
         ("a = 1\nb = ", "own.toml:2: this is not TOML: "),
         ("#" * 2**21, "split it into several files"),
     ):
-        with pytest.raises(SchemaError, match=words):
+        with pytest.raises(SchemaError, match=fragment):
             read_tables(text, source="own.toml")

@@ -205,7 +205,7 @@ def test_an_empty_text_in_a_list_means_the_default_of_the_type(schema_from):
 
 
 def second(*parts):
-    """Return the seconds since 1970 of a date in UTC."""
+    """Return the Unix time of a date in UTC."""
     return calendar.timegm((*parts, 0, 0, 0)[:6])
 
 

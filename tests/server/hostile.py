@@ -68,9 +68,9 @@ def damaged(commands):
 
     def make(chosen, chance):
         data = bytearray(b"".join(chosen))
-        place, size = chance.randint(0, len(data)), chance.choice([1, 1, 2, 10, 1000])
-        change = chance.choice([b"", data[place : place + size] * 2, b"\r\n", b"0", b"\0", b"$", b"{", b"\xff"])
-        data[place : place + size] = change
+        index, size = chance.randint(0, len(data)), chance.choice([1, 1, 2, 10, 1000])
+        change = chance.choice([b"", data[index : index + size] * 2, b"\r\n", b"0", b"\0", b"$", b"{", b"\xff"])
+        data[index : index + size] = change
         return bytes(data)
 
     chance = st.randoms(use_true_random=False)
@@ -103,10 +103,10 @@ def read_replies(data):
 
 def _facts(line):
     """Return what an error says, once it is seen that it has the form that nodes read."""
-    code, _, words = line.partition(" ")
+    code, _, text = line.partition(" ")
     assert code in ("ERR", "NOAUTH", "WRONGPASS", "NOPROTO", "EXECABORT"), line
     assert line.isascii(), line
-    facts = json.loads(words)
+    facts = json.loads(text)
     assert facts["message"], facts
     assert (facts["level"], facts["kind"]) == (40, facts["cat"])
     assert facts["cat"] in KINDS, facts

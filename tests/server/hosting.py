@@ -93,9 +93,9 @@ class Gate:
         self._actor_class._gate.set()
 
 
-def command(*words):
+def command(*argv):
     """Return a command as clients send it."""
-    parts = [word.encode() if isinstance(word, str) else word for word in words]
+    parts = [word.encode() if isinstance(word, str) else word for word in argv]
     return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%b\r\n" % (len(part), part) for part in parts)
 
 
@@ -117,13 +117,13 @@ class Client:
     """A client that sends bytes and reads replies, at any kind of address."""
 
     def __init__(self, address):
-        scheme, _, place = address.partition("://")
-        host, _, port = place.rpartition(":")
-        family = socket.AF_UNIX if scheme == "unix" else socket.AF_INET6 if "[" in place else socket.AF_INET
+        scheme, _, host_port = address.partition("://")
+        host, _, port = host_port.rpartition(":")
+        family = socket.AF_UNIX if scheme == "unix" else socket.AF_INET6 if "[" in host_port else socket.AF_INET
         self.socket = socket.socket(family)
         self.socket.settimeout(30)
         try:
-            self.socket.connect(place if scheme == "unix" else (host.strip("[]"), int(port)))
+            self.socket.connect(host_port if scheme == "unix" else (host.strip("[]"), int(port)))
         except OSError:
             self.socket.close()
             raise
@@ -147,9 +147,9 @@ class Client:
         self.send(data)
         return self.reply()
 
-    def say(self, *words):
+    def say(self, *argv):
         """Send a command as its words, and return its reply."""
-        return self.ask(command(*words))
+        return self.ask(command(*argv))
 
     def call(self, name, /, **arguments):
         """Make a call with JSON, and return what its reply says."""
@@ -162,9 +162,9 @@ class Client:
         code, _, facts = str(reply).partition(" ")
         return {"code": code, **json.loads(facts)}
 
-    def refused(self, *words):
+    def refused(self, *argv):
         """Send a command, and return what the error says with which it is answered."""
-        self.send(command(*words))
+        self.send(command(*argv))
         return self.error()
 
     def is_closed(self):
@@ -196,10 +196,10 @@ class Logged(logging.Handler):
         self.levels[line] = record.levelno
         self._records.put(line)
 
-    def wait_for(self, words, *, seconds=30):
+    def wait_for(self, argv, *, seconds=30):
         """Wait for a line with some words; False where none comes within the seconds."""
         with contextlib.suppress(queue.Empty):
-            while words not in self._records.get(timeout=seconds):
+            while argv not in self._records.get(timeout=seconds):
                 pass
             return True
         return False

@@ -99,8 +99,8 @@ def test_any_bytes(grid):
 
     @fuzz(1500)
     @given(noise(), st.lists(st.integers(0, 2**16), max_size=4))
-    def talk(data, places):
-        ends = sorted({0, len(data), *(place % (len(data) + 1) for place in places)})
+    def talk(data, indexes):
+        ends = sorted({0, len(data), *(index % (len(data) + 1) for index in indexes)})
         whole, cut = grid.connect(), grid.connect()
         whole.send(data, LITTLE_MORE)
         cut.send(*(data[begin:end] for begin, end in pairwise(ends)), LITTLE_MORE)
@@ -125,7 +125,7 @@ def test_conversations_of_whoever_it_is(grid):
         "reservation_register": {"reservation": {"customer_tid": mallory.tid, "data_reservation": grid.order()}},
     }
     right = [command(f"{WORKLOADS}.{name}", json.dumps(arguments)) for name, arguments in polite.items()]
-    session = [command(*words.split(b" ")) for words in COMMANDS]
+    session = [command(*argv.split(b" ")) for argv in COMMANDS]
     secrets = [command("AUTH", secret) for secret in (*SECRETS.values(), "wrong", "")]
     roles = st.sampled_from([f"user:{mallory.tid}", "user:1", "operator"])
     step = st.one_of(st.sampled_from(right), st.sampled_from(session + secrets), hostile_calls(CALLS_BY_NAME), roles)

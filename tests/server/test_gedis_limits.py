@@ -19,13 +19,13 @@ GET, LIST, POLL = (
 LARGE = 100_000
 
 
-def move_on_until(log, words, seconds, step):
+def move_on_until(log, fragment, seconds, step):
     """Move the clock on until the server says something; it looks at the clock every few milliseconds."""
     for _ in range(3000):
-        if log.wait_for(words, seconds=0.01):
+        if log.wait_for(fragment, seconds=0.01):
             return
         seconds.now += step / 3
-    pytest.fail(f"the server never said: {words}")
+    pytest.fail(f"the server never said: {fragment}")
 
 
 # Order
@@ -178,7 +178,7 @@ def test_a_client_that_asks_on_and_on_and_reads_nothing_is_cut_off_too(serve, co
     pytest.fail("it was not cut off within a minute")
 
 
-# Room
+# Capacity
 
 
 def test_a_connection_over_the_most_is_told_so_and_closed(serve, connect, log):

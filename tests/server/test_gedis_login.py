@@ -55,9 +55,9 @@ def refusal(client, data):
 @pytest.mark.parametrize("role", SECRETS)
 def test_a_secret_gives_its_role(stranger, role):
     """Alone, or behind a name: of the role, or of anything else."""
-    for words in ([], ["default"], [b"\xff"], [role]):
+    for argv in ([], ["default"], [b"\xff"], [role]):
         client = stranger()
-        assert client.say("AUTH", *words, SECRETS[role]) == b"OK"
+        assert client.say("AUTH", *argv, SECRETS[role]) == b"OK"
         assert role_of(client) == role
 
 
@@ -72,11 +72,11 @@ WRONG = [
 ]
 
 
-@pytest.mark.parametrize("words", WRONG, ids=repr)
-def test_a_wrong_secret_leaves_the_connection_what_it_was(stranger, words):
+@pytest.mark.parametrize("argv", WRONG, ids=repr)
+def test_a_wrong_secret_leaves_the_connection_what_it_was(stranger, argv):
     client = stranger()
     client.say("AUTH", SECRETS["user:7"])
-    facts = client.refused("AUTH", *words)
+    facts = client.refused("AUTH", *argv)
     assert (facts["code"], facts["kind"], facts["context"]) == ("WRONGPASS", "permission", "auth")
     assert "wrong secret" in facts["message"]
     assert role_of(client) == "user:7"
@@ -113,7 +113,7 @@ def test_who_has_the_key_gets_the_role(stranger, key, role):
 
 
 @pytest.mark.parametrize(
-    ("key", "role", "signed_role", "words"),
+    ("key", "role", "signed_role", "fragment"),
     [
         (OTHER, "operator", "", "signature: the signature does not verify with the key of operator"),
         (OTHER, "user:7", "", "signature: the signature does not verify with the key of user:7"),
@@ -125,9 +125,9 @@ def test_who_has_the_key_gets_the_role(stranger, key, role):
         (NODE, "node:node-3", "", "role: the key of this node is not known"),
     ],
 )
-def test_another_key_is_refused(stranger, key, role, signed_role, words):
+def test_another_key_is_refused(stranger, key, role, signed_role, fragment):
     client = stranger()
-    assert refusal(client, answer(client, key, role, signed_role=signed_role))["message"].startswith(words)
+    assert refusal(client, answer(client, key, role, signed_role=signed_role))["message"].startswith(fragment)
     assert role_of(client) == "stranger"
 
 
@@ -198,7 +198,7 @@ def test_a_role_is_written_as_it_is_shown():
 
 @pytest.mark.parametrize("secret", ["", "é\n\0", "0123456789abcdef", "0123456789abcdef ", "{}%s", "x" * 30])
 def test_no_secret_is_ever_shown(secret):
-    """Neither in a repr nor in the words of a mistake."""
+    """Neither in a repr nor in the message of an error."""
     try:
         shown = repr(Gedis(secrets={"operator": f"hunter{secret}"}))
     except InputError as error:

@@ -102,7 +102,7 @@ def url(request, port):
 
 
 def test_redis_py_calls(grid, url):
-    """One command, and many at once, which are answered in their order with mistakes in their places."""
+    """One command, and many at once, which are answered in their order with errors in their places."""
     with redis.Redis.from_url(url.format(""), decode_responses=True) as client:
         assert client.ping() is True
         assert json.loads(client.execute_command(GET, FIRST))["id"] == 1
@@ -193,13 +193,13 @@ def packages(tmp_path_factory):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("script", "told"),
+    ("script", "output"),
     [(IOREDIS, ["PONG 1", "answered refused"]), (NODE_REDIS, ["PONG 1", "fulfilled rejected"] * 2)],
     ids=["ioredis", "node-redis"],
 )
-def test_the_libraries_of_node_call(run, packages, port, script, told):
+def test_the_libraries_of_node_call(run, packages, port, script, output):
     """One command, many at once, and a transaction, which is refused."""
     done = run("node", "-e", script, port, GET, FIRST, MISSING, NODE_PATH=packages)
     lines = done.stdout.splitlines()
-    assert [line for line in lines if "transactions" not in line] == told, done
-    assert len(lines) == len(told) * 3 // 2
+    assert [line for line in lines if "transactions" not in line] == output, done
+    assert len(lines) == len(output) * 3 // 2

@@ -53,7 +53,7 @@ def test_calls_are_answered_encrypted(serve, connect, tmp_path, version):
 
 
 @pytest.mark.parametrize(
-    ("certificate", "key", "path", "words"),
+    ("certificate", "key", "path", "fragment"),
     [
         ("missing.pem", "key.pem", "gedis.tls_certificate", "cannot be read: No such file"),
         ("certificate.pem", "missing.pem", "gedis.tls_key", "cannot be read: No such file"),
@@ -64,12 +64,12 @@ def test_calls_are_answered_encrypted(serve, connect, tmp_path, version):
         ("certificate.pem", "locked_key.pem", "gedis.tls_certificate", "the key must have no passphrase"),
     ],
 )
-def test_a_certificate_that_cannot_be_used_says_why(serve, certificate, key, path, words):
+def test_a_certificate_that_cannot_be_used_says_why(serve, certificate, key, path, fragment):
     """Nobody is asked for a passphrase."""
     with pytest.raises(InputError) as refusal:
         serve(**{**OPTIONS, "tls_certificate": CERTIFICATES / certificate, "tls_key": CERTIFICATES / key})
     assert refusal.value.path == path
-    assert words in refusal.value.message
+    assert fragment in refusal.value.message
 
 
 def test_the_end_of_a_certificate_is_told_in_time(host, log):

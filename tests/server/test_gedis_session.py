@@ -67,10 +67,10 @@ def test_redis_tools_are_answered_as_they_expect(connect, serve):
     client = connect(serve(secrets=SECRETS))
     client.send(b"\r\n*0\r\n*-1\r\nPING\r\nping\n")
     assert client.socket.recv(65536) == b"+PONG\r\n" * 2
-    for words, reply in ANSWERED:
-        client.send(command(*words))
+    for argv, reply in ANSWERED:
+        client.send(command(*argv))
         received = client.socket.recv(65536)
-        assert received.removesuffix(b"\r\n") == reply or (words[0] == "HELLO" and received.startswith(reply)), words
+        assert received.removesuffix(b"\r\n") == reply or (argv[0] == "HELLO" and received.startswith(reply)), argv
     assert client.is_closed()
 
 
@@ -118,9 +118,9 @@ REFUSED = [
 ]
 
 
-@pytest.mark.parametrize(("words", "message"), REFUSED, ids=[str(words)[:50] for words, _ in REFUSED])
-def test_a_mistake_is_one_sentence_and_changes_nothing(talk, words, message):
-    facts = talk.refused(*words)
+@pytest.mark.parametrize(("argv", "message"), REFUSED, ids=[str(argv)[:50] for argv, _ in REFUSED])
+def test_a_mistake_is_one_sentence_and_changes_nothing(talk, argv, message):
+    facts = talk.refused(*argv)
     assert facts["message"].startswith(message)
     assert facts["message"].isprintable()
     assert len(facts["message"]) < 600
@@ -213,7 +213,7 @@ JSON, PACKED = b'{"role":"guest"}', b"\x81\xa4role\xa5guest"
 
 
 @pytest.mark.parametrize(
-    ("session", "words", "reply"),
+    ("session", "argv", "reply"),
     [
         ([], [b" \n{}"], JSON),
         ([], [b"\x80"], PACKED),
@@ -227,13 +227,13 @@ JSON, PACKED = b'{"role":"guest"}', b"\x81\xa4role\xa5guest"
         (["config_response_type", "msgpack"], [b"{}"], PACKED),
     ],
 )
-def test_a_reply_has_the_format_of_the_payload_unless_something_else_was_said(talk, session, words, reply):
+def test_a_reply_has_the_format_of_the_payload_unless_something_else_was_said(talk, session, argv, reply):
     if session:
         talk.say(*session)
     if reply is None:
-        assert talk.refused("auth.whoami", *words)["message"].startswith("the payload is not a ")
+        assert talk.refused("auth.whoami", *argv)["message"].startswith("the payload is not a ")
     else:
-        assert talk.say("auth.whoami", *words) == reply
+        assert talk.say("auth.whoami", *argv) == reply
 
 
 def test_a_page_is_no_longer_than_the_limit(connect, serve, manager):

@@ -1,4 +1,4 @@
-"""People are told what waits for them, fails or ends soon, by a real mail server and a web server of the test."""
+"""People are notified of what waits for them, fails or ends soon, by the test's real mail server and web server."""
 
 import ssl
 import threading
@@ -36,8 +36,8 @@ def test_servers_on_one_database_send_each_message_once(new_database, hooks):
             orders.append(grid.bring("sign"))
             check(first, second)
             check(second, first)
-        told = [hooks.messages.get(timeout=30)[1] for _ in orders]
-        assert told == [f"Order {order.id}: {AGREE}" for order in orders]
+        notified = [hooks.messages.get(timeout=30)[1] for _ in orders]
+        assert notified == [f"Order {order.id}: {AGREE}" for order in orders]
         assert hooks.messages.empty()
 
 
@@ -100,7 +100,7 @@ def test_many_things_come_in_one_message(grid, mail):
 
 
 def test_a_customer_is_told_what_fails_and_what_ends_soon(grid, mail):
-    """An order that never ran, a workload, and an end; the next failure is told again."""
+    """An order that never ran, a workload, and an end; the next failure is notified again."""
     notifier = grid.notifier(mail=mail.url)
     grid.subscribe(grid.alice, about=["fails", "ends"])
     running, unpaid = grid.bring("deploy"), grid.bring("pay")
@@ -116,8 +116,8 @@ def test_a_customer_is_told_what_fails_and_what_ends_soon(grid, mail):
     grid.report(f"{running.id}-1", grid.north, "error")
     grid.clock.now += 2700
     check(notifier)
-    told = {mail.next()[1] for _ in range(2)}
-    assert told == {f"Order {running.id}: Extend it, or copy your data", f"Order {running.id}: Look at what failed"}
+    notified = {mail.next()[1] for _ in range(2)}
+    assert notified == {f"Order {running.id}: Extend it, or copy your data", f"Order {running.id}: Look at what failed"}
 
 
 def test_a_customer_is_told_of_a_later_end_only_if_it_is_declined(grid, mail):
@@ -153,8 +153,8 @@ def test_of_several_servers_one_sends_each_message(grid, hooks):
     others = [grid.bring("pay") for _ in range(5)]
     for _ in others:
         check(first, second)
-    told = sorted(hooks.messages.get(timeout=30)[1] for _ in others)
-    assert told == [f"Order {one.id}: {PAID}" for one in others]
+    notified = sorted(hooks.messages.get(timeout=30)[1] for _ in others)
+    assert notified == [f"Order {one.id}: {PAID}" for one in others]
     assert hooks.messages.empty()
 
 

@@ -138,9 +138,9 @@ def test_an_address_that_has_not_agreed_hears_only_that_somebody_ended_an_order(
     for order in orders:
         grid.answer("decline", order, grid.frank, reason="buy pills")
         check(notifier)
-    told = all_of(mail)
-    assert [subject for _, subject, _ in told] == [f"Order {one.id}: The farmer declined it" for one in orders[:2]]
-    assert all(link_in(text) == link and "pills" not in text for _, _, text in told)
+    notified = all_of(mail)
+    assert [subject for _, subject, _ in notified] == [f"Order {one.id}: The farmer declined it" for one in orders[:2]]
+    assert all(link_in(text) == link and "pills" not in text for _, _, text in notified)
     grid.call("users_confirm_notifications", **link)
     check(notifier)
     assert [subject.partition(":")[0] for _, subject, _ in all_of(mail)] == [f"Order {one.id}" for one in orders[2:]]
@@ -159,7 +159,7 @@ def test_what_the_operator_entered_has_agreed(grid, notifier):  # noqa: ARG001 -
 
 
 def test_what_an_earlier_version_stored_has_agreed(grid, mail, notifier):
-    """And it is not told of what happened long before."""
+    """And it is not notified of what happened long before."""
     stored = msgspec.msgpack.encode(["mail", "alice@example.org", ["waits", "fails", "ends"]])
     grid.bring("invalid")
     running = grid.bring("deploy")

@@ -26,7 +26,7 @@ def mail():
 
 
 @pytest.fixture
-def told(grid, mail):
+def notify(grid, mail):
     """Lets the notifier check, and returns the texts of the mails that it sent."""
     notifier = grid.notifier(mail=mail.url)
 
@@ -38,40 +38,40 @@ def told(grid, mail):
 
 
 @pytest.fixture
-def running(grid, told):
+def running(grid, notify):
     """An order of 10 EUR for 30 days that has run for 12, whose customer gets all messages."""
     grid.subscribe(grid.alice)
     order = grid.bring("deploy", disks(grid, {grid.north: 100}))
     grid.report(f"{order.id}-1", grid.north)
-    assert told() == [f"Order 1: It runs\nIt runs until 2027-02-14 08:00 UTC.\n{GRID}/reservations/1"]
+    assert notify() == [f"Order 1: It runs\nIt runs until 2027-02-14 08:00 UTC.\n{GRID}/reservations/1"]
     grid.clock.now += 12 * DAY
     return order
 
 
-def test_customer_and_farmer_get_amount_account_and_reference(grid, told):
+def test_customer_and_farmer_get_amount_account_and_reference(grid, notify):
     for person in (grid.alice, grid.frank):
         grid.subscribe(person)
     grid.bring("pay", disks(grid, {grid.north: 100}))
     lines = "\nAmount: 10.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1\n"
-    assert [lines in text for text in told()] == [True, True]
+    assert [lines in text for text in notify()] == [True, True]
 
 
-def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, running, told):
+def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, running, notify):
     end = grid.status(running).ends
     for number, (days, amount) in enumerate(((3, "1.00"), (30, "10.00")), 1):
         grid.extend(running, end + days * DAY)
-        (text,) = told()
+        (text,) = notify()
         assert f"Amount: {amount} EUR" in text
         assert f"Reference: order 1 extension {number}" in text
-        assert told() == []
+        assert notify() == []
 
 
-def test_no_message_about_a_free_order_speaks_of_paying(grid, told):
+def test_no_message_about_a_free_order_speaks_of_paying(grid, notify):
     set_prices(grid, hru=0)
     for person in (grid.alice, grid.frank):
         grid.subscribe(person)
     expires, declined, runs = (grid.bring("pay", disks(grid, {grid.north: 1}, wait=1)) for _ in range(3))
-    texts = told()
+    texts = notify()
     assert [text.splitlines()[0] for text in texts] == [
         f"Order {n}: Accept the order of the customer" for n in (1, 2, 3)
     ]
@@ -79,67 +79,67 @@ def test_no_message_about_a_free_order_speaks_of_paying(grid, told):
     grid.sign(runs, "farmer", grid.frank)
     grid.report(f"{runs.id}-1", grid.north)
     grid.clock.now += DAY
-    texts += told()
+    texts += notify()
     grid.call("sign_delete", caller=OPERATOR, reservation_id=runs.id)
-    texts += told()
+    texts += notify()
     assert (grid.state(expires), len(texts)) == ("invalid", 7)
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.lower()]
 
 
-def test_an_order_on_credit_runs_and_has_its_payment(grid, told):
+def test_an_order_on_credit_runs_and_has_its_payment(grid, notify):
     grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
     grid.subscribe(grid.alice)
     order = grid.bring("sign", disks(grid, {grid.north: 100}))
     grid.sign(order, "provision", grid.bob, grid.carol)
     grid.report(f"{order.id}-1", grid.north)
-    (text,) = told()
+    (text,) = notify()
     assert text.startswith("Order 1: It runs\n")
     assert "Amount: 10.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1\n" in text
 
 
-def test_a_customer_hears_once_that_the_operator_deleted_it_and_what_she_gets_back(grid, running, told, mail):
+def test_a_customer_hears_once_that_the_operator_deleted_it_and_what_she_gets_back(grid, running, notify, mail):
     """And the farmer what to return."""
     grid.subscribe(grid.frank)
     grid.call("sign_delete", caller=OPERATOR, reservation_id=running.id)
-    customer, farmer = told()
+    customer, farmer = notify()
     assert customer.startswith("Order 1: The operator deleted it\nThe farmer owes you 6.00 EUR for order 1.\n")
     assert farmer.startswith("Order 1: Return the payment of the customer\nAmount: 6.00 EUR")
     grid.gone(f"{running.id}-1", grid.north)
     grid.manager.store.rebuild()  # now nobody knows which reservations changed
     check(grid.notifier(mail=mail.url))
-    assert told() == []
+    assert notify() == []
 
 
-def test_a_customer_hears_that_her_signers_deleted_it_and_that_the_rest_is_gone(grid, running, told):
+def test_a_customer_hears_that_her_signers_deleted_it_and_that_the_rest_is_gone(grid, running, notify):
     grid.sign(running, "delete", grid.bob)
-    assert told() == []
+    assert notify() == []
     grid.sign(running, "delete", grid.carol)
-    (text,) = told()
+    (text,) = notify()
     assert text.startswith("Order 1: Its signers deleted it\n6.00 EUR of order 1 are not paid back")
 
 
-def test_a_customer_hears_that_a_node_is_lost(grid, running, told):  # noqa: ARG001 - the order
+def test_a_customer_hears_that_a_node_is_lost(grid, running, notify):  # noqa: ARG001 - the order
     grid.call("nodes_remove", node_id=grid.north.node_id, lost=True)
-    (text,) = told()
+    (text,) = notify()
     assert text.startswith("Order 1: One of its machines is lost, with the data on it\nThe farmer owes you 6.00 EUR")
 
 
-def test_a_customer_hears_why_an_order_was_declined_and_how_to_get_money_back(grid, told):
+def test_a_customer_hears_why_an_order_was_declined_and_how_to_get_money_back(grid, notify):
     """Also if it came and went between two looks."""
     grid.subscribe(grid.alice)
     grid.answer("decline", grid.bring("pay"), grid.frank, reason="we are closing")
-    (text,) = told()
+    (text,) = notify()
     assert "ask the farmer to confirm" in text
     assert "we are closing" in text
 
 
-def test_what_she_deletes_herself_and_what_ends_as_planned_is_no_news(grid, told):
+def test_what_she_deletes_herself_and_what_ends_as_planned_is_no_news(grid, notify):
     grid.subscribe(grid.alice, about=["fails"])
     alone = {"signing_request_delete": {"signers": [grid.alice.tid], "quorum_min": 1}}
     deleted, ends = (grid.bring("deploy", grid.order(**alone)) for _ in range(2))
     grid.sign(deleted, "delete", grid.alice)
     grid.clock.now += DAY
-    assert (told(), grid.state(ends)) == ([], "delete")
+    assert (notify(), grid.state(ends)) == ([], "delete")
 
 
 @pytest.mark.slow
@@ -155,24 +155,24 @@ def test_a_deletion_by_another_server_is_told(new_database, mail):
         assert mail.next()[1] == f"Order {order.id}: The operator deleted it"
 
 
-def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, told):
+def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, notify):
     grid.subscribe(grid.frank)
     grid.call("nodes_approve", node_id="node-1", approved=False)
     link = f"{GRID}/nodes/node-1/approve"
-    assert told() == [f"Machine node-1: Approve it, if it is yours\nIt gets no orders until then.\n{link}"]
-    assert told() == []
+    assert notify() == [f"Machine node-1: Approve it, if it is yours\nIt gets no orders until then.\n{link}"]
+    assert notify() == []
 
 
-def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, told, mail):
+def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, notify, mail):
     grid.subscribe(grid.frank, about=["fails"])
     grid.bring("deploy", disks(grid, {grid.named: 1}))
     for _ in range(2):
         grid.call("workloads_list", node_id="node-1")
         grid.manager.store.write(lambda _: None)  # after the poll is stored
-        assert told() == []
+        assert notify() == []
         grid.clock.now += 4 * 3600
         check(grid.notifier(mail=mail.url))
         assert mail.is_empty()
-        assert [text.splitlines()[0] for text in told()] == ["Machine node-1: It is offline"]
+        assert [text.splitlines()[0] for text in notify()] == ["Machine node-1: It is offline"]
         check(grid.notifier(mail=mail.url))
-        assert told() == []
+        assert notify() == []

@@ -1,4 +1,4 @@
-"""Those for whom a revision waits are told of it, and its customer of what became of it."""
+"""Those for whom a revision waits are notified of it, and its customer of what became of it."""
 
 import pytest
 from support.money import DAY, set_prices
@@ -26,7 +26,7 @@ def mail():
 
 
 @pytest.fixture
-def told(grid, mail):
+def notify(grid, mail):
     """Lets the notifier check, and returns the texts of the mails that it sent."""
     notifier = grid.notifier(mail=mail.url)
 
@@ -38,14 +38,14 @@ def told(grid, mail):
 
 
 @pytest.fixture
-def running(grid, told):
+def running(grid, notify):
     """Starts an app whose customer, farmer and co-signer get all messages."""
 
     def start(**changes):
         app = App(grid, **changes)
         for person in (grid.alice, grid.bob, grid.frank):
             grid.subscribe(person)
-        told()
+        notify()
         return app
 
     return start
@@ -61,120 +61,120 @@ def titles(texts):
     return [text.splitlines()[0] for text in texts]
 
 
-def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_runs(grid, running, told):
+def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_runs(grid, running, notify):
     app = running(**with_bob(grid))
     app.change(app.edited(4, flist="docker://registry.example/web:2", environment={"MODE": "hunter2"}))
-    (text,) = told()
+    (text,) = notify()
     assert text.startswith("Order 1: Agree that the customer changes it\n")
     assert "- change container web: image registry.example/web:1 → registry.example/web:2; environment MODE\n" in text
     assert "hunter2" not in text
     assert text.endswith(f"{GRID}/reservations/1/sign?purpose=change&as={grid.bob.tid}&revision=2")
     for person in (grid.bob, grid.carol):
         app.answer("change", person)
-    assert told() == []
+    assert notify() == []
     app.work()
-    assert titles(told()) == ["Order 1: Version 2 runs"]
-    assert told() == []
+    assert titles(notify()) == ["Order 1: Version 2 runs"]
+    assert notify() == []
 
 
 @pytest.mark.slow
-def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(grid, running, told):
+def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(grid, running, notify):
     app = running(**with_bob(grid))
     app.change(app.edited(4, entrypoint="serve"))
-    told()
+    notify()
     app.change(app.without(2, 3, delete_data=[2]))
-    (text,) = told()
+    (text,) = notify()
     assert "Version 3:\n" in text
     assert "It deletes the data of volume data.\n" in text
-    assert told() == []
+    assert notify() == []
 
 
 @pytest.mark.slow
-def test_customer_and_farmer_get_the_payment_of_the_added_room_alone(grid, running, told):
+def test_customer_and_farmer_get_the_payment_of_the_added_room_alone(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
-    texts = told()
+    texts = notify()
     assert titles(texts) == ["Order 1: Pay the farmers", "Order 1: Confirm the payment of the customer for more room"]
     assert [(PAYMENT in text, text.count("Amount:")) for text in texts] == [(True, 1), (True, 1)]
     app.change(app.edited(2, size=40))
-    assert ["Reference: order 1 revision 3\n" in text for text in told()] == [True, True]
+    assert ["Reference: order 1 revision 3\n" in text for text in notify()] == [True, True]
     app.answer("change-paid", grid.frank)
     app.work()
-    assert titles(told()) == ["Order 1: Version 3 runs"]
+    assert titles(notify()) == ["Order 1: Version 3 runs"]
 
 
-def test_no_message_about_free_room_speaks_of_paying(grid, running, told):
+def test_no_message_about_free_room_speaks_of_paying(grid, running, notify):
     set_prices(grid, hru=0)
     app = running()
     app.change(app.edited(2, size=30))
-    texts = told()
+    texts = notify()
     app.answer("decline", grid.frank)
-    texts += told()
+    texts += notify()
     assert titles(texts) == ["Order 1: Accept that the customer uses more room", "Order 1: Version 2 was declined"]
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.partition("https:")[0].lower()]
 
 
-def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running, told):
+def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
     app.answer("decline", grid.frank, reason="no disks left")
-    (text,) = told()
+    (text,) = notify()
     assert text.startswith("Order 1: Version 2 was declined\n")
     assert ("no disks left" in text, "farmer to confirm" in text) == (True, True)
     grid.answer("extend", app.reservation, grid.alice, until=grid.clock.now + 40 * DAY)
     grid.answer("decline", app.reservation, grid.frank)
-    assert titles(told()) == ["Order 1: The extension was declined"]
+    assert titles(notify()) == ["Order 1: The extension was declined"]
 
 
-def test_money_for_a_replaced_revision_is_returned_with_its_own_reference(grid, running, told):
+def test_money_for_a_replaced_revision_is_returned_with_its_own_reference(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
     app.change(app.draft())
     app.answer("change-paid", grid.frank, number=2)
-    texts = told()
+    texts = notify()
     assert titles(texts) == ["Order 1: Get your payment back", "Order 1: Return the payment of the customer"]
     assert [(text.count("Amount:"), "Reference: order 1 revision 2\n" in text) for text in texts] == [(1, True)] * 2
 
 
-def test_room_on_credit_is_told_with_its_payment_also_after_the_next_revision(grid, running, told):
+def test_room_on_credit_is_told_with_its_payment_also_after_the_next_revision(grid, running, notify):
     app = running()
     grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
     app.change(app.edited(2, size=30))
     app.change(app.edited(4, entrypoint="serve"))
-    (text,) = told()
+    (text,) = notify()
     assert (titles([text]), PAYMENT in text) == (["Order 1: Pay for the resources that version 2 added"], True)
     app.work()
-    assert told() == []
+    assert notify() == []
 
 
-def test_a_customer_hears_that_a_container_went_back_but_not_what_it_wrote(running, told):
+def test_a_customer_hears_that_a_container_went_back_but_not_what_it_wrote(running, notify):
     app = running()
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
     app.work(message="it ended with code 1: password hunter2", reverted=True)
-    (text,) = told()
+    (text,) = notify()
     assert text.startswith("Order 1: Look at what went back")
     assert ("Data does not go back." in text, "hunter2" in text) == (True, False)
 
 
 @pytest.mark.slow
-def test_ten_deployments_that_need_nobody_are_no_message(running, told):
+def test_ten_deployments_that_need_nobody_are_no_message(running, notify):
     app, texts = running(), []
     for version in range(2, 12):
         app.change(app.edited(4, flist=f"docker://registry.example/web:{version}"))
-        texts += told()
+        texts += notify()
         app.work()
-        texts += told()
+        texts += notify()
     assert texts == []
 
 
-def test_a_customer_hears_where_it_runs_and_before_its_end_how_to_copy_its_data(grid, told):
+def test_a_customer_hears_where_it_runs_and_before_its_end_how_to_copy_its_data(grid, notify):
     offer_gateway(grid, grid.south)
     grid.subscribe(grid.alice)
     app = Website(grid, site(grid))
-    (text,) = told()
+    (text,) = notify()
     assert text.startswith("Order 1: It runs\n")
     assert "\nWeb address: https://choir.gw.example\n" in text
     grid.clock.now = app.status().ends - DAY
-    (text,) = told()
+    (text,) = notify()
     login = f"--role user:{grid.alice.tid} --login ./KEY-FILE --connect {GRID}"
     assert f"\nworkloadmanager workload export 1/SERVICE FOLDER data.tar {login}\n" in text

@@ -1,4 +1,4 @@
-"""What a service is told: its file, the command line, the file of secrets, and every mistake before a start."""
+"""How a service is configured: its file, the command line, the file of secrets, and every error before a start."""
 
 import os
 import re
@@ -62,7 +62,7 @@ folders = ["one", "/two"]
 """
 
 
-def mistakes(action, *arguments):
+def problems_of(action, *arguments):
     """Return what something is refused for; a secret is never quoted."""
     with pytest.raises(InputError) as refusal:
         action(*arguments)
@@ -137,7 +137,7 @@ def test_the_command_line_wins_over_the_file(write):
 
 NOTIFY = "[web]\nurl = 'https://grid.example'\n[notify]\n"
 HERE = 'store = ":memory:"\n[serve]\n'
-MISTAKES = {
+BAD_INPUTS = {
     "[serve": "serve.toml:1: this is not TOML",
     "[serve]\nclosed\xa0= true": "there is a no-break space, as in text copied from a web page",
     "nonsense = 1": "serve.toml:1: nonsense: unknown key",
@@ -187,10 +187,10 @@ MISTAKES = {
 }
 
 
-@pytest.mark.parametrize("text", MISTAKES, ids=[text.replace("\n", " ")[-60:] for text in MISTAKES])
+@pytest.mark.parametrize("text", BAD_INPUTS, ids=[text.replace("\n", " ")[-60:] for text in BAD_INPUTS])
 def test_a_mistake_is_said_with_file_line_and_path(write, text):
-    (problem,) = mistakes(lambda: check(*read_configuration(write("serve.toml", text))))
-    assert MISTAKES[text] in problem
+    (problem,) = problems_of(lambda: check(*read_configuration(write("serve.toml", text))))
+    assert BAD_INPUTS[text] in problem
 
 
 def test_an_empty_path_is_no_configuration():
@@ -204,14 +204,16 @@ def test_all_mistakes_are_said_at_once(write):
     text = 'stor = "x"\n[serve]\ninsecure = 1\n[limits]\nidle = 1\n'
     configuration, problems = read_configuration(write("serve.toml", text))
     options = {"listen": ("x",), "tls_key": Path("k"), "settings": {"nonsense": 1}, "store": "/dev/null"}
-    found = mistakes(check, configuration.with_options(options), [Problem("known", "before"), *problems])
-    places = [re.sub(r"^.*serve.toml:", "", problem).split(": ")[0] for problem in found]
-    assert sorted(places) == sorted(["before", "1", "3", "5", "--listen[0]", "--tls-key", "--set nonsense", "--store"])
+    found = problems_of(check, configuration.with_options(options), [Problem("known", "before"), *problems])
+    locations = [re.sub(r"^.*serve.toml:", "", problem).split(": ")[0] for problem in found]
+    assert sorted(locations) == sorted(
+        ["before", "1", "3", "5", "--listen[0]", "--tls-key", "--set nonsense", "--store"]
+    )
 
 
 def test_a_program_is_told_all_mistakes_at_once():
     wrong = Configuration(store=":memory:", limits={"idle": 1, "maximum_page": 0}, hosts="a b", legacy=1)
-    assert [problem.split(": ")[0] for problem in mistakes(check, wrong)] == [
+    assert [problem.split(": ")[0] for problem in problems_of(check, wrong)] == [
         "limits.idle",
         "limits.maximum_page",
         "hosts",
@@ -220,7 +222,7 @@ def test_a_program_is_told_all_mistakes_at_once():
 
 
 @pytest.mark.parametrize(
-    ("make", "path", "words"),
+    ("make", "path", "fragment"),
     [
         (lambda: Gedis(listen="127.0.0.1:1"), "gedis.listen", "is not an address"),
         (lambda: Gedis(secrets=["operator"]), "gedis.secrets", "give a mapping"),
@@ -239,8 +241,8 @@ def test_a_program_is_told_all_mistakes_at_once():
         (lambda: read_options(Gedis(tls_certificate="c"), "h:1"), "gedis.tls_certificate", "would be encrypted"),
     ],
 )
-def test_a_program_is_told_the_name_of_its_argument(make, path, words):
-    with pytest.raises(InputError, match=words) as refusal:
+def test_a_program_is_told_the_name_of_its_argument(make, path, fragment):
+    with pytest.raises(InputError, match=fragment) as refusal:
         make()
     assert refusal.value.path == path
 
@@ -248,10 +250,10 @@ def test_a_program_is_told_the_name_of_its_argument(make, path, words):
 def test_who_connects_is_a_guest_where_nobody_comes_from_elsewhere():
     """Unless the operator says that it is so everywhere, or nowhere."""
     for address, expected in (("tcp://127.0.0.1:1", True), ("unix:///run/s", True), ("tcp://10.0.0.1:1", False)):
-        place = parse_address(address)
-        assert Gedis(listen=[address]).is_open(place) is expected
-        assert Gedis(insecure=True).is_open(place)
-        assert not Gedis(closed=True).is_open(place)
+        target = parse_address(address)
+        assert Gedis(listen=[address]).is_open(target) is expected
+        assert Gedis(insecure=True).is_open(target)
+        assert not Gedis(closed=True).is_open(target)
 
 
 # Secrets
@@ -278,7 +280,7 @@ WRONG_SECRETS = {
 @pytest.mark.parametrize("text", WRONG_SECRETS, ids=range(len(WRONG_SECRETS)))
 def test_a_mistake_in_a_secret_is_said_without_it(write, text):
     """Also where the secret stands in the place of something else."""
-    assert any(WRONG_SECRETS[text] in problem for problem in mistakes(read_secrets, write("secrets.toml", text)))
+    assert any(WRONG_SECRETS[text] in problem for problem in problems_of(read_secrets, write("secrets.toml", text)))
 
 
 def test_the_secrets_of_all_roles_are_read(write):
@@ -305,16 +307,16 @@ def test_the_urls_of_services_get_their_secrets_from_the_file_or_the_environment
 def test_a_file_that_others_may_read_is_refused(write, mode):
     """The sentence is the command that puts it right."""
     path = write("secrets.toml", f'operator = "{STRONG}"\n', mode=mode)
-    (problem,) = mistakes(read_secrets, path)
+    (problem,) = problems_of(read_secrets, path)
     assert problem.endswith(f"other users can read the secrets (mode 0{mode:o}): chmod 600 {path}")
 
 
 def test_what_is_no_file_is_refused(tmp_path):
     """Nobody waits for a pipe that nobody writes to."""
     os.mkfifo(tmp_path / "pipe", 0o600)
-    assert mistakes(read_secrets, tmp_path / "pipe") == [f"{tmp_path}/pipe: this is not a regular file"]
-    assert "cannot be read: No such file" in mistakes(read_secrets, tmp_path / "none")[0]
-    assert "cannot be read: No such file" in mistakes(read_configuration, tmp_path / "none")[0]
+    assert problems_of(read_secrets, tmp_path / "pipe") == [f"{tmp_path}/pipe: this is not a regular file"]
+    assert "cannot be read: No such file" in problems_of(read_secrets, tmp_path / "none")[0]
+    assert "cannot be read: No such file" in problems_of(read_configuration, tmp_path / "none")[0]
 
 
 # What only a start can tell, and what is on the pages for operators
@@ -353,7 +355,7 @@ def test_a_folder_that_cannot_be_written_to_is_refused(tmp_path):
 
 
 def test_the_example_has_the_keys_that_are_read(repository, write, monkeypatch, tmp_path):
-    """As it is, it passes; with the keys that it only shows, it is read without a mistake."""
+    """As it is, it passes; with the keys that it only shows, it is read without an error."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     check(*read_configuration(repository / "examples" / "serve.toml"))
     text = (repository / "examples" / "serve.toml").read_text(encoding="utf-8")

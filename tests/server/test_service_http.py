@@ -188,7 +188,7 @@ def test_a_proxy_that_the_operator_names_is_believed_who_its_clients_are(start, 
 
 def test_addresses_where_nobody_has_to_log_in_are_warned_of():
     """For the metrics at those for other machines; the paths of 2020 have no login anywhere."""
-    places = ("http://10.0.0.1:2", "http://10.0.0.1:3/metrics", "http://127.0.0.1:4/metrics", "http://127.0.0.1:5")
+    addresses = ("http://10.0.0.1:2", "http://10.0.0.1:3/metrics", "http://127.0.0.1:4/metrics", "http://127.0.0.1:5")
     legacy = ["http://10.0.0.1:2/explorer", "http://127.0.0.1:5/explorer"]
     for options, expected in (
         ({}, []),
@@ -196,8 +196,8 @@ def test_addresses_where_nobody_has_to_log_in_are_warned_of():
         ({"legacy": True}, legacy),
     ):
         checked = check(Configuration(store=":memory:", listen=("tcp://127.0.0.1:0",), **options))
-        described = Ready(checked, SimpleNamespace(addresses=places)).described()
-        assert [place for place, _, is_risk in described if is_risk] == [*expected, "http://10.0.0.1:3/metrics"]
+        described = Ready(checked, SimpleNamespace(addresses=addresses)).described()
+        assert [address for address, _, is_risk in described if is_risk] == [*expected, "http://10.0.0.1:3/metrics"]
 
 
 def test_a_service_says_where_its_metrics_are():

@@ -170,7 +170,7 @@ def order(clock, secret=CANARY * 6):
 
 @pytest.mark.parametrize("form", FORMATS)
 def test_no_secret_gets_into_the_log(served, clock, form):
-    """At the level that tells most, wherever somebody puts it, rightly or by mistake."""
+    """At the level that logs most, wherever somebody puts it, rightly or by mistake."""
     register, result = "reservation_register", {"state": "ok", "data_json": f'"{CANARY}"', "signature": CANARY}
     attempts = [
         (register, {"reservation": order(clock)}),

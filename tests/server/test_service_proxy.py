@@ -48,13 +48,15 @@ def test_pages_lead_only_to_places_below_the_path(visitor):
     assert 'href="/grid/login"' in visitor.get("/").text
     assert 'data-next="/grid/nodes"' in visitor.get("/login?next=/nodes").text  # after a login with a key
     assert log_in(visitor).headers["location"] == "/grid/nodes"
-    places = set()
+    paths = set()
     for path in ("/", "/reservations", "/nodes", "/people?x=1", "/account", "/health-checks", "/docs", "/missing"):
-        places.update(LINK.findall(visitor.get(path, headers={"accept": "text/html"}).text))
-    assert len(places) > 10
-    for place in sorted(places - {"/grid/logout"}):
-        reply = httpx.get(f"{origin(visitor)}{place.partition('#')[0]}", cookies=visitor.cookies, follow_redirects=True)
-        assert (place, reply.status_code) == (place, 200 if "missing" not in place else 404)
+        paths.update(LINK.findall(visitor.get(path, headers={"accept": "text/html"}).text))
+    assert len(paths) > 10
+    for location in sorted(paths - {"/grid/logout"}):
+        reply = httpx.get(
+            f"{origin(visitor)}{location.partition('#')[0]}", cookies=visitor.cookies, follow_redirects=True
+        )
+        assert (location, reply.status_code) == (location, 200 if "missing" not in location else 404)
 
 
 def test_redirects_stay_below_the_path(visitor):

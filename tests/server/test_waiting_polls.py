@@ -215,11 +215,11 @@ with workloadmanager.start(sys.argv[1], clock=lambda: int(sys.argv[2]), packages
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["lmdb", "postgres"])
 def test_a_signature_in_another_process_answers_a_poll(kind, tmp_path, request):
-    place = str(tmp_path / "store") if kind == "lmdb" else request.getfixturevalue("new_database")()
-    with World(path=place) as world:
+    store_path = str(tmp_path / "store") if kind == "lmdb" else request.getfixturevalue("new_database")()
+    with World(path=store_path) as world:
         reservation = world.bring("pay")
         poll = start_poll(world, world.north)
-        arguments = place, NOW, reservation.id, world.frank.tid, world.frank.sign(reservation, "farmer")
+        arguments = store_path, NOW, reservation.id, world.frank.tid, world.frank.sign(reservation, "farmer")
         subprocess.run([sys.executable, "-c", ELSEWHERE, *map(str, arguments)], check=True, timeout=60)
         assert len(poll.get(timeout=SOON).workloads) == 1
 

@@ -24,7 +24,7 @@ def one(fields, files=None, **more):
     return project_of(service_with(fields), files, **more).services["web"]
 
 
-def mistakes(text, files=None, **more):
+def problems_of(text, files=None, **more):
     with pytest.raises(InputError) as refused:
         project_of(text, files, **more)
     return refused.value.problems

@@ -60,10 +60,10 @@ class Missing(Exception):
     """This machine lacks something that a test needs."""
 
 
-def run(*words, check=True, timeout=TIMEOUT, **options):
+def run(*argv, check=True, timeout=TIMEOUT, **options):
     """Run a program, and return what it printed."""
-    done = subprocess.run([str(word) for word in words], capture_output=True, text=True, timeout=timeout, **options)
-    assert done.returncode == 0 or not check, f"{' '.join(map(str, words))}: {done.stdout}{done.stderr}"
+    done = subprocess.run([str(word) for word in argv], capture_output=True, text=True, timeout=timeout, **options)
+    assert done.returncode == 0 or not check, f"{' '.join(map(str, argv))}: {done.stdout}{done.stderr}"
     return done.stdout.strip()
 
 
@@ -128,29 +128,29 @@ class Computer:
                 pass
         self._processes.clear()
 
-    def command(self, *words, cwd=None):
+    def command(self, *argv, cwd=None):
         """The command that runs a program on this computer; by default in its home."""
         spaces = ("--target", self.pid, "--net", "--mount", "--pid")
-        return [str(word) for word in ("nsenter", *spaces, "env", "--chdir", cwd or self.home, *words)]
+        return [str(word) for word in ("nsenter", *spaces, "env", "--chdir", cwd or self.home, *argv)]
 
-    def run(self, *words, cwd=None, **options):
+    def run(self, *argv, cwd=None, **options):
         """Run a program on this computer, and return what it printed."""
-        return run(*self.command(*words, cwd=cwd), **{"env": self.environment, **options})
+        return run(*self.command(*argv, cwd=cwd), **{"env": self.environment, **options})
 
-    def start(self, *words, cwd=None, **options):
+    def start(self, *argv, cwd=None, **options):
         """Start a program on this computer, and return its `Process`."""
-        self._processes.append(Process(self.command(*words, cwd=cwd), **{"env": self.environment, **options}))
+        self._processes.append(Process(self.command(*argv, cwd=cwd), **{"env": self.environment, **options}))
         return self._processes[-1]
 
     def ip(self, *lines):
         """Run commands of ``ip``, and return what they print."""
         return self.run("ip", "-batch", "-", input="\n".join(lines))
 
-    def mount_disk(self, place, size):
-        """Mount a new file system of a size such as ``2G``. On this machine, it takes only the room that is used."""
+    def mount_disk(self, mountpoint, size):
+        """Mount a new file system of a size such as ``2G``. On this machine, it takes only the space that is used."""
         file = self.home / f"{secrets.token_hex(4)}.img"
         run("mkfs.ext4", "-q", "-m0", "-E", "lazy_itable_init=1,lazy_journal_init=1", file, size)
-        self.run("mount", "--mkdir", "-o", "loop,noinit_itable", file, place)
+        self.run("mount", "--mkdir", "-o", "loop,noinit_itable", file, mountpoint)
         file.unlink()
 
     def path(self, path):

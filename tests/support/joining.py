@@ -32,8 +32,8 @@ class NewMachine(Gateway):
 
     def join(self, url, token, *options):
         """Run ``node join`` with a small node in `folder`, and return its exit status and all that it printed."""
-        words = (*self.program, "node", "join", url, token, f"--folder=../{self.folder.name}", *SMALL, *options)
-        process = self.start(*words, cwd=self.started_in, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        argv = (*self.program, "node", "join", url, token, f"--folder=../{self.folder.name}", *SMALL, *options)
+        process = self.start(*argv, cwd=self.started_in, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         printed = process.communicate(timeout=3 * TIMEOUT)[0]
         return process.returncode, printed
 

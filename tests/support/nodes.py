@@ -92,14 +92,18 @@ class PodmanHost(Host):
     def build(self, name, image, registry):
         """Give its own podman an image as ``localhost/NAME``, as a build does. Return its address for an order."""
         pulled = registry.push("built/image:1", image).removeprefix("docker://")
-        for words in (("pull", "--quiet", pulled), ("tag", pulled, f"localhost/{name}"), ("rmi", pulled)):
-            self.run("podman", *words)
+        for argv in (("pull", "--quiet", pulled), ("tag", pulled, f"localhost/{name}"), ("rmi", pulled)):
+            self.run("podman", *argv)
         return f"docker://localhost/{name}"
 
     def mounts(self, folder):
         """What is mounted in a folder, but for the storage that podman mounts over itself."""
-        places = [line.split()[1] for line in Path(f"/proc/{self.pid}/mounts").read_text().splitlines()]
-        return [place for place in places if place.startswith(f"{folder}/") and not place.endswith("/overlay")]
+        mountpoints = [line.split()[1] for line in Path(f"/proc/{self.pid}/mounts").read_text().splitlines()]
+        return [
+            mountpoint
+            for mountpoint in mountpoints
+            if mountpoint.startswith(f"{folder}/") and not mountpoint.endswith("/overlay")
+        ]
 
 
 class RealNode(PodmanHost):
@@ -126,10 +130,10 @@ class RealNode(PodmanHost):
 
     def start_agent(self, *options, **how):
         """Start the agent, with more options; ``how`` is for `subprocess.Popen`."""
-        words = (*self.program, "node", "run", *self.options, *options)
+        argv = (*self.program, "node", "run", *self.options, *options)
         how |= {"cwd": self.started_in, "env": self.environment | self.agent_environment}
         with self.log.open("ab") as log:
-            self.process = self.start(*words, stdout=log, stderr=subprocess.STDOUT, **how)
+            self.process = self.start(*argv, stdout=log, stderr=subprocess.STDOUT, **how)
         return self
 
     def kill_agent(self, number=signal.SIGKILL):
@@ -182,9 +186,9 @@ class RealNode(PodmanHost):
         """Its id."""
         return self.key.node_id
 
-    def podman(self, *words, **options):
+    def podman(self, *argv, **options):
         """Run the podman of the node, as its farmer does."""
-        return self.run(*COMMAND, "node", "podman", "--folder", self.folder, "--", *words, **options)
+        return self.run(*COMMAND, "node", "podman", "--folder", self.folder, "--", *argv, **options)
 
     def namespaces(self):
         """The names of the network namespaces of customers."""

@@ -252,7 +252,7 @@ class Revisions(App):
         self.world, self.reservation, self.id = grid.world, reservation, reservation.id
 
     def sign(self, fields=None, options=None, draft=None):
-        """Sign a revision with other fields and options, both by workload number. The farmer confirms added room."""
+        """Sign a revision with other fields and options, by workload number. The farmer confirms added resources."""
         draft = draft or self.draft()
         for family in ("containers", "volumes", "options"):
             for each in draft.get(family, ()):

@@ -107,8 +107,8 @@ def extended(known, offered):
     """Return what is known with what is offered. Nothing is lost, and what was optional once stays so."""
     both = dict(known)
     for name, arguments in offered:
-        words = dict.fromkeys((*known.get(name, "").split(), *arguments.split()))
-        both[name] = " ".join(word for word in words if not (word.endswith("!") and word[:-1] in words))
+        tokens = dict.fromkeys((*known.get(name, "").split(), *arguments.split()))
+        both[name] = " ".join(word for word in tokens if not (word.endswith("!") and word[:-1] in tokens))
     return both
 
 

@@ -210,7 +210,7 @@ class World:
         return reply
 
     def answer(self, purpose, reservation, person, *, until=0, number=None, **more):
-        """Let somebody ask for a later end, agree to it, confirm its payment or decline; a customer asks anew."""
+        """Let somebody ask for an extension, agree to it, confirm its payment or decline; a customer asks anew."""
         if number is None:
             asked = self.status(reservation).requests
             number = asked + (purpose == "extend" and person.tid == reservation.customer_tid)
@@ -220,7 +220,7 @@ class World:
         return self.call(call, **message, **({} if purpose == "decline" else {"until": until}))
 
     def extend(self, reservation, until, *farmers):
-        """Ask for a later end, with the agreement of two co-signers and the payment of some farmers."""
+        """Ask for an extension, with the agreement of two co-signers and the payment of some farmers."""
         self.answer("extend", reservation, self.alice, until=until)
         for person in (self.bob, self.carol):
             self.answer("extend", reservation, person, until=until)

@@ -64,7 +64,7 @@ def test_an_unknown_package_has_a_near_miss(packages):
 
 
 def test_a_folder_that_is_no_package_is_not_added(packages, write_package):
-    """All its mistakes are told at once, and no name is taken twice."""
+    """All its problems are reported at once, and no name is taken twice."""
     with pytest.raises(SchemaError, match="2 mistakes"):
         packages.add(write_package("ill", {"package.toml": '[source]\nname = "ill"\n'}))
     with pytest.raises(SchemaError, match=r"no package\.toml"):

@@ -84,20 +84,20 @@ def script(package, file):
 def findings(page):
     """Return what keeps people out of a page: on a phone, at a desk and by night."""
     page.evaluate(script(*AXE))
-    before, told = page.viewport_size, []
+    before, violations = page.viewport_size, []
     if len(main := page.locator(".first:visible").all_inner_texts()) > 1:
-        told.append((0, "", f"has several main buttons: {main}"))
+        violations.append((0, "", f"has several main buttons: {main}"))
     for width in WIDTHS:
         page.set_viewport_size({"width": width, "height": 900})
         if (wide := page.evaluate("document.documentElement.scrollWidth")) > width:
-            told.append((width, "", f"is {wide} wide"))
+            violations.append((width, "", f"is {wide} wide"))
         # There are two layouts, and only colours differ by night.
         for theme, rules in {"dark": ["color-contrast"], "light": LEVELS}.items() if width in (320, 1920) else ():
             page.emulate_media(color_scheme=theme)
             found = page.evaluate("rules => axe.run({runOnly: rules})", rules)
-            told += [(width, theme, f"{each['id']}: {each['nodes'][0]['html']}") for each in found["violations"]]
+            violations += [(width, theme, f"{each['id']}: {each['nodes'][0]['html']}") for each in found["violations"]]
     page.set_viewport_size(before)
-    return told
+    return violations
 
 
 def read_code(page):

@@ -65,7 +65,7 @@ def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(new_wo
     new_world.clock.now += 10 * DAY
     new_world.polled(new_world.north, app.reservation)
     page = read()
-    for words in (
+    for fragment in (
         "Apps / app app Running At north farm, until 14 Feb : 20 more days.",
         "db 1 core, 1 GiB registry.example/db:1 Running since 15 Jan",
         "Disks data /data in db 10 GiB hard disk",
@@ -73,7 +73,7 @@ def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(new_wo
         "Version 1 runs The order",
         "Deleting erases the disks. The remaining days are not paid back.",
     ):
-        assert words in page
+        assert fragment in page
     assert "mailto:frank@north.example" in page.links
     protocol = ("deploy", "not needed", "0 of 1", "10.1.1.0/24", "eservation", "container", "node", "evision")
     assert [each for each in protocol if each in unfolded(page).partition("Apps / ")[2]] == []

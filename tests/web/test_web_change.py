@@ -87,7 +87,7 @@ def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(
     typed |= {f"memory-{web}": str(float(form[f"memory-{web}"]) + 1.5).replace(".", ",")}
     before = new_world.content()
     page = submit(CHANGE, form | typed | {f"secrets-{web}": "TOKEN=\r\nMODE\r\nMAIL=pass wörd\r\n"})
-    for words in (
+    for fragment in (
         "Change choir? From version 1 to version 2.",
         "web restarts Image registry.example/songbook:2.4 → registry.example/songbook: 2.5",
         "Password MAIL added",
@@ -96,7 +96,7 @@ def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(
         "You pay frank.3bot once 2.00 EUR",
         "You now frank.3bot when the payment arrives",
     ):
-        assert words in shown(page)
+        assert fragment in shown(page)
     assert ("postgres" in shown(page), "wörd" in page.response.text, new_world.content()) == (False, False, before)
     reply = sign_review(choir, page)
     assert sorted(touched(reply)) == ["flist", "memory", "secret_environment.MAIL", "size"]

@@ -170,8 +170,10 @@ def test_a_machine_with_apps_is_given_up_only_after_a_second_question(new_world,
 @pytest.mark.slow
 def test_the_form_has_what_is_stored_and_keeps_what_it_does_not_show(new_world, read, send):
     prices = [{"currency": "EUR", "cru": 1.125, "hru": 0.005, "sru": 0.1}, {"currency": "USD", "cru": 2}]
-    place = {"city": "Ghent", "latitude": 51}
-    new_world.call("farms_edit", farm_id=1, resource_prices=prices, wallet_addresses=["BE68", "NL91"], location=place)
+    location = {"city": "Ghent", "latitude": 51}
+    new_world.call(
+        "farms_edit", farm_id=1, resource_prices=prices, wallet_addresses=["BE68", "NL91"], location=location
+    )
     before, form = new_world.call("farms_get", farm_id=1), fields(read("/farms/1/edit"))
     assert "Contact <i>Франк</i>" in send("/farms/1/edit", **form | {"contact": " <i>Франк</i>\r\n"})
     assert new_world.call("farms_get", farm_id=1) == before

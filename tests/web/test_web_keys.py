@@ -263,11 +263,11 @@ def test_who_orders_in_the_browser_has_a_file_whose_private_key_nobody_else_saw(
     page.wait_for_url("**/reservations/*")
     expect(page.locator("#live")).to_have_text("live")
     (made,) = world.manager.reservation_list(customer_tid=world.manager.phonebook.find("Hedy").id).reservations
-    (node_id,) = {place.node_id for place in world.status(made).workloads}
+    (node_id,) = {workload.node_id for workload in world.status(made).workloads}
     (machine,) = (each for each in machines if each.node_id == node_id)
     world.sign(made, "farmer", machines[machine])
-    for place in world.status(made).workloads:
-        world.report(place.workload_id, machine)
+    for workload in world.status(made).workloads:
+        world.report(workload.workload_id, machine)
     page.get_by_role("region", name="Devices").get_by_role("link", name="First device").click()
     file = download(page)
     assert read_code(page) == file

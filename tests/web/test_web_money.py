@@ -39,7 +39,7 @@ def form(new_server):
 
 
 def set_price(new_world, gibibyte):
-    """Let a disk of 10 GiB cost ten times this for 30 days at north, which is the only node with room."""
+    """Let a disk of 10 GiB cost ten times this for 30 days at north, which is the only node with capacity."""
     prices = [{"currency": "EUR", "hru": gibibyte, "sru": gibibyte}]
     new_world.call("farms_edit", farm_id=1, resource_prices=prices, wallet_addresses=["BE68 5390"])
     new_world.call(

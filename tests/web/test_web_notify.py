@@ -1,4 +1,4 @@
-"""The page on which users choose what they are told, and where."""
+"""The page on which users choose what they are notified of, and where."""
 
 import pytest
 
@@ -17,7 +17,7 @@ def _services(world):
 
 
 def test_a_user_chooses_what_to_be_told(ask, get_page):
-    """The page of the account leads there; a mistake is said beside what was typed."""
+    """The page of the account leads there; an error is shown beside what was typed."""
     assert "/notifications" in get_page("/account", secret=MALLORY).links
     assert "You get none." in get_page("/notifications", secret=MALLORY)
     headers = {"authorization": f"Bearer {MALLORY}"}

@@ -36,8 +36,8 @@ def data(new_world):
 def test_everybody_who_signs_reads_what_will_run(new_world, get_new_page, data, state):
     made = new_world.bring(state, data)
     path = get_new_page(f"/reservations/{made.id}/sign", status=303).response.headers["location"]
-    words = str(get_new_page(path)).partition("The exact text")[0]
-    assert [each for each in (*SHOWN, "Service db", "disk data") if each not in words] == []
+    text = str(get_new_page(path)).partition("The exact text")[0]
+    assert [each for each in (*SHOWN, "Service db", "disk data") if each not in text] == []
 
 
 def test_an_entrypoint_is_shown_without_options_too(new_world, get_new_page):

@@ -57,7 +57,7 @@ def send(new_server):
     return sent
 
 
-def words(response):
+def text_of(response):
     """What a reader sees of a page."""
     return " ".join(unescape(re.sub("<[^>]*>", " ", response.text)).split())
 
@@ -80,10 +80,10 @@ def kept(new_world, send, ask, **changes):
     """Review an order, keep it, and return it."""
     before = len(orders(new_world))
     review = send(**changes)
-    assert "Order this?" in review.text, words(review)
+    assert "Order this?" in review.text, text_of(review)
     assert len(orders(new_world)) == before, "nothing is stored before the customer agrees"
     answer = ask("POST", "/order", data={**hidden(review), "do": "keep"})
-    assert answer.status_code == 303, words(answer)
+    assert answer.status_code == 303, text_of(answer)
     again = ask("POST", "/order", data={**hidden(review), "do": "keep"})
     assert again.headers["location"] == answer.headers["location"], "a double click orders once"
     (made,) = orders(new_world)[before:]
@@ -94,7 +94,7 @@ def kept(new_world, send, ask, **changes):
 def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_server, get_new_page):
     page = get_new_page("/order")
     assert "Oslo, Norway north farm · SSD 3.50 EUR Rome, Italy south farm · SSD 5.50 EUR" in page
-    review = words(send())
+    review = text_of(send())
     assert "Ordered by alice.3bot What service, 2 cores, 4 GiB disk, 10 GiB" in review
     assert "How long 30 days, until 2027-02-14 08:00 UTC or later Paid days begin when it starts." in review
     assert "Price 7.00 EUR to frank.3bot" in review
@@ -149,8 +149,8 @@ def test_a_customer_who_adds_a_co_signer_can_still_delete_her_order(priced, send
 @pytest.mark.slow
 def test_who_leaves_the_deletion_to_others_reads_that_before_signing(send):
     people = {"signer": ["bob.3bot", "carol.3bot"], "signs": ["both", "both"], "customer_deletes": ""}
-    assert "Deleted by 1 of bob.3bot, carol.3bot" in words(send(**people))
-    assert "Type a number from 1 to 2." in words(send(**people, delete="3"))
+    assert "Deleted by 1 of bob.3bot, carol.3bot" in text_of(send(**people))
+    assert "Type a number from 1 to 2." in text_of(send(**people, delete="3"))
 
 
 @pytest.mark.parametrize(
@@ -180,8 +180,8 @@ def test_a_mistake_is_told_at_its_field_and_everything_typed_stays(unchanged, as
     page = ask("POST", "/order", data={**FORM, "do": "review", field: typed, "name": "Choir"})
     assert page.status_code == 200
     index = "" if field in ("time", "customer") else "-1"
-    told = re.search(rf'<small id="wrong-{field}{index}" class="alert">([^<]*)</small>', page.text)
-    assert why in unescape(told[1])
+    alert = re.search(rf'<small id="wrong-{field}{index}" class="alert">([^<]*)</small>', page.text)
+    assert why in unescape(alert[1])
     assert 'value="Choir"' in page.text
     assert unescape(page.text).count(typed) >= 1
     assert orders(unchanged) == []
@@ -201,13 +201,13 @@ def test_parts_are_added_and_removed_by_buttons_that_send_the_form(send):
 @pytest.mark.slow
 def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     """The chosen farm is full, or all are; or the price has risen since the review."""
-    assert "There is no room for this where you chose." in words(send(farm="99"))
-    full = words(send(cpu="17"))
+    assert "There is no room for this where you chose." in text_of(send(farm="99"))
+    full = text_of(send(cpu="17"))
     assert ("No machine has room for 17 cores" in full, "Try fewer cores." in full) == (True, True)
     review = hidden(send(name="Choir"))
     priced.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 30}])
     refused = new_server("POST", "/order", data={**review, "do": "keep"})
-    assert "Nothing was ordered. Farm 1 asks for 60.00 EUR now, and the order offers 7.00 EUR." in words(refused)
+    assert "Nothing was ordered. Farm 1 asks for 60.00 EUR now, and the order offers 7.00 EUR." in text_of(refused)
     assert 'value="Choir"' in refused.text
 
 
@@ -234,15 +234,15 @@ def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, se
     for farm_id, machine in enumerate((priced.north, priced.south), 1):
         priced.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 4, "mru": 8, "hru": 50})
         priced.call("farms_edit", farm_id=farm_id, resource_prices=[{"currency": "EUR", "hru": farm_id, "sru": 9}])
-    assert "Oslo, Norway north farm · hard disk 15.00 EUR" in words(send("", room="5"))
+    assert "Oslo, Norway north farm · hard disk 15.00 EUR" in text_of(send("", room="5"))
     for named in ([], [priced.north.node_id]):
         made = kept(priced, send, new_server, room="5", node=named)
         assert [each["amount"] for each in json.loads(made.json)["prices"]] == ["15.00"]
-    assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in words(send(disk="51"))
+    assert "the most that any has left is 4 cores, 8192 MiB of memory and 50 GiB of disk" in text_of(send(disk="51"))
     cluster = {"machines": "1", "ssh_keys": "ssh-ed25519 AAAA alice"}
-    assert "No machine has room" in words(send(**cluster))
+    assert "No machine has room" in text_of(send(**cluster))
     priced.call("nodes_pause", node_id=priced.named.node_id)  # the only one that may have an SSD
-    assert "Leave out what needs that." in words(send(**cluster))
+    assert "Leave out what needs that." in text_of(send(**cluster))
 
 
 @pytest.mark.slow
@@ -252,10 +252,10 @@ def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get
     assert f"/order?node={south}" in get_new_page(f"/nodes/{south}").links
     page = get_new_page(f"/order?node={south}")
     assert ("5.50 EUR" in page, "3.50 EUR" in page) == (True, False)
-    assert "7.00 EUR" in words(send("", node=south, drop="computer-1")), "without it, there are other places, too"
-    assert "Choose another machine, or none." in words(send(node="nowhere"))
+    assert "7.00 EUR" in text_of(send("", node=south, drop="computer-1")), "without it, there are other places, too"
+    assert "Choose another machine, or none." in text_of(send(node="nowhere"))
     two = {name: [value, value] for name, value in ONE.items()}
-    assert "7.00 EUR to frank.3bot 11.00 EUR to grace.3bot" in words(send(**two, node=[north, south], farm="2"))
+    assert "7.00 EUR to frank.3bot 11.00 EUR to grace.3bot" in text_of(send(**two, node=[north, south], farm="2"))
     made = kept(priced, send, new_server, **two, node=[north, south])
     assert [each.node_id for each in made.data_reservation.containers] == [north, south]
 
@@ -263,7 +263,7 @@ def test_nodes_can_be_chosen_also_of_several_farms(priced, send, new_server, get
 @pytest.mark.slow
 def test_what_no_farm_can_run_alone_is_spread_over_several(priced, send, new_server):
     two = {name: [value, value] for name, value in ONE.items()} | {"cpu": ["10", "10"]}
-    assert "north farm and south farm SSD 82.00 EUR" in words(send("", **two))
+    assert "north farm and south farm SSD 82.00 EUR" in text_of(send("", **two))
     containers = kept(priced, send, new_server, **two, farm="0").data_reservation.containers
     assert {each.node_id for each in containers} == {priced.north.node_id, priced.south.node_id}
 
@@ -280,7 +280,7 @@ def test_users_order_for_themselves(priced, new_server, get_new_page):
     secret = {"authorization": "Bearer mallory-0123456789-abcdef"}
     assert 'name="customer"' not in get_new_page("/order", secret=secret["authorization"][7:]).response.text
     review = new_server("POST", "/order", headers=secret, data={**FORM, "do": "review"})
-    assert "Ordered by mallory.3bot" in words(review)
+    assert "Ordered by mallory.3bot" in text_of(review)
     new_server("POST", "/order", headers=secret, data={**hidden(review), "do": "keep", "tid": str(priced.alice.tid)})
     assert orders(priced) == []
     assert SECRET not in review.text
@@ -367,7 +367,7 @@ def test_a_cheap_place_that_is_silent_for_a_day_is_not_chosen(priced, send, monk
     for node_id in (priced.south.node_id, key_of("2").node_id):
         priced.call("nodes_uptime_update", node_id=node_id, uptime=1)
     containers = {name: [value] * len(cores) for name, value in ONE.items()} | {"cpu": cores}
-    assert "EUR to grace.3bot" in words(send(**containers))
+    assert "EUR to grace.3bot" in text_of(send(**containers))
 
 
 @pytest.mark.parametrize("wanted", [{}, {"farm_id": 2}, {"country": "Italy"}, {"cpu": 2, "ssd": 9}, {"gateways": True}])

@@ -20,7 +20,7 @@ SEALED = {"sealed": "ab" * 48}
 
 @pytest.fixture
 def grid(new_world):
-    """Two nodes that take options; north has the most room."""
+    """Two nodes that take options; north has the most capacity."""
     for machine, cores in ((new_world.north, 16), (new_world.south, 8)):
         offer(new_world, machine)
         new_world.call(

@@ -90,7 +90,7 @@ def order(grid, send, new_server):
 
 
 def wrong(page):
-    """The ids of the fields that have a mistake."""
+    """The ids of the fields that have an error."""
     return [mark["id"].removeprefix("wrong-") for _, mark in page.elements if mark.get("id", "").startswith("wrong-")]
 
 

@@ -550,7 +550,7 @@ def test_a_command_that_works_only_beside_the_server_says_so(new_world, new_serv
 
 
 def test_who_takes_no_part_sees_no_secret_and_no_text_to_sign(world, get_page):
-    """Also not in the source of any page; and nothing about which nodes are silent."""
+    """Also not in the source of any page; and nothing about which nodes are offline."""
     reservation = world.bring("pay", world.every_kind())
     path = f"/reservations/{reservation.id}"
     paths = ("/now", "/reservations", path, f"{path}/sign?purpose=farmer&as={world.frank.tid}", "/people")

@@ -34,18 +34,18 @@ def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(pric
         page = get_new_page(f"/people/{person.tid}")
         return repr(page), page.links
 
-    words, links = todo(priced.alice)
-    assert "Sign the order Photo archive, 10.00 EUR within 2 days Sign…" in words
+    text, links = todo(priced.alice)
+    assert "Sign the order Photo archive, 10.00 EUR within 2 days Sign…" in text
     assert f"{sign}customer&as={priced.alice.tid}" in links
     priced.sign(made, "customer", priced.alice)
-    words, links = todo(priced.bob)
-    assert "Agree to the order of alice.3bot Photo archive, 10.00 EUR within 2 days Agree…" in words
+    text, links = todo(priced.bob)
+    assert "Agree to the order of alice.3bot Photo archive, 10.00 EUR within 2 days Agree…" in text
     assert f"{sign}provision&as={priced.bob.tid}" in links
     priced.sign(made, "provision", priced.bob)
     assert "Pay 10.00 EUR to frank.3bot for Photo archive Paid already?" in todo(priced.alice)[0]
-    words, links = todo(priced.frank)
-    assert "Did 10.00 EUR from alice.3bot arrive? Look for “order 1” on the statement." in words
-    assert "It is for Photo archive. within 2 days Confirm…" in words
+    text, links = todo(priced.frank)
+    assert "Did 10.00 EUR from alice.3bot arrive? Look for “order 1” on the statement." in text
+    assert "It is for Photo archive. within 2 days Confirm…" in text
     assert f"{sign}farmer&as={priced.frank.tid}" in links
     priced.sign(made, "farmer", priced.frank)
     assert "Nothing waits for alice.3bot" in get_new_page(f"/people/{priced.alice.tid}")
@@ -81,10 +81,10 @@ def test_the_most_urgent_things_come_first_and_the_rest_is_counted(new_world, ge
         until = {"expiration_provisioning": NOW + days * 86400, "expiration_reservation": NOW + 60 * 86400}
         new_world.register(new_world.order(description=f"Order {days}", **until))
     page = get_new_page(f"/people/{new_world.alice.tid}")
-    words = repr(page)
+    text = repr(page)
     assert "28 things wait for alice.3bot" in page
     assert "and 8 more, less urgent" in page
-    assert words.index("Order 3 ") < words.index("Order 4 ") < words.index("Order 22 ") < words.index("less urgent")
+    assert text.index("Order 3 ") < text.index("Order 4 ") < text.index("Order 22 ") < text.index("less urgent")
 
 
 def test_a_person_has_orders_and_nodes(new_world, get_new_page):

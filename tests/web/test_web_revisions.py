@@ -61,7 +61,7 @@ def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_
     draft["options"][2] |= {"command": ["rm", "-r", "/db"], "entrypoint": ["env"]}
     shared.change(draft)
     page = read(link(read("/", "bob"), "/sign?"), "bob")
-    for words in (
+    for fragment in (
         f"Image registry.example/web:1 → {IMAGE}",
         "Entrypoint env added",
         "Command rm -r /db",
@@ -69,7 +69,7 @@ def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_
         r"Setting MODE=plain → MODE=a\u202eb",
         "alice.3bot has signed You now carol.3bot as co-signer",
     ):
-        assert words in shown(page)
+        assert fragment in shown(page)
     assert ("db:1" in shown(page), "deletes data" in page) == (False, False)
     text = shared.history(number=2).revisions[0].json
     assert signed(page) == f"tfgrid.workloads/2 change 1 {new_world.bob.tid} 2\n{text}".encode()
@@ -198,9 +198,13 @@ def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(
     app.change(app.edited(2, size=30))
     page = read(PAGE, "frank")
     assert "frank.3bot accepted version 2 by a rule" in page
-    order, room = (shown(read(each, "frank")) for each in page.links if "/sign?" in each)
+    order, capacity = (shown(read(each, "frank")) for each in page.links if "/sign?" in each)
     assert ("Price 1.00 EUR" in order, "2.00 EUR" in order) == (True, False)
-    assert ("once 2.00 EUR" in room, "1.00 EUR" in room, "no longer counts as credit" in room) == (True, False, True)
+    assert ("once 2.00 EUR" in capacity, "1.00 EUR" in capacity, "no longer counts as credit" in capacity) == (
+        True,
+        False,
+        True,
+    )
 
 
 def test_free_room_does_not_make_a_paid_order_look_free(new_world, app, read):

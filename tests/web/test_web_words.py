@@ -94,5 +94,7 @@ def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_it
         assert re.search(r"rank.3bot declined the later end.*Machine \S+ has been offline", words, re.DOTALL)
     assert {word for found in found_in(pages, glossary).values() for word in found} <= {"farmer"}, "pages say that, too"
     assert found_in(pages, PROTOCOL) == {}
-    told = "\n".join(new_world.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
-    assert re.search(rf"container {db} \(db\) has no volume.*\nthreebot {new_world.frank.tid} declined.*\nnode ", told)
+    status_text = "\n".join(new_world.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
+    assert re.search(
+        rf"container {db} \(db\) has no volume.*\nthreebot {new_world.frank.tid} declined.*\nnode ", status_text
+    )

@@ -157,7 +157,7 @@ class Client:
 
     # The calls on nodes and farms
 
-    def tell_node(self, method, **arguments):
+    def call_as_node(self, method, **arguments):
         """Make a call about a node that returns nothing."""
         return self.call(f"{self.epoch.directory}.nodes.{method}", arguments)
 

@@ -63,7 +63,7 @@ def anything(value):
 
 
 def date(value):
-    """Read a date: seconds since 1970, or an empty text. The client also reads texts, which no server sends."""
+    """Read a date: Unix time, or an empty text. The client also reads texts, which no server sends."""
     if value is None:
         raise Refused("null is no date")
     return 0 if value == "" else int(number(value))

@@ -37,7 +37,7 @@ def result(epoch, key, kind, gwid, *, error="", at):
         kind: the kind of workload.
         gwid: its global id.
         error: why it failed; empty where it runs.
-        at: when it is sent, in seconds since 1970.
+        at: when it is sent, in Unix time.
     """
     state = 0 if error else 1
     data = outcome(kind, gwid, ok=not error)

@@ -28,10 +28,10 @@ class Node:
         assert added["node_id"] == self.key.node_id
         amount = {"cru": 4, "mru": 16, "hru": 2000, "sru": 512}
         hypervisor = {"hypervisor": None} if epoch.hypervisor else {}
-        self._tell("publish_interfaces", ifaces=payloads.interfaces(epoch))
-        self._tell("update_total_capacity", resource=amount)
-        self._tell("add_proof", proof={**payloads.PROOF, **hypervisor})
-        self._tell("uptime_update", uptime=60)
+        self._call("publish_interfaces", ifaces=payloads.interfaces(epoch))
+        self._call("update_total_capacity", resource=amount)
+        self._call("add_proof", proof={**payloads.PROOF, **hypervisor})
+        self._call("uptime_update", uptime=60)
 
     def work(self):
         """Poll once, and do all of it; return what was deployed and what was deleted."""
@@ -57,23 +57,23 @@ class Node:
             self.client.feedback(one.gwid, report)
         except CallFailed as failure:
             self.log.append(str(failure))  # and goes on
-        self._tell_reserved()
+        self._report_reserved()
         if one.kind == "network":
-            self._tell("publish_wg_ports", ports=[2000])
+            self._call("publish_wg_ports", ports=[2000])
 
     def _delete(self, one):
         self.running.pop(one.gwid, None)
         if self.client.epoch.deletes:
             self.client.deleted(one.gwid)
-        self._tell_reserved()
+        self._report_reserved()
 
-    def _tell_reserved(self):
+    def _report_reserved(self):
         key = self.client.epoch.reserved_key
         if key:
-            self._tell("update_reserved_capacity", **{key: {"cru": 1, "mru": 2, "hru": 0, "sru": 10}})
+            self._call("update_reserved_capacity", **{key: {"cru": 1, "mru": 2, "hru": 0, "sru": 10}})
 
-    def _tell(self, method, **arguments):
-        self.client.tell_node(method, node_id=self.key.node_id, **arguments)
+    def _call(self, method, **arguments):
+        self.client.call_as_node(method, node_id=self.key.node_id, **arguments)
 
 
 def test_a_whole_day(grid, client):

@@ -97,10 +97,10 @@ def paths(document, start=()):
 
 def changed(document, path, value):
     """Return a document with another value in one place."""
-    place = whole = copy.deepcopy(document)
+    parent = whole = copy.deepcopy(document)
     for key in path[:-1]:
-        place = place[key]
-    place[path[-1]] = value
+        parent = parent[key]
+    parent[path[-1]] = value
     return whole
 
 
@@ -128,7 +128,7 @@ def test_whatever_is_registered_reaches_its_node_at_every_date(fresh_grid, data)
 def test_whatever_a_node_tells_is_read_at_every_date(fresh_grid, data):
     """Everybody lists nodes; one that does not decode would hide all others."""
     grid, node_id = fresh_grid, fresh_grid.node.node_id
-    told = {
+    payloads_by_method = {
         "add": {"node": payloads.node(E5, grid.node, farm_id=grid.farm_id)},
         "publish_interfaces": {"node_id": node_id, "ifaces": payloads.interfaces(E5)},
         "set_public_iface": {"node_id": node_id, "public": payloads.PUBLIC},
@@ -136,11 +136,11 @@ def test_whatever_a_node_tells_is_read_at_every_date(fresh_grid, data):
         "update_used_capacity": {"node_id": node_id, "resource": {"cru": 1, "mru": 2, "hru": 3, "sru": 4}},
         "publish_wg_ports": {"node_id": node_id, "ports": [1000]},
     }
-    method = data.draw(st.sampled_from(list(told)))
-    path, value = data.draw(st.sampled_from(list(paths(told[method])))), data.draw(st.sampled_from(ODD))
+    method = data.draw(st.sampled_from(list(payloads_by_method)))
+    path, value = data.draw(st.sampled_from(list(paths(payloads_by_method[method])))), data.draw(st.sampled_from(ODD))
     client, category = grid.client(E5), "input"
     try:
-        client.tell_node(method, **changed(told[method], path, value))
+        client.call_as_node(method, **changed(payloads_by_method[method], path, value))
     except CallFailed as failure:
         category = failure.error.category
     assert category in ("input", "not_found", "conflict", "permission")

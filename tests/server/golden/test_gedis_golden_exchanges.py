@@ -44,7 +44,7 @@ def refusal(call, *arguments, **named):
 
 @pytest.mark.parametrize("epoch", CLIENTS, ids=lambda epoch: f"{epoch}-{'pooled' if epoch.pooled else 'short'}")
 def test_the_bytes_of_the_first_calls(grid, epoch):
-    """A connection for each call, or one that is asked whether it lives after a pause, and given up after a minute."""
+    """A connection for each call, or one that is asked whether it lives after a pause, and closed after a minute."""
     client, poll = grid.client(epoch), OLD_POLL if epoch.workloads == E1.workloads else POLL
     for _ in range(3):
         assert client.poll("node-1") == []
@@ -265,8 +265,8 @@ def test_a_node_is_known_by_where_it_polled(grid, epoch, seconds, others, is_kno
     number = grid.deployed(data)
     gwid = f"{number}-1"
     grid.to_be_deleted(number)
-    for place, key in enumerate((grid.node, grid.second_node), start=1):
-        client = grid.client(epoch, source=f"127.1.{number}.{place}")
+    for index, key in enumerate((grid.node, grid.second_node), start=1):
+        client = grid.client(epoch, source=f"127.1.{number}.{index}")
         assert refusal(client.deleted, gwid).text.count("2 nodes") == 1  # who never polled is nobody
         client.close()
         for other in range(others):
@@ -290,8 +290,8 @@ def test_the_nodes_of_a_network_on_one_host_are_told_apart_by_connection_or_secr
     for has_secret in (False, True):
         number = grid.deployed(grid.network(2000 + has_secret))  # the first one may still be there
         grid.to_be_deleted(number)
-        places = [grid.address.replace("//", f"//{secret}@" if has_secret else "//") for secret in secrets.values()]
-        clients = [grid.client(epoch, address=place) for place in places]
+        addresses = [grid.address.replace("//", f"//{secret}@" if has_secret else "//") for secret in secrets.values()]
+        clients = [grid.client(epoch, address=address) for address in addresses]
         for client, key in zip(clients, secrets, strict=True):
             assert [one.gwid for one in client.poll(key.node_id)][-1:] == [f"{number}-1"]
         for client in clients:
@@ -321,7 +321,7 @@ def test_a_customer_registers_with_the_signature_of_tfuser(grid, epoch):
 
 
 def test_the_json_of_a_reservation_may_be_a_value_as_for_three_days_of_2020(grid):
-    """What was signed is its text; fields that no model has are kept in it, and are a mistake elsewhere."""
+    """What was signed is its text; fields that no model has are kept in it, and are an error elsewhere."""
     data = grid.every_kind()
     data["containers"][0]["logs"] = [{"type": "redis", "data": {"stdout": "redis://1.2.3.4", "stderr": ""}}]
     client, json_text = grid.client(E4), compact(data)
@@ -342,8 +342,8 @@ def test_a_node_tells_all_of_itself_and_reads_it_back(grid, client):
     assert (created["farm_id"], created["os_version"], created["location"]["city"]) == (grid.farm_id, "v0.1.8", "Cairo")
     found = client.fetch(f"{epoch.directory}.nodes.get", {"node_id": node_id}, anything)
     assert [name for name, value in found.items() if value is None and name != "public_config"] == []
-    client.tell_node("publish_interfaces", node_id=node_id, ifaces=[{"name": "zos", "addrs": None, "gateway": None}])
-    client.tell_node("publish_wg_ports", node_id=node_id, ports=None)
+    client.call_as_node("publish_interfaces", node_id=node_id, ifaces=[{"name": "zos", "addrs": None, "gateway": None}])
+    client.call_as_node("publish_wg_ports", node_id=node_id, ports=None)
     found = client.get_node(node_id)
     assert (found["ifaces"][0]["addrs"], found["ifaces"][0]["gateway"], found["wg_ports"]) == ([], [], [])
     amounts = [{"cru": cores, "mru": 16, "hru": 2000, "sru": 512} for cores in (1, 2, 3)]
@@ -360,8 +360,8 @@ def test_a_node_tells_all_of_itself_and_reads_it_back(grid, client):
         ("add_proof", {"proof": proof if epoch.hypervisor else payloads.PROOF}),
         ("set_public_iface", {"public": public}),
     ):
-        client.tell_node(method, node_id=node_id, **arguments)
-        assert refusal(client.tell_node, method, node_id="nobody", **arguments).category == "not_found"
+        client.call_as_node(method, node_id=node_id, **arguments)
+        assert refusal(client.call_as_node, method, node_id="nobody", **arguments).category == "not_found"
     found = client.get_node(node_id)
     assert [found[f"{which}_resources"] for which in ("total", "used", "reserved")] == amounts
     assert (found["uptime"], found["wg_ports"]) == (600, [1000, 2000])

@@ -7,7 +7,7 @@ import socket
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
-PATIENCE = 20.0
+TIMEOUT = 20.0
 """Seconds after which a server that does not answer fails the test; the real client would wait for ever."""
 
 _ESCAPES = str.maketrans({each: f"\\u{ord(each):04x}" for each in "<>&\u2028\u2029"})
@@ -25,10 +25,10 @@ class Reply(NamedTuple):
         return self.value.decode() if self.kind in "$+" and self.value else None
 
 
-def command(*words):
+def command(*argv):
     """Write a command: an array of bulk strings, whose lengths count bytes."""
-    bulks = (word.encode() for word in words)
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(bulk), bulk) for bulk in bulks)
+    bulks = (word.encode() for word in argv)
+    return b"*%d\r\n" % len(argv) + b"".join(b"$%d\r\n%b\r\n" % (len(bulk), bulk) for bulk in bulks)
 
 
 def compact(value):
@@ -74,12 +74,12 @@ def dial(url, *, source=""):
     parts = urlsplit(url)
     if parts.scheme == "unix":
         local = socket.socket(socket.AF_UNIX)
-        local.settimeout(PATIENCE)
+        local.settimeout(TIMEOUT)
         local.connect(parts.path)
         return local
     assert parts.scheme == "tcp", f"the client knows no {parts.scheme}"
-    place = (parts.hostname or "", parts.port or 0)
-    return socket.create_connection(place, timeout=PATIENCE, source_address=(source, 0) if source else None)
+    address = (parts.hostname or "", parts.port or 0)
+    return socket.create_connection(address, timeout=TIMEOUT, source_address=(source, 0) if source else None)
 
 
 class Connection:
@@ -91,9 +91,9 @@ class Connection:
         self.sent = b""
         self.replies = []
 
-    def ask(self, *words):
+    def ask(self, *argv):
         """Send a command and read the one reply to it."""
-        data = command(*words)
+        data = command(*argv)
         self.sent += data
         self._socket.sendall(data)
         self.replies.append(read_reply(self._stream))

@@ -221,7 +221,7 @@ def arguments_of(name, world):
 
 
 def to_extend(world, purpose, person):
-    """A later end that its customer asked for, signed by somebody."""
+    """An extension that its customer asked for, signed by somebody."""
     one = world.bring("deploy")
     until = one.data_reservation.expiration_reservation + 3600
     world.extend(one, until)
@@ -319,7 +319,7 @@ def over_gedis(world, role, endpoint, arguments):
 
 def over_http(world, role, endpoint, arguments):
     """Make it by its route."""
-    in_path = {name: argument for place, name, argument in endpoint.parameters if place == "path"}
+    in_path = {name: argument for location, name, argument in endpoint.parameters if location == "path"}
     path = BASE + endpoint.path.format(**{name: arguments[argument] for name, argument in in_path.items()})
     rest = {name: value for name, value in arguments.items() if name not in in_path.values()}
     query = {name: rest[argument] for name, argument in endpoint.query.items() if argument in rest}

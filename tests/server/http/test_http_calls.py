@@ -1,4 +1,4 @@
-"""Reservations over HTTP: what is sent, what comes back, and what is said of mistakes."""
+"""Reservations over HTTP: what is sent, what comes back, and what is said of errors."""
 
 import json
 import re
@@ -26,8 +26,8 @@ def test_a_reservation_is_registered_and_read(ask, world):
     status = read.pop("status")
     assert read == made.json()
     assert (read["next_action"], read["data_reservation"]["description"]) == ("create", "a shop")
-    told = ask("GET", f"{made.headers['location']}?history=true").json()
-    assert (told["history"][0]["call"], "customer" in told["waits_for"]) == ("reservation_register", True)
+    reply = ask("GET", f"{made.headers['location']}?history=true").json()
+    assert (reply["history"][0]["call"], "customer" in reply["waits_for"]) == ("reservation_register", True)
     assert [each["status"] for each in status["workloads"]] == ["waiting"]
     (listed,) = ask("GET", f"{API}/reservations", params={"order": "newest", "limit": 1}).json()["items"]
     assert (listed["id"], listed["status"]) == (read["id"], status)
@@ -131,8 +131,8 @@ def test_every_mistake_in_a_query_is_named(ask):
 
 @pytest.mark.parametrize("limit", ["1001", "0000000011001", "000000001" + "0" * 5000])
 def test_a_page_is_no_longer_than_the_most_however_it_is_written(ask, limit):
-    (mistake,) = ask("GET", f"{API}/users?limit={limit}").json()["errors"]
-    assert mistake == {"detail": "must be a number from 1 to 1000", "path": "limit", "parameter": "limit"}
+    (problem,) = ask("GET", f"{API}/users?limit={limit}").json()["errors"]
+    assert problem == {"detail": "must be a number from 1 to 1000", "path": "limit", "parameter": "limit"}
 
 
 def test_a_pointer_leads_into_json_if_the_order_was_sent_there(ask, world):
@@ -144,7 +144,7 @@ def test_a_pointer_leads_into_json_if_the_order_was_sent_there(ask, world):
 
 
 def test_each_type_of_problem_has_one_title(ask):
-    """Whatever its status is, and however many mistakes there are."""
+    """Whatever its status is, and however many errors there are."""
     path, titles = f"{API}/reservations", {}
     for reply in (
         ask("GET", f"{path}?stat=pay&limit=0"),

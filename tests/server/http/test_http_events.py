@@ -78,11 +78,11 @@ def test_the_progress_of_a_workload_is_told(world, watch):
     one = world.bring("deploy")
     with watch(f"?reservation={one.id}") as stream:
         world.call("workload_progress", gwid=f"{one.id}-1", message="loading the image")
-        name, told = stream.next()
+        name, event = stream.next()
         world.report(f"{one.id}-1", world.north)
         assert stream.next()[1]["call"] == "set_workload_result"
-    assert (name, told["call"], told["who"]) == ("reservation", "workload_progress", world.north.node_id)
-    assert (told["from"], told["to"]) == ("deploy", "deploy")
+    assert (name, event["call"], event["who"]) == ("reservation", "workload_progress", world.north.node_id)
+    assert (event["from"], event["to"]) == ("deploy", "deploy")
 
 
 def test_who_asks_for_the_headers_alone_gets_them_and_the_end(http):
@@ -95,8 +95,8 @@ def test_each_change_of_a_reservation_is_told(world, watch):
     with watch() as stream:
         one = world.register()
         world.sign(one, "customer", world.alice)
-        told = {"id": one.id, "call": "reservation_register", "who": str(world.alice.tid), "from": "", "to": "create"}
-        assert stream.next() == ("reservation", {**told, "at": "2027-01-15T08:00:00Z"})
+        event = {"id": one.id, "call": "reservation_register", "who": str(world.alice.tid), "from": "", "to": "create"}
+        assert stream.next() == ("reservation", {**event, "at": "2027-01-15T08:00:00Z"})
         name, data = stream.next()
         assert (name, data["call"], data["from"], data["to"]) == ("reservation", "sign_customer", "create", "sign")
 
@@ -196,5 +196,5 @@ def test_the_changes_of_another_process_are_told_as_its_own_are(kind, tmp_path, 
             subprocess.run([sys.executable, "-c", DELETE, path, str(one.id)], check=True)
             world.gone(f"{one.id}-1", world.north)
             events = (data for name, data in iter(stream.next, None) if name == "reservation")
-            told = [(data["id"], data["call"], data["to"]) for data in islice(events, 2)]
-    assert told == [(one.id, "sign_delete", "delete"), (one.id, "workload_deleted", "deleted")]
+            event = [(data["id"], data["call"], data["to"]) for data in islice(events, 2)]
+    assert event == [(one.id, "sign_delete", "delete"), (one.id, "workload_deleted", "deleted")]

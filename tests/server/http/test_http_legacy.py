@@ -1,4 +1,4 @@
-"""The paths of the successor system: who may do what, and what is said of mistakes."""
+"""The paths of the successor system: who may do what, and what is said of errors."""
 
 import base64
 import json
@@ -46,12 +46,12 @@ def test_nobody_logs_in_to_read(legacy, world):
 
 def test_pages_of_the_web_read_nothing(legacy):
     """Neither one that may read with a token, nor one whose own name leads to this server."""
-    for header, words in (
+    for header, fragment in (
         ({"origin": "https://shop.example"}, "cross-origin"),
         ({"host": "shop.example"}, "unknown host name"),
     ):
         refused = legacy("GET", "/reservations", headers=header, at=FAR)
-        assert (refused.status_code, words in refused.json()["error"]) == (403, True)
+        assert (refused.status_code, fragment in refused.json()["error"]) == (403, True)
     assert legacy("GET", "/reservations", headers={"host": "grid.example"}, at=FAR).is_success
 
 
@@ -210,7 +210,7 @@ def test_memory_with_a_fraction_is_taken(legacy, world):
 
 
 @pytest.mark.parametrize(
-    ("method", "path", "body", "status", "words"),
+    ("method", "path", "body", "status", "fragment"),
     [
         ("GET", "/nowhere", "", 404, "Not Found"),
         ("DELETE", "/users", "", 405, "Method Not Allowed"),
@@ -230,7 +230,7 @@ def test_memory_with_a_fraction_is_taken(legacy, world):
         ("PUT", "/users/1", '{"name": "\\ud800"}', 400, ""),
     ],
 )
-def test_a_mistake_has_its_reason(*, legacy, method, path, body, status, words):
+def test_a_mistake_has_its_reason(*, legacy, method, path, body, status, fragment):
     reply = legacy(method, path, content=body.encode())
     assert reply.status_code == status, reply.text
-    assert words in reply.text
+    assert fragment in reply.text

@@ -116,8 +116,8 @@ def test_a_page_of_another_origin_changes_nothing(ask, world):
 def test_who_logs_in_through_a_proxy_that_hides_the_name_is_told_what_it_has_to_send(ask):
     refused = ask("POST", "/login", data={"secret": SECRET}, headers={"origin": "https://grid.example"})
     assert refused.status_code == 403
-    for words in ("https://grid.example", OPEN, "Host and X-Forwarded-Proto", "proxies in [web]"):
-        assert words in refused.json()["detail"]
+    for fragment in ("https://grid.example", OPEN, "Host and X-Forwarded-Proto", "proxies in [web]"):
+        assert fragment in refused.json()["detail"]
 
 
 def test_a_page_that_the_operator_allows_reads_with_a_token_alone(ask):

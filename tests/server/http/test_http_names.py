@@ -103,9 +103,9 @@ def test_the_description_says_where_names_may_be(ask):
     paths = ask("GET", "/openapi.json").json()["paths"]
     for endpoint in TABLE:
         parameters = paths[API + endpoint.path][endpoint.method.lower()]["parameters"]
-        told = {each["name"]: each for each in parameters}
+        by_name = {each["name"]: each for each in parameters}
         in_path = {name: name for name in re.findall(r"\{(\w+)\}", endpoint.path)}
         for name, argument in {**in_path, **endpoint.query}.items():
             if argument in NAMED:
-                assert told[name]["schema"] == {"type": "string"}
-                assert "name" in told[name]["description"]
+                assert by_name[name]["schema"] == {"type": "string"}
+                assert "name" in by_name[name]["description"]
