@@ -26,7 +26,7 @@ from ._writer import wait_for_closing
 
 LAYOUT = 9
 """The version of the tables, their keys and their values. Stores with a newer one are refused."""
-_UPGRADABLE = ("3", "4", "5", "6", "7", "8")  # from 4 on, the tables are the same, but reservations lack some fields
+UPGRADABLE = ("3", "4", "5", "6", "7", "8")  # from 4 on, the tables are the same, but reservations lack some fields
 _DROPPED_TABLES = ("states", "node_lanes", "customer_lanes", "epochs", "deadlines", "values", "nodes", "node_names")
 """The tables of layout 3 that are dropped: indexes, and short numbers for node ids."""
 
@@ -118,7 +118,7 @@ def open_exclusively(
         files.locked(directory, exclusive=True, timeout=timeout),
         opened(directory, map_size) as tables,
     ):
-        yield tables, int(known_layout(tables, *_UPGRADABLE))
+        yield tables, int(known_layout(tables, *UPGRADABLE))
 
 
 def upgrade_tables(
@@ -187,7 +187,7 @@ def _open_shared(directory: Path, map_size: int, *, writes: bool) -> LmdbTables 
         tables.release = held.pop_all().close
     with ExitStack() as opening:
         opening.callback(tables.close)
-        if known_layout(tables, *_UPGRADABLE) != str(LAYOUT):
+        if known_layout(tables, *UPGRADABLE) != str(LAYOUT):
             return None
         with tables.environment.begin(write=writes) as transaction:
             tables.open_tables(transaction if writes else None)

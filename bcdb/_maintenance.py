@@ -1,8 +1,8 @@
-"""Maintenance of whole stores: restoring, compacting, upgrading and copying."""
+"""Maintenance of whole stores: backing up, restoring, compacting, upgrading and copying."""
 
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import groupby, islice
@@ -10,14 +10,15 @@ from operator import itemgetter
 from pathlib import Path
 from typing import NamedTuple
 
-from ..errors import Conflict, InputError, NotFound, Unavailable
+from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ..private_files import new_private_file
 from ._archive import CounterEntry, DocumentEntry, Entry, KeyedEntry, PendingEntry, ReservationEntry, store_entry
-from ._backup import Contents, backed_up, copy_backup, read_copy, refuse_problems
+from ._backup import Backup, Contents, backed_up, copy_backup, read_copy, refuse_problems
 from ._check import check_tables
-from ._files import DATA_FILE, is_database, made_beside, made_inside, require_folder
+from ._examine import recognise_store
+from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, require_folder
 from ._lmdb import LmdbView
-from ._lmdb_open import LAYOUT, closed_store, open_exclusively, upgrade_tables
+from ._lmdb_open import LAYOUT, UPGRADABLE, closed_store, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
 from ._reader import TablesReader
 from ._records import Progress, Upgraded, counted
@@ -34,6 +35,27 @@ class Compacted:
 
     before: int
     after: int
+
+
+def back_up_store(
+    path: str | Path, folder: Path, *, compact: bool = False, verify: bool = True, progress: Progress | None = None
+) -> Backup:
+    """Back up a store, as `Store.backup` does. A store of an earlier layout is copied without an upgrade."""
+    if not _has_earlier_layout(path):
+        with open_store(path, allow_read_only=True) as store:
+            return store.backup(folder, compact=compact, verify=verify, progress=progress)
+    with (
+        locked(Path(path), timeout=0),
+        opened(Path(path), reading=True) as tables,
+        backed_up(tables, folder, compact=compact, verify=verify, progress=progress) as made,
+    ):
+        return made
+
+
+def _has_earlier_layout(path: str | Path) -> bool:
+    with suppress(WorkloadManagerError):  # it is no folder, or `open_store` says what is wrong with it
+        return recognise_store(path, full=None).layout in UPGRADABLE
+    return False
 
 
 def restore_store(source: str | Path, target: str | Path, progress: Progress | None = None) -> Contents:

@@ -149,7 +149,7 @@ class Session(typer.Context):
         elif not any(map(self.given, LOCAL)) and self.info_name in READING and not bcdb.store_exists(self.location()):
             location = ":memory:"
         else:
-            location = self._existing_location()
+            location = self.existing_location()
         return self.with_resource(launcher.start(path=location, packages=None, **settings))
 
     @cached_property
@@ -204,12 +204,12 @@ class Session(typer.Context):
     def store(self, location: str | Path | None = None, *, new: bool = False) -> bcdb.Store:
         """Open the store of this session, or one at a location, without any actors. Only a `new` one may be missing."""
         if location is None:
-            location = self.location() if new else self._existing_location()
+            location = self.location() if new else self.existing_location()
         elif not bcdb.store_exists(location):
             raise NotFound(f"there is no folder {location}; check the path of the store")
         return bcdb.open_store(location, allow_read_only=not new)
 
-    def _existing_location(self) -> str | Path:
+    def existing_location(self) -> str | Path:
         """Return where the store is, for a command that creates none. The path may be mistyped."""
         location = self.location()
         if not bcdb.store_exists(location):

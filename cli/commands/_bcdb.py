@@ -23,8 +23,8 @@ Target = Annotated[str, Argument(metavar="TO", help="The target; it is created i
 Replace = Annotated[bool, Option("--replace", help="Replace another grid's reservations in TO.")]
 Folder = Annotated[str, Argument(metavar="FOLDER", help="A new folder.")]
 Compact = Annotated[bool, Option("--compact", help="Leave out unused space.")]
-LAST = "Back up into a new subfolder of FOLDER, and keep only this many backups of the store there."
-Last = Annotated[int | None, Option("--keep", min=1, help=LAST)]
+LAST = "Back up into a new subfolder of FOLDER, and keep only N backups of the store there."
+Last = Annotated[int | None, Option("--keep", metavar="N", min=1, help=LAST)]
 NoVerify = Annotated[bool, Option("--no-verify", help="Do not check the copy.")]
 Backups = Annotated[
     list[str], Argument(metavar="BACKUP...", help="An archive or a backup; of several backups, the newest is used.")
@@ -114,8 +114,9 @@ def backup(
     parent = Path(folder).expanduser()
     if keep:
         folder = str(parent / time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime()))
-    with session.store() as store, session.progress("Backing up") as progress:
-        made = store.backup(Path(folder).expanduser(), compact=compact, verify=not no_verify, progress=progress)
+    location, target = session.existing_location(), Path(folder).expanduser()
+    with session.progress("Backing up") as progress:
+        made = bcdb.back_up_store(location, target, compact=compact, verify=not no_verify, progress=progress)
     # The new one stays, even if a wrong clock gave others a later name.
     others = sorted(set(parent.glob("????-??-??T??????Z")) - {Path(folder)}, reverse=True)
     unnamed = bcdb.prune_backups(Path(folder), others, keep).unnamed if keep else []

@@ -184,6 +184,18 @@ def test_a_store_of_an_earlier_layout_is_upgraded(cli, folder, repository):
     assert cli("bcdb", "restore", "kept", "--store", "again").status == 0
 
 
+@pytest.mark.parametrize("layout", [3, LAYOUT - 1])
+def test_a_backup_leaves_a_store_of_an_earlier_layout_as_it_is(cli, folder, repository, layout):
+    """An operator who installs the new version first still gets a backup that the old one opens."""
+    (folder / "store").mkdir()
+    old = lzma.decompress((repository / "tests" / "bcdb" / "layouts" / f"layout-{layout}.mdb.xz").read_bytes())
+    (folder / "store" / "data.mdb").write_bytes(old)
+    made = cli("bcdb", "backup", ".", "--keep", "1", "--json").document
+    assert (made["layout"], made["verified"]) == (layout, True)
+    assert (folder / "store" / "data.mdb").read_bytes() == old
+    assert cli("bcdb", "restore", made["folder"], "--store", "again").status == 0
+
+
 @pytest.mark.parametrize("line", ["compact", "upgrade", "restore saved"])
 def test_what_works_on_a_folder_refuses_a_store_that_has_none(cli, line):
     finished = cli("bcdb", *line.split(), "--store", ":memory:")
