@@ -22,6 +22,7 @@ Parameter: TypeAlias = Any
 
 PAGE = Path(__file__).parent.parent / "docs" / "commands.md"
 MIN_COMMON_OPTIONS = 10  # with as many options in common, a command refers to the one before it
+CODE_OR_MARKUP = re.compile(r"((?<![\w-])--[a-z][a-z0-9-]*|\w+://[^\s,]*\w)|[*|<\[]")
 HEAD = """# Commands
 
 This is the reference of all commands of `workloadmanager`. `--help` after any command prints the same, with examples.
@@ -41,9 +42,13 @@ otherwise.
 def prose(text: str) -> str:
     """Return help as one line of Markdown, with its options as code."""
     parts = " ".join(text.split()).split("`")
-    outside = (re.sub(r"[*|<\[]", r"\\\g<0>", part) for part in parts[::2])
-    parts[::2] = [re.sub(r"(?<![\w-])--[a-z][a-z0-9-]*|\w+://[^\s,]*\w", r"`\g<0>`", part) for part in outside]
+    parts[::2] = [CODE_OR_MARKUP.sub(code_or_escaped, part) for part in parts[::2]]
     return "`".join(parts)
+
+
+def code_or_escaped(found: re.Match[str]) -> str:
+    """Return an option or a URL as code, and a character of Markdown with a backslash."""
+    return f"`{found[1]}`" if found[1] else f"\\{found[0]}"
 
 
 def is_argument(parameter: Parameter) -> bool:

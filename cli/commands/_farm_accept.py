@@ -16,8 +16,8 @@ from .._text import NOT_SET, Record
 from ._farm_prices import costs_something
 
 ACCEPT = "A customer whose reservations start on credit, without your confirmation; can be repeated. Or the word \
-everybody, for all reservations that cost nothing; or nobody, to take the whole rule back."
-NO_ACCEPT = "Take --accept back for a customer, or for everybody; can be repeated."
+everybody, for all reservations that cost nothing; or nobody, to remove the accept rule."
+NO_ACCEPT = "Undo --accept for a customer, or for everybody; can be repeated."
 _LIMIT = "With --accept everybody: {}; none removes the limit."
 Accept: TypeAlias = Annotated[list[str] | None, Option(metavar="TID|NAME", help=ACCEPT)]
 NoAccept: TypeAlias = Annotated[list[str] | None, Option("--no-accept", metavar="TID|NAME", help=NO_ACCEPT)]
