@@ -62,11 +62,7 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
     """
     period, price = bill.period, bill.price
     amount, reasons = _to_units(price.amount, price), dict[str, None]()
-    key = (*period[:3], price.farm_id)
-    own = [each for each in case.terms.repaid if (each.tid, each.number, each.revision, each.farm_id) == key]
-    is_back = period[:2] in case.terms.returned and not period.revision
-    settled = amount if is_back else sum(_to_units(each.amount, price) for each in own)
-    waived = sum(_to_units(each.amount, price) for each in own if not each.epoch)
+    settled, waived = _settled(case, bill)
     if period.void:
         return Split(0, 0, 0, amount - settled, settled, (period.void,))
     owed = forfeited = remaining = Fraction(0)
@@ -85,11 +81,29 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
             owed += Fraction(rate) * (period.ends - cut)
             reasons[reason] = None
     whole = sum(map(Fraction, bill.rates.values())) * (period.ends - period.begins) or 1
-    first, second, third = (
+    refund, with_forfeited, not_run = (
         max(floor(amount * share / whole + Fraction(1, 2)), settled)
         for share in (owed, owed + forfeited, owed + forfeited + remaining)
     )
-    return Split(amount - third, third - second, second - first, first - settled, settled - waived, tuple(reasons))
+    return Split(
+        ran=amount - not_run,
+        remaining=not_run - with_forfeited,
+        forfeited=with_forfeited - refund,
+        owed=refund - settled,
+        returned=settled - waived,
+        reasons=tuple(reasons),
+    )
+
+
+def _settled(case: Case, bill: Bill) -> tuple[int, int]:
+    """Return how much of a bill's refund is settled, and how much of that was waived instead of paid back."""
+    period, price = bill.period, bill.price
+    key = period.farmer, period.number, period.revision, price.farm_id
+    own = [each for each in case.terms.repaid if (each.tid, each.number, each.revision, each.farm_id) == key]
+    waived = sum(_to_units(each.amount, price) for each in own if not each.epoch)  # `with_waived` gives them no time
+    if (period.farmer, period.number) in case.terms.returned and not period.revision:  # all of it is back
+        return _to_units(price.amount, price), waived
+    return sum(_to_units(each.amount, price) for each in own), waived
 
 
 def _end_on_node(case: Case, period: Period, node_id: str) -> tuple[int, str]:
@@ -127,14 +141,14 @@ def with_waived(case: Case, farmer: int, number: int, revision: int = 0) -> Case
 
 
 def _debts(case: Case) -> Iterator[tuple[Bill, Split]]:
-    """Yield the paid bills that have a refund."""
+    """Yield the paid bills that have a refund. What is owed does not depend on the present time."""
     terms = case.terms
     if case.state < NextAction.deploy:
         return
     is_cut = any(_operator_ended(case, farmer) for farmer in terms.stopped)
     if is_cut or terms.paid or terms.lost or terms.gone or terms.changes or not quorum(case, Purpose.farmer).reached:
         for bill in bills_of(case):
-            if bill.period.state is PaymentState.paid and (split := split_bill(case, bill, 0)).owed:
+            if bill.period.state is PaymentState.paid and (split := split_bill(case, bill, now=0)).owed:
                 yield bill, split
 
 

@@ -1,4 +1,4 @@
-"""Every Compose key: taken, ignored with a note, or refused. The package docstring says who reads the taken ones."""
+"""Every Compose key: taken, ignored with a note, or refused. ``__init__.py`` says where each is read."""
 
 from collections.abc import Mapping
 from typing import NamedTuple

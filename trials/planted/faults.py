@@ -136,7 +136,7 @@ FAULTS = {
             "rules/_refunds.py", 'return stopped, "the operator deleted it"', 'return stopped, ""', A_YEAR
         ),
         "money that is back is owed again": Fault(
-            "rules/_refunds.py", "first - settled, settled - waived", "first - waived, 0", A_YEAR
+            "rules/_refunds.py", "owed=refund - settled", "owed=refund - waived", A_YEAR
         ),
         "the days for which an order waits are paid and do not run": Fault(
             "rules/_paying.py", "case.agreed_on(delay=waited)", "case.agreed_on(delay=0)", A_YEAR
