@@ -262,12 +262,10 @@ def _ensure_egress(netns: Namespace) -> None:
 def _attach(netns: Namespace, pid: int, index: int, veth: str, address: str) -> None:
     """Connect a container to a bridge. Its first network, on ``eth0``, has its default route."""
     interface, is_ipv6 = f"eth{index}", ":" in address
-    _ensure_veth(netns, veth, pid, interface, mac := _mac(netns.name, address))
-    # If the bridge has asked for the address while no container had it, it would ask again only after a second.
-    outside = [
-        f"link set {veth} master {_BRIDGE} up",
-        f"neighbour replace {address} lladdr {mac} dev {_BRIDGE} nud stale",
-    ]
+    outside, mac = [f"link set {veth} master {_BRIDGE} up"], _mac(netns.name, address)
+    if _ensure_veth(netns, veth, pid, interface, mac):  # an interface of version 0.2 has a random MAC
+        # If the bridge has asked for the address while no container had it, it would ask again only after a second.
+        outside += [f"neighbour replace {address} lladdr {mac} dev {_BRIDGE} nud stale"]
     inside = [*_link_up(interface, f"{address}/{ip_interface(netns.gateway_cidr).network.prefixlen}")]
     via = f"via {netns.gateway} dev {interface}"
     if index:  # answers leave by the network that they came from, whatever their destination
@@ -287,13 +285,15 @@ def _attach(netns: Namespace, pid: int, index: int, veth: str, address: str) -> 
     ip_batch(inside, f"/proc/{pid}/ns/net")
 
 
-def _ensure_veth(netns: Namespace, veth: str, pid: int, interface: str, mac: str) -> None:
-    """Connect a container to a namespace with a veth pair, unless it has this interface."""
-    if interface not in _interfaces_of(pid):
-        if veth in netns.interfaces():  # of the container before, whose namespace the kernel is still deleting
-            with suppress(RuntimeError):
-                ip(f"link delete {veth}", netns.path)
-        ip_batch([f"link add {veth} type veth peer name {interface} address {mac} netns {pid}"], netns.path)
+def _ensure_veth(netns: Namespace, veth: str, pid: int, interface: str, mac: str) -> bool:
+    """Connect a container to a namespace with a veth pair, unless it has this interface. Return whether it is new."""
+    if interface in _interfaces_of(pid):
+        return False
+    if veth in netns.interfaces():  # of the container before, whose namespace the kernel is still deleting
+        with suppress(RuntimeError):
+            ip(f"link delete {veth}", netns.path)
+    ip_batch([f"link add {veth} type veth peer name {interface} address {mac} netns {pid}"], netns.path)
+    return True
 
 
 def _link_up(name: str, cidr: str) -> Iterator[str]:

@@ -117,6 +117,22 @@ def test_an_upgrade_leaves_containers_running_and_they_keep_their_data_and_image
     ] * 3
 
 
+def test_a_container_of_the_release_is_reached_without_a_new_arp_request_after_an_upgrade(here):
+    """Its MAC is random. With another one in the bridge's table, it would not answer until the kernel asks again."""
+    (node,) = here.nodes
+    page = here.container(node, flist=here.registry.push("example/page:1", busybox({"/srv/index.html": "open"})))
+    here.wait(here.order(networks=[here.network(node)], containers=[page]))
+    here.connect_laptop()
+    until(lambda: here.laptop.fetch("http://10.10.1.2"), "the page")
+    inside = ("ip", "netns", "exec", *node.namespaces())
+    node.run(*inside, "sh", "-c", "echo 900 > /proc/sys/net/ipv4/neigh/bridge/delay_first_probe_time")
+    node.run(*inside, "ip", "link", "set", *node.run(*inside, "ls", "/sys/class/net/bridge/brif").split(), "down")
+
+    node.program = COMMAND
+    node.restart_agent("--image-space", "2GiB")
+    assert until(lambda: here.laptop.fetch("http://10.10.1.2"), "the page") == "open"
+
+
 def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_changes(here):
     """It is in its root. The first change fails, so the container also goes back to that root."""
     (node,) = here.nodes
