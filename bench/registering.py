@@ -15,11 +15,11 @@ from world import World
 
 import workloadmanager
 
-SECONDS = 10
+SECONDS, CALLERS = 2, 16
 
 
 def main(address: str, side: str = "") -> None:
-    """Print ``ready``, wait for a line on stdin, and begin.
+    """Print ``ready``, and measure once for each line on stdin.
 
     Arguments:
         address: the store, or the url of the peer's database.
@@ -47,20 +47,21 @@ def peer_of(world: World, url: str) -> tuple[World, Callable[[dict[str, Any]], o
 
 
 def measure(world: World, register: Callable[[dict[str, Any]], object]) -> None:
-    """Register for some seconds, and print the rate per second."""
-    print("ready", flush=True)
-    sys.stdin.readline()
-    end = time.monotonic() + SECONDS
+    """For each line on stdin, register for some seconds, and print the rate per second."""
 
-    def run(_caller: int) -> int:
+    def run(end: float) -> int:
         count = 0
         while time.monotonic() < end:
             register(world.order())
             count += 1
         return count
 
-    with ThreadPoolExecutor(16) as pool:
-        print(sum(pool.map(run, range(16))) / SECONDS)
+    print("ready", flush=True)
+    with ThreadPoolExecutor(CALLERS) as pool:
+        for _ in sys.stdin:
+            begun = time.monotonic()
+            count = sum(pool.map(run, [begun + SECONDS] * CALLERS))
+            print(count / (time.monotonic() - begun), flush=True)
 
 
 if __name__ == "__main__":

@@ -61,32 +61,45 @@ def postgres(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
 
     Three servers with separate stores on disk show what the machine can do without the database.
     """
-    del rounds, stored
+    del stored
     folder.chmod(0o755)  # PostgreSQL runs as another user
     (folder / "postgres").mkdir()
-    with running_server(folder / "postgres", "-c shared_buffers=256MB") as database:
-        one, two, three = (_registered([database.address] * servers) for servers in (1, 2, 3))
+    with running_server(folder / "postgres", "-c shared_buffers=256MB") as database, ExitStack() as stack:
         database.execute(["CREATE DATABASE peer"])
         url = database.address.replace("postgresql:///postgres", "postgresql+psycopg:///peer")
-        plain = _registered([url] * 3, "peer")
-    apart = _registered([str(folder / f"store{number}") for number in range(3)])
-    yield compared("registrations at three servers", [(three, plain)], "≥ 1.00", unit=per_second)
+        ours = [stack.enter_context(_registering(database.address)) for _ in range(3)]
+        sides = {"one": ours[:1], "two": ours[:2], "three": ours}
+        sides["peer"] = [stack.enter_context(_registering(url, "peer")) for _ in range(3)]
+        sides["disk"] = [stack.enter_context(_registering(str(folder / f"store{number}"))) for number in range(3)]
+        found = [
+            {name: _rate_of(sides[name]) for name in (sides if turn % 2 else reversed(sides))}
+            for turn in range(rounds + 1)
+        ][1:]
+
+    def pairs(measured: str, baseline: str) -> list[tuple[float, float]]:
+        return [(each[measured], each[baseline]) for each in found]
+
+    yield compared("registrations at three servers", pairs("three", "peer"), "≥ 1.00", unit=per_second)
     growth = partial(compared, unit=per_second, table="growth")
-    yield growth("registrations at two servers, beside one", [(two, one)], "≥ 1.00")
-    yield growth("registrations at three servers, beside three with a store on disk each", [(three, apart)], "≥ 0.50")
+    yield growth("registrations at two servers, beside one", pairs("two", "one"), "≥ 1.00")
+    what = "registrations at three servers, beside three with a store on disk each"
+    yield growth(what, pairs("three", "disk"), "≥ 0.50")
 
 
-def _registered(stores: Sequence[str], *side: str) -> float:
-    """Return the total registrations per second of processes on these stores."""
-    running = []
-    for store in stores:
-        command = [sys.executable, str(HERE / "registering.py"), store, *side]
-        running.append(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
-        running[-1].stdout.readline()  # wait until it is ready: the first one creates the tables
-    for each in running:
-        each.stdin.write("go\n")
-        each.stdin.flush()
-    return sum(float(each.communicate(timeout=120)[0]) for each in running)
+@contextmanager
+def _registering(*arguments: str) -> Iterator[subprocess.Popen[str]]:
+    """Run ``registering.py`` for a block. It is ready when the block begins, as the first one creates the tables."""
+    command = [sys.executable, str(HERE / "registering.py"), *arguments]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        process.stdout.readline()
+        yield process
+
+
+def _rate_of(processes: Sequence[subprocess.Popen[str]]) -> float:
+    """Let some processes register at once, and return their total rate per second."""
+    for each in processes:
+        print("go", file=each.stdin, flush=True)
+    return sum(float(each.stdout.readline()) for each in processes)
 
 
 Polling = Callable[[list[str]], float]
