@@ -40,6 +40,13 @@ def pytest_configure():
     gc.set_threshold(50_000)
 
 
+def pytest_ignore_collect(collection_path, config):
+    """Let the quick tests import no module whose tests are all slow: each worker would load its libraries."""
+    if config.getoption("markexpr") == "not slow" and collection_path.match("test_*.py"):
+        return "\npytestmark = pytest.mark.slow\n" in collection_path.read_text("utf-8") or None
+    return None
+
+
 def pytest_collection_finish():
     """Let the garbage collector skip the tests and their modules, which live until the end."""
     gc.freeze()

@@ -212,6 +212,7 @@ def test_a_planted_circle_is_seen(text):
     assert "rules/_top.py → rules/_bottom.py" in circle
 
 
+@pytest.mark.slow
 def test_no_modules_import_each_other_in_a_circle():
     """So each file can be read after those that it imports, inside of a folder, too."""
     assert circles({module: (REPOSITORY / module).read_text("utf-8") for module in package_modules()}) == []
@@ -230,6 +231,7 @@ def test_private_modules_have_no_second_list_of_their_names():
     assert [str(module) for module in private if "__all__" in (REPOSITORY / module).read_text("utf-8")] == []
 
 
+@pytest.mark.slow
 def test_modules_stay_small_and_import_one_way_through_doorways():
     """No file becomes the place where everything goes, no function is longer than a screen, no layer knows the next."""
     wrong = []
