@@ -76,6 +76,7 @@ def test_a_node_is_late_ten_minutes_after_it_could_begin(world):
         assert waiting(world) == [(world.named.node_id, "set_workload_result", [one.id], urgent)]
 
 
+@pytest.mark.slow
 def test_a_deadline_is_urgent_from_three_hours_before_it(world):
     world.register(world.order(**in_days(1)))
     for seconds, urgent in ((10_801, False), (10_800, True)):

@@ -32,6 +32,7 @@ def ids(world, **filters):
     return [one.id for one in world.call("reservation_list", **filters).reservations]
 
 
+@pytest.mark.slow
 def test_each_filter_keeps_what_fits(alone, life):
     create, sign, pay, deploy, delete, invalid, deleted = (one.id for one in life)
     first, everything = invalid, sorted(one.id for one in life)

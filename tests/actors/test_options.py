@@ -131,6 +131,7 @@ def test_an_idempotency_key_does_not_return_an_order_with_other_options(world):
         world.register({**data, "options": NAMED[:1]}, idempotency_key="options")
 
 
+@pytest.mark.slow
 def test_options_outlast_changes_and_a_restart(tmp_path):
     with World(path=str(tmp_path / "store")) as first:
         offer(first, first.north)

@@ -59,6 +59,7 @@ def test_it_takes_its_room_again_when_it_is_deployed(strict):
     assert (strict.sign(one, "farmer", strict.frank).next_action, free_disk(strict)) == ("deploy", 0)
 
 
+@pytest.mark.slow
 def test_money_for_an_order_whose_room_is_taken_goes_back(strict):
     set_prices(strict)
     late = strict.bring("pay", disks(strict, {strict.north: 500}, wait=30))

@@ -47,6 +47,7 @@ def test_who_deletes_an_order_is_told_who_uses_it(new_world, lender):
     assert new_world.status(lender).warnings == []
 
 
+@pytest.mark.slow
 def test_an_order_says_what_ends_before_it(new_world, lender):
     lasting = using(new_world, lender, 7200)
     end = "2027-01-15 09:00:00 UTC"

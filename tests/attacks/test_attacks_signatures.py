@@ -123,6 +123,7 @@ def test_a_key_of_small_order_signs_nothing(world, monkeypatch, point):
         assert error.kind in ("permission", "input")
 
 
+@pytest.mark.slow
 def test_what_was_used_stays_used_in_a_store_that_was_made_of_this_one(world):
     """An archive has the uses as well: a signature that was seen before is a replay there too."""
     one = world.register()

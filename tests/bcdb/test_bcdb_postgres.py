@@ -54,6 +54,7 @@ def execute(database, statement):
         connection.execute(statement)
 
 
+@pytest.mark.slow
 def test_a_server_sees_what_another_changes(two):
     """Also that it did, by a number that rises."""
     one, other = two

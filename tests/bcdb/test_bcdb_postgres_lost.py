@@ -44,6 +44,7 @@ def counted(store):
         return reader.number("counted")
 
 
+@pytest.mark.slow
 def test_a_change_is_stored_once_when_the_connection_breaks(store, way):
     """Whether the answer to the commit was lost, or the commit was never sent. Reading goes on, too."""
     store.write(register)

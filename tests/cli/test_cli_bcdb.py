@@ -26,6 +26,7 @@ def test_a_store_that_is_not_sound_is_found_and_made_so(cli, deployed):
     assert cli("bcdb", "check", "--json").document == {"sound": True, "problems": []}
 
 
+@pytest.mark.slow
 def test_an_archive_makes_the_same_store_again(cli, deployed):
     before = cli("reservation", "get", "1", "--history", "--json").out
     count = cli("bcdb", "export", "all.bcdb", "--json").document["entries"]
@@ -134,6 +135,7 @@ def test_a_store_that_is_not_there_is_not_made(cli, folder, line):
     assert list(folder.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_what_fails_leaves_nothing(cli, deployed):
     with workloadmanager.start(path=deployed / "store"):
         assert cli("bcdb", "export", "all.bcdb").status == 1

@@ -66,6 +66,7 @@ def test_letters_of_any_script_stay_as_they_are(complete, keys):
     assert complete("key", "show", "J") == ["José\\ Ángel"]
 
 
+@pytest.mark.slow
 def test_the_newest_reservations_come_first(complete, registered, reservation):
     with workloadmanager.start(path=registered / "store") as manager:
         for _ in range(2):

@@ -165,6 +165,7 @@ def test_who_may_not_do_something_is_told_the_option(cli, running, line, option)
     assert (refused.status, f" {option}" in refused.err) == (1, True), refused.err
 
 
+@pytest.mark.slow
 def test_a_closed_server_is_left_with_what_to_type(cli):
     with workloadmanager.start(":memory:", gedis=Gedis(listen="tcp://127.0.0.1:0", closed=True)) as manager:
         finished = cli("reservation", "list", "--connect", manager.addresses[0], "--json")

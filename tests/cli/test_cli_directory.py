@@ -49,6 +49,7 @@ def test_a_user_is_shown_by_number_or_name(cli, who):
     assert cli("user", "show", who, "--json").document["name"] == "bob"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("served")
 def test_an_empty_list_says_how_to_begin(cli):
     for noun in ("user", "farm", "node", "reservation", "workload"):
@@ -71,6 +72,7 @@ def test_a_simulated_node_reports_what_it_pretends(cli, fail, status):
     assert 'there is no farm "blue"' in cli("node", "simulate", "--farm", "blue").err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_simulated_node_takes_everything(cli):
     """Also containers with public addresses. So there is nothing to say about its offer."""
@@ -222,6 +224,7 @@ def test_a_simulated_node_that_logs_in_says_what_it_waits_for(cli, served):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_farmer_simulates_a_node_in_their_own_farm(cli):
     farmer = ("--role", "user:farmer", "--login", "farmer")

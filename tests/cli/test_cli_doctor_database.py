@@ -87,6 +87,7 @@ def test_of_a_large_store_a_part_is_looked_at(run_doctor, database, monkeypatch)
     assert "has other values in its columns" in run_doctor()["agreement"][0][1]
 
 
+@pytest.mark.slow
 def test_a_deadline_that_no_server_applies_is_found(run_doctor, database):
     """Where one has the store open; else it is applied at the next start."""
     with open_store(database) as store:
@@ -105,6 +106,7 @@ def test_a_database_that_does_not_answer_is_said_to_be_away(run_doctor, nobody):
     assert "secret" not in sentence + following
 
 
+@pytest.mark.slow
 def test_a_database_without_a_store_is_upgraded_to_one(cli, run_doctor, new_database):
     address = new_database()
     for _ in range(2):

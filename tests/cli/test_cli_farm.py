@@ -125,6 +125,7 @@ def test_a_rule_that_is_not_clear_changes_nothing(cli, options, path):
     assert cli("farm", "show", "green").status == 0
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("registered", "served")
 def test_the_farmer_hears_which_orders_her_rule_has_accepted(cli):
     for name in ("bob", "carol"):
@@ -133,6 +134,7 @@ def test_the_farmer_hears_which_orders_her_rule_has_accepted(cli):
     assert "alice" not in cli("farm", "show", "green", *login("bob")).out
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_node_is_made_free_to_use_and_back(cli):
     edit = ("node", "edit", NODE.node_id, "--json")
@@ -189,6 +191,7 @@ def paid(grid):
             manager.sign_farmer(reservation_id=made.id, tid=4, signature=sign(FARMER, "farmer", tid=4, **signed))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("paid", "served")
 def test_earnings_are_shown_by_month_and_by_payment_with_their_sum(cli):
     _, *months, total = cli("farm", "earnings", "green", *login("farmer")).out.splitlines()

@@ -88,6 +88,7 @@ def test_every_node_of_a_network_reaches_every_other(new):
     assert len(hops) == 16
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("nodes")
 def test_only_the_node_gets_its_private_key(new):
     """It is sealed as the text that WireGuard reads, and belongs to the public half that the peers have."""
@@ -97,6 +98,7 @@ def test_only_the_node_gets_its_private_key(new):
     assert base64.b64encode(bytes(PrivateKey(private).public_key)).decode() == resource["wireguard_public_key"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_port_is_taken_that_the_node_does_not_use(new, served, monkeypatch):
     """The node said which ones it uses; of the others any will do, here the lowest."""
@@ -106,6 +108,7 @@ def test_a_port_is_taken_that_the_node_does_not_use(new, served, monkeypatch):
     assert network["network_resources"][0]["wireguard_listen_port"] == 2999
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_network_stays_apart_from_the_others_of_its_customer(new, served):
     """Its range overlaps none, and its name is a new one: on a node, a name means one network of a customer."""
@@ -273,6 +276,7 @@ def test_a_computer_that_can_call_no_node_is_refused(cli, nodes):
     assert not list(nodes.glob("shop*")) + list(nodes.glob("laptop*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["yaml", "toml", "json"])
 def test_a_new_file_is_registered_as_it_is(cli, nodes, ending):
     """With everything that can be in it, whatever its format; a person finds names in it, and no ids."""
@@ -332,6 +336,7 @@ def test_without_a_terminal_all_missing_options_are_named(cli):
     assert "give --customer, --container, --for, or use --yes" in finished.err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_nodes_are_found_by_what_is_free(new, served):
     for key, size in {HOME: 100, OFFICE: 200}.items():
@@ -379,6 +384,7 @@ def test_what_a_node_lacks_is_said_before_it_is_ordered(cli, folder, served, opt
     assert (finished.status, said in finished.err) == (1, True), finished.err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 @pytest.mark.parametrize("named", [(), ("--node", "home")])
 def test_a_node_that_was_only_added_takes_an_image_with_a_warning(cli, named):
@@ -387,6 +393,7 @@ def test_a_node_that_was_only_added_takes_an_image_with_a_warning(cli, named):
     assert cli("reservation", "register", "shop.yaml").status == 0
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_a_node_that_reports_no_offer_gets_an_image_only_by_name(cli, new, served):
     """It is probably one of 2019, which would fail after the payment."""
@@ -437,6 +444,7 @@ def test_a_paused_node_is_not_chosen(cli, grid, served):
     assert name in (grid / "shop.yaml").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid")
 def test_what_a_node_without_a_key_cannot_read_is_left_out(cli, served):
     served.directory.add_node(node_id="node-1", farm_id=1)

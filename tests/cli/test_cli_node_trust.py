@@ -44,6 +44,7 @@ class Terminal(io.StringIO):
         return True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("answer", "status"), [("y", 0), ("n", 1), ("", 1)])
 def test_it_shows_both_keys_and_asks(is_refused, monkeypatch, capsys, answer, status):
     monkeypatch.setattr("sys.stdin", Terminal(f"{answer}\n"))

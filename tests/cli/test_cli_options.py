@@ -70,6 +70,7 @@ def test_an_option_that_would_change_nothing_in_the_order_is_refused(cli, shop, 
     assert cli(*REGISTER, "--json", *option).error["path"] == option[0]
 
 
+@pytest.mark.slow
 def test_files_are_found_beside_the_order_and_own_variables_stay_here(cli, grid, shop):
     (grid / "project").mkdir()
     (grid / "project" / "a.conf").write_text("a")
@@ -190,6 +191,7 @@ def login_of(finished):
     return unseal_options(options_of(finished.document["json"])[0], lambda box: unseal(NODE, box)).registry_login
 
 
+@pytest.mark.slow
 def test_a_password_comes_from_a_variable_and_never_from_the_command_line(cli, monkeypatch):
     refused = cli(*REGISTER, "--registry-login", "alice:hunter2@registry.example")
     assert (refused.status, "hunter2" in refused.err) == (1, False)

@@ -104,6 +104,7 @@ def test_what_a_file_numbers_itself_stays(register):
     assert [data[kind][0]["workload_id"] for kind in ("volumes", "containers", "networks")] == [3, 1, 2]
 
 
+@pytest.mark.slow
 def test_a_json_file_is_registered_as_it_was_sent(cli, register, reservation):
     later = int(time.time()) + 86400
     data = reservation["data_reservation"] | {"expiration_provisioning": later, "expiration_reservation": later}
@@ -121,6 +122,7 @@ def test_a_signed_text_has_its_mistakes_at_its_own_fields(register, reservation)
     assert refused["errors"][0]["path"] == "expiration_provisioning"
 
 
+@pytest.mark.slow
 def test_every_mistake_has_its_line(register):
     text = YAML.replace("alice\n", "alicia\n").replace("size: 10 GiB", "size: ten").replace("cpu: 2", "cpu: 1.500")
     found = register(text.replace("flist:", "flits:"))["errors"]
@@ -222,6 +224,7 @@ def test_yaml_that_cannot_be_read_says_why(register, text, said):
     assert said in register(text)["message"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_dry_run_says_what_would_happen(cli, grid):
     (grid / "order.yaml").write_text(YAML)
@@ -264,6 +267,7 @@ def test_a_deleted_order_is_ordered_anew(cli, grid):
         assert cli("reservation", "delete", str(number), "--yes").status == 0
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_a_signed_order_that_was_deleted_is_no_success(cli, grid):
     (grid / "order.toml").write_text(TOML)

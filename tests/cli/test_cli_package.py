@@ -30,6 +30,7 @@ def test_a_name_as_people_type_it_gives_a_package_that_runs(cli, folder, typed, 
         assert getattr(manager, f"{package}_add_item")(name="tea").number == 1
 
 
+@pytest.mark.slow
 def test_another_model_can_refer_to_the_first_one(cli, folder):
     cli("package", "new", "shop")
     order = "[\"tfgrid.shop.order.1\"]\nitems = '(LO) !tfgrid.shop.item.1'\n"

@@ -46,6 +46,7 @@ def test_every_mistake_of_a_reservation_is_a_line(cli, reservation):
     assert all(line.startswith("workloadmanager: data_reservation.volumes[0].") for line in lines)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "said"),
     [
@@ -116,6 +117,7 @@ def test_a_person_reads_names_and_what_is_missing(cli):
     assert (document["reservation"]["id"], document["history"][-1]["call"]) == (1, "sign_farmer")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("registered", "served")
 def test_a_signature_tells_who_is_missing(cli):
     sign = ("reservation", "sign", "provision", "1", "--key")
@@ -184,6 +186,7 @@ def test_a_watch_sees_what_another_process_does(cli, registered):
     assert process.returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 def test_a_watch_ends_with_the_state_or_with_the_time(cli):
     assert cli("reservation", "watch", "1", "--until", "deploy", "--json").document["next_action"] == 3
@@ -194,6 +197,7 @@ def test_a_watch_ends_with_the_state_or_with_the_time(cli):
     assert "ended as deleted and cannot reach pay" in cli("reservation", "watch", "1", "--until", "pay").err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
 def test_who_has_to_act_is_named(cli, reservation):
     assert cli("attention").out == "Nobody has to act.\n"
@@ -229,6 +233,7 @@ def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     assert "Container 2-1 uses disk 1-1, which is deleted." in cli("reservation", "get", "2").out
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
 @pytest.mark.parametrize("decides", [["--yes"], ["--key", "alice"]])
 def test_a_reservation_is_deleted_by_the_operator_or_with_a_key(cli, decides):

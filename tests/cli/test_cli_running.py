@@ -81,6 +81,7 @@ def test_the_customer_reads_why_a_later_end_was_declined_until_the_next_request(
     assert status()["warnings"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
 def test_a_failed_workload_is_tried_again(cli):
     cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "disk full")

@@ -52,12 +52,14 @@ def test_no_command_for_people_shows_a_secret(cli):
     assert [command for command, each in finished.items() if CANARY in each.out + each.err] == []
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("kept")
 def test_the_prompt_keeps_what_it_does_not_show(cli):
     asked = "wm.reservation_get(reservation_id=1).data_reservation.zdbs[0].password"
     assert cli("shell", "-c", asked).out == f"'{SEALED}03'\n"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("kept")
 def test_a_program_gets_everything(cli):
     data = cli("reservation", "get", "1", "--json").document["data_reservation"]

@@ -113,6 +113,7 @@ def test_a_renewal_of_its_own_certificate_restarts_the_server(setup, root, folde
     assert renew("other.grid.example") == ""
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:Session.login_data is deprecated")  # aiosmtpd uses it itself
 def test_a_second_run_adds_mail_and_keeps_the_secret_and_what_was_edited(setup, root, mail):
     assert "Nobody gets mail yet" in setup("--contact", "help@grid.example").out

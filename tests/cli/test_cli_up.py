@@ -77,6 +77,7 @@ def test_a_terminal_is_asked(shop, on_a_terminal):
     assert (status, "Reservation 1 runs." in seen) == (0, True)
 
 
+@pytest.mark.slow
 def test_the_only_key_of_a_user_needs_no_option(shop, keys):
     assert shop.run("up --yes --json", 1).error["path"] == "--key"
     for name in NAMES.keys() - {"alice", "node"}:
@@ -121,6 +122,7 @@ def test_only_what_differs_is_touched_whatever_the_order_of_the_file(running):
     assert {each.name: (each.workload_id, each.address) for each in running.status().workloads} == before
 
 
+@pytest.mark.slow
 def test_what_options_said_stays(running):
     running.edit("image: nginx:1.27", "build: .")
     running.up("--image web=shop:2 --cpu web=1.5 --cpu db=1 --memory db=2GiB --volume-size data=7GiB")

@@ -49,6 +49,7 @@ def test_a_container_is_found_by_the_names_that_its_customer_knows(cli, name, sa
     assert (refused.status, said in refused.err) == (1, True), refused.err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("shop")
 def test_a_node_without_ssh_is_named_as_the_reason_and_an_export_leaves_no_file(cli, grid):
     assert cli("reservation", "sign", "farmer", "1", "--key", "farmer").status == 0

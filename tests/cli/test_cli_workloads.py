@@ -5,6 +5,7 @@ import pytest
 pytestmark = pytest.mark.usefixtures("deployed", "served")
 
 
+@pytest.mark.slow
 def test_a_node_sees_what_it_is_to_run(cli):
     node = cli("key", "show", "node", "--json").document["node_id"]
     heading, line = cli("workload", "list", "--node", node).out.splitlines()
@@ -46,6 +47,7 @@ def test_a_result_that_its_node_did_not_sign_is_refused(cli):
     assert "--data: this is not JSON: " in cli(*report, "--data", '{"volume_id": "1-1"').err
 
 
+@pytest.mark.slow
 def test_a_workload_is_reported_deleted(cli):
     assert cli("workload", "deleted", "1-1").status == 1
     cli("reservation", "sign", "delete", "1", "--key", "alice")

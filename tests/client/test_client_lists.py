@@ -78,6 +78,7 @@ LISTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", LISTS)
 def test_lists_are_complete(world, client, call):
     """With every filter, up to a limit of any size; of a poll, what waits below the cursor is there once."""

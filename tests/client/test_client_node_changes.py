@@ -94,6 +94,7 @@ def outcome(app):
     return max(app.history().revisions, key=lambda each: each.number).outcome
 
 
+@pytest.mark.slow
 def test_only_what_a_revision_touches_is_changed(app, host):
     with host.agent() as agent:
         agent.run_once()
@@ -162,6 +163,7 @@ def test_a_revision_overtakes_one_that_is_in_progress(app, host):
     assert (result(app, 4), host.did) == (("ok", "web:3 is broken", True), ["web:1"])
 
 
+@pytest.mark.slow
 def test_what_never_ran_fails_until_a_revision_repairs_it(world, app, host):
     host.broken, draft = {"new:1", "new:2"}, app.draft()
     app.change(draft | {"containers": [*draft["containers"], container(world, 5, "new:1")]})

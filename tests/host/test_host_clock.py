@@ -53,6 +53,7 @@ def test_a_start_with_a_wrong_clock_ends_nothing(grid, caplog, days, polls):
     assert "deadlines follow" not in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("days", [2000, -2000])
 def test_a_clock_that_jumps_while_it_runs_ends_nothing(grid, days):
     with grid() as manager:
@@ -108,6 +109,7 @@ def test_commands_name_a_jump_and_confirm_the_clock(grid, capsys):
     assert capsys.readouterr().out == "The clock is right.\n"
 
 
+@pytest.mark.slow
 def test_an_order_that_ran_before_the_manager_kept_the_time_ends_at_old_nodes_by_their_clocks(tmp_path):
     """They got its end from version 0.1.0, so who extends it is warned. Other orders run on."""
     with World(path=str(tmp_path / "store"), clock=Clock(int(time.time()) - 60)) as world:

@@ -49,6 +49,7 @@ def test_what_one_corrects_the_other_finds(world, other):
         other.phonebook.find("mallory.3bot")
 
 
+@pytest.mark.slow
 def test_a_key_makes_one_reservation_at_whatever_server(world, other):
     """Also when both are asked at once."""
     orders = [{"customer_tid": world.alice.tid, "data_reservation": world.order()} for _ in range(5)]

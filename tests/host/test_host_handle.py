@@ -143,6 +143,7 @@ def test_a_call_to_an_actor_that_is_away_is_unavailable(start, ask):
     assert repr(manager) == "<WorkloadManager, stopped>"
 
 
+@pytest.mark.slow
 def test_an_answer_that_does_not_come_in_time_is_unavailable_with_an_unknown_outcome(start, gated, gate, ask):
     """The caller learns that the call may have been carried out."""
     manager = start(packages=[gated], timeout=0.01)
@@ -152,6 +153,7 @@ def test_an_answer_that_does_not_come_in_time_is_unavailable_with_an_unknown_out
     gate[1].set()
 
 
+@pytest.mark.slow
 def test_packages_ask_each_other_through_their_context(start, write_package):
     """Arguments and refusals are those of the call that is asked."""
     manager = start(packages=[write_package("counts", {"actors/count.py": COUNT})])

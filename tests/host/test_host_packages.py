@@ -118,6 +118,7 @@ def test_of_many_packages_those_that_are_broken_fail_and_the_others_run(start, w
     assert things == ["tfgrid.first.thing.1", "tfgrid.last.thing.1"]
 
 
+@pytest.mark.slow
 def test_a_keyboard_interrupt_stops_the_start_and_leaves_nothing_behind(start, write_echo):
     with pytest.raises(KeyboardInterrupt):
         start(packages=[write_echo("broken", {"actors/a.py": "raise KeyboardInterrupt"})])
@@ -125,6 +126,7 @@ def test_a_keyboard_interrupt_stops_the_start_and_leaves_nothing_behind(start, w
     assert pykka.ActorRegistry.get_all() == []
 
 
+@pytest.mark.slow
 def test_packages_that_need_each_other_in_a_circle_do_not_run(start, write_echo):
     """The circle is named, what needs one of it is told so, and the rest runs."""
     needs = {"one": "two", "two": "three", "three": "one", "four": "three", "free": "workloadmanager"}
@@ -183,6 +185,7 @@ def test_a_requirement_for_another_platform_does_not_matter(start, write_echo):
     assert start(packages=[write_echo("marked", more=marked)]).packages["marked"].status == "running"
 
 
+@pytest.mark.slow
 def test_a_package_reaches_its_own_modules_and_sys_path_stays_as_it_is(start, write_package):
     """Relative imports work below the folder, whose name on the disk does not matter."""
     path = list(sys.path)
@@ -247,6 +250,7 @@ def test_every_entry_point_that_python_finds_is_followed(start, monkeypatch, tmp
     assert "not an importable folder" in start(packages=()).packages["lost"].reason
 
 
+@pytest.mark.slow
 def test_an_installed_package_is_found_by_its_entry_point(start, write_echo, monkeypatch, tmp_path):
     """Its code runs under its own name, in the version that Python imports; where one leads nowhere is a record."""
     older = tmp_path / "older" / "installed-0.9.dist-info"

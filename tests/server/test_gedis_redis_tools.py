@@ -87,6 +87,7 @@ def test_redis_cli_logs_in(cli, grid):
     assert "ERR" not in cli("-a", grid.secret, "--no-auth-warning", *asked).stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [("ping",), (GET, FIRST)], ids=["ping", "reservation_get"])
 def test_redis_benchmark_runs_to_its_end(run, port, command):
     """Eight connections, four commands in flight on each."""

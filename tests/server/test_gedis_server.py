@@ -29,6 +29,7 @@ def has_ipv6():
     return True
 
 
+@pytest.mark.slow
 def test_every_kind_of_address_is_served(host, connect, tmp_path):
     """IPv4, a name that may stand for several addresses at one port, IPv6, and a path."""
     listen = [TCP, "tcp://localhost:0", f"unix://{tmp_path}/s", *["tcp://[::1]:0"] * has_ipv6()]
@@ -38,6 +39,7 @@ def test_every_kind_of_address_is_served(host, connect, tmp_path):
     assert [connect(address).ask(LIST) for address in addresses] == [NONE] * len(addresses)
 
 
+@pytest.mark.slow
 def test_a_unix_socket_is_for_its_owner_alone_and_gone_after_the_stop(serve, tmp_path):
     """Unless another server has taken its place by then."""
     path = tmp_path / "s"
@@ -101,6 +103,7 @@ def test_a_start_at_an_address_that_is_taken_leaves_nothing_running(host, manage
     assert (len(pykka.ActorRegistry.get_all()), len(server_threads())) == (actors, threads)
 
 
+@pytest.mark.slow
 def test_a_stop_answers_what_is_in_flight_and_frees_the_port(host, connect):
     """Nobody is let in meanwhile, nothing more is begun, and idle connections hold nothing up."""
     manager = host(gedis=TCP)
@@ -123,6 +126,7 @@ def test_a_stop_answers_what_is_in_flight_and_frees_the_port(host, connect):
     assert connect(host(gedis=address)).ask(PING) == b"PONG"
 
 
+@pytest.mark.slow
 def test_a_server_whose_loop_dies_says_so_and_the_rest_goes_on(host, connect, log):
     """Its clients are disconnected rather than left waiting."""
     manager = host(gedis=TCP)

@@ -38,6 +38,7 @@ def is_over(client):
     return True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=str)
 def test_calls_are_answered_encrypted(serve, connect, tmp_path, version):
     """Beside addresses without encryption; certificate and key may be in one file."""
@@ -72,6 +73,7 @@ def test_a_certificate_that_cannot_be_used_says_why(serve, certificate, key, pat
     assert fragment in refusal.value.message
 
 
+@pytest.mark.slow
 def test_the_end_of_a_certificate_is_told_in_time(host, log):
     """By health, metrics and the log. That of the tests ends with the year 2119."""
     end = datetime(2120, 1, 1, tzinfo=UTC).timestamp()

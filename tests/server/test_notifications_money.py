@@ -56,6 +56,7 @@ def test_customer_and_farmer_get_amount_account_and_reference(grid, notify):
     assert [lines in text for text in notify()] == [True, True]
 
 
+@pytest.mark.slow
 def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, running, notify):
     end = grid.status(running).ends
     for number, (days, amount) in enumerate(((3, "1.00"), (30, "10.00")), 1):
@@ -66,6 +67,7 @@ def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, runni
         assert notify() == []
 
 
+@pytest.mark.slow
 def test_no_message_about_a_free_order_speaks_of_paying(grid, notify):
     set_prices(grid, hru=0)
     for person in (grid.alice, grid.frank):
@@ -97,6 +99,7 @@ def test_an_order_on_credit_runs_and_has_its_payment(grid, notify):
     assert "Amount: 10.00 EUR, to frank.3bot\nAccount: first bank\nReference: order 1\n" in text
 
 
+@pytest.mark.slow
 def test_a_customer_hears_once_that_the_operator_deleted_it_and_what_she_gets_back(grid, running, notify, mail):
     """And the farmer what to return."""
     grid.subscribe(grid.frank)
@@ -110,6 +113,7 @@ def test_a_customer_hears_once_that_the_operator_deleted_it_and_what_she_gets_ba
     assert notify() == []
 
 
+@pytest.mark.slow
 def test_a_customer_hears_that_her_signers_deleted_it_and_that_the_rest_is_gone(grid, running, notify):
     grid.sign(running, "delete", grid.bob)
     assert notify() == []
@@ -163,6 +167,7 @@ def test_a_farmer_hears_once_of_a_node_that_waits_for_approval(grid, notify):
     assert notify() == []
 
 
+@pytest.mark.slow
 def test_a_farmer_hears_of_each_time_that_a_node_goes_offline_but_not_right_after_a_start(grid, notify, mail):
     grid.subscribe(grid.frank, about=["fails"])
     grid.bring("deploy", disks(grid, {grid.named: 1}))

@@ -61,6 +61,7 @@ def titles(texts):
     return [text.splitlines()[0] for text in texts]
 
 
+@pytest.mark.slow
 def test_a_co_signer_is_told_the_plan_without_values_and_the_customer_that_it_runs(grid, running, notify):
     app = running(**with_bob(grid))
     app.change(app.edited(4, flist="docker://registry.example/web:2", environment={"MODE": "hunter2"}))
@@ -114,6 +115,7 @@ def test_no_message_about_free_room_speaks_of_paying(grid, running, notify):
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.partition("https:")[0].lower()]
 
 
+@pytest.mark.slow
 def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
@@ -136,6 +138,7 @@ def test_money_for_a_replaced_revision_is_returned_with_its_own_reference(grid, 
     assert [(text.count("Amount:"), "Reference: order 1 revision 2\n" in text) for text in texts] == [(1, True)] * 2
 
 
+@pytest.mark.slow
 def test_room_on_credit_is_told_with_its_payment_also_after_the_next_revision(grid, running, notify):
     app = running()
     grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])

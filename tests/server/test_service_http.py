@@ -200,6 +200,7 @@ def test_addresses_where_nobody_has_to_log_in_are_warned_of():
         assert [address for address, _, is_risk in described if is_risk] == [*expected, "http://10.0.0.1:3/metrics"]
 
 
+@pytest.mark.slow
 def test_a_service_says_where_its_metrics_are():
     """To whoever waits for it, and as long as it runs."""
     seen = []
@@ -276,6 +277,7 @@ def test_a_client_of_the_redis_protocol_learns_at_once_that_the_address_is_for_h
         client.reservation_list()
 
 
+@pytest.mark.slow
 def test_what_is_too_much_is_refused(limited):
     """Connections above the most, a large body, and large ones together; small ones always have a place."""
     where = limited(maximum_connections=2)
@@ -296,6 +298,7 @@ def test_what_is_too_much_is_refused(limited):
             assert client.getresponse().status == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [30, 0.2], ids=["in time", "too late"])
 def test_a_stop_answers_the_requests_that_are_in_work(host, log, monkeypatch, seconds):
     """Nobody is let in meanwhile, idle connections hold nothing up, and what takes too long is cut off."""

@@ -59,6 +59,7 @@ def test_pages_lead_only_to_places_below_the_path(visitor):
         assert (location, reply.status_code) == (location, 200 if "missing" not in location else 404)
 
 
+@pytest.mark.slow
 def test_redirects_stay_below_the_path(visitor):
     """Also the one to a path without its last slash."""
     log_in(visitor)

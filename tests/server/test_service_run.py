@@ -26,6 +26,7 @@ CERTIFICATES = Path(__file__).parent / "certificates"
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", SIGNALS)
 def test_the_first_signal_stops_it_in_order_and_the_next_one_is_the_systems(caplog, number):
     """It says where it answers, while it does, and leaves the process as it was."""
@@ -48,6 +49,7 @@ def test_the_first_signal_stops_it_in_order_and_the_next_one_is_the_systems(capl
     assert f"stopping after {number.name}" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("action", "stops"), [(signal.SIG_DFL, "SIGHUP"), (signal.SIG_IGN, "SIGTERM")])
 def test_the_end_of_its_terminal_stops_it_in_order_unless_it_runs_under_nohup(caplog, action, stops):
     """The shell and the system may both send the signal."""
@@ -84,6 +86,7 @@ def test_it_is_ready_when_its_dashboard_has_read_what_waits(tmp_path, monkeypatc
     assert seen == [made.id]
 
 
+@pytest.mark.slow
 def test_a_key_that_others_may_read_is_warned_of_once(caplog, tmp_path):
     """Both the check and the server read it."""
     both = tmp_path / "both.pem"
@@ -101,6 +104,7 @@ def test_a_service_that_is_stopped_from_inside_ends_with_an_error():
         serve(check(HERE), lambda _: pykka.ActorRegistry.stop_all())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("connections", "least"), [(200, 200), (2**31, 100)])
 def test_the_limit_of_open_files_is_raised_to_what_the_connections_need(connections, least):
     """As far as the system allows it: a service with fewer connections is better than none."""

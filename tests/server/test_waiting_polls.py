@@ -88,6 +88,7 @@ def test_a_poll_is_answered_by_the_last_signature_and_other_nodes_go_on_waiting(
     assert "waiting polls" not in [each.name for each in threading.enumerate()]
 
 
+@pytest.mark.slow
 def test_a_revision_and_a_deletion_reach_a_node_that_waits_past_their_reservation(new_world):
     app = App(new_world)
     poll = start_poll(new_world, new_world.north, cursor=app.id + 1)
@@ -224,6 +225,7 @@ def test_a_signature_in_another_process_answers_a_poll(kind, tmp_path, request):
         assert len(poll.get(timeout=SOON).workloads) == 1
 
 
+@pytest.mark.slow
 def test_a_change_costs_no_look_at_the_nodes_that_it_does_not_touch(new_world, monkeypatch):
     reservation, actor = new_world.bring("pay"), new_world.manager.actors["workloads_list"]
     for number in range(200):

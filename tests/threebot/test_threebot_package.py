@@ -14,6 +14,7 @@ def packages():
     packages.stop()
 
 
+@pytest.mark.slow
 def test_the_original_way_to_start_works():
     """From `package`, and from `j`, it is the same thing."""
     manager = package.workloadmanager.start(":memory:")
@@ -42,6 +43,7 @@ def test_one_runs_for_all_packages_until_somebody_stops_it(packages):
     assert not second.running
 
 
+@pytest.mark.slow
 def test_a_package_that_is_added_is_listed_completed_and_started(packages, write_echo):
     """Adding it twice is adding it once; others may be given at the start."""
     folder = write_echo("greeter")

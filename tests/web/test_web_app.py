@@ -60,6 +60,7 @@ def with_ssh(new_world):
     new_world.call("nodes_offer", node_id=new_world.north.node_id, ssh_port=2222, **offer)
 
 
+@pytest.mark.slow
 def test_a_running_app_says_what_runs_where_for_how_long_and_for_how_much(new_world, app, read):
     new_world.call("farms_edit", farm_id=1, contact="frank@north.example")
     new_world.clock.now += 10 * DAY
@@ -180,6 +181,7 @@ def test_a_shell_is_named_only_where_the_machine_gives_one(new_world, read):
     assert ("workload logs 1-4" in web, "workload exec" in web, "It has no shell" in web) == (True, False, True)
 
 
+@pytest.mark.slow
 def test_a_customer_far_away_gets_no_command_that_works_only_beside_the_server(new_world, read):
     App(new_world)
     with_ssh(new_world)
@@ -218,6 +220,7 @@ def test_a_web_address_that_does_not_answer_has_its_record_and_is_not_to_be_trie
     assert ("Try again" in page, "https://www.choir.example" in page.links) == (False, False)
 
 
+@pytest.mark.slow
 def test_databases_and_clusters_at_several_farms_each_have_their_place(new_world, read):
     new_world.bring("deploy", new_world.every_kind())
     new_world.report("1-4", new_world.south, data_json=json.dumps({"IP": "2001:db8::7", "Port": 9900}))

@@ -28,6 +28,7 @@ def menu(page):
     return " ".join(re.sub('<span class="badge" hidden>0|waiting for you|<[^>]*>', " ", text).split())
 
 
+@pytest.mark.slow
 def test_users_begin_at_their_apps_and_a_farmer_without_apps_at_her_farm(new_world, read):
     for path in ("/", f"/people/{new_world.alice.tid}"):
         assert read(path).response.url.path == "/apps"

@@ -79,6 +79,7 @@ def path_of(key):
     return f"{DEVICE}?key={quote(key, safe='')}"
 
 
+@pytest.mark.slow
 def test_the_form_has_what_runs_and_the_review_only_what_differs_with_its_price(new_world, choir, submit):
     web, disk = choir.number("web"), choir.number("uploads")
     form = inputs(submit(CHANGE))
@@ -173,6 +174,7 @@ def test_a_new_password_survives_the_way_back_to_the_form_without_being_shown(ne
     assert "Password TOKEN removed" in submit(CHANGE, secrets_4="")
 
 
+@pytest.mark.slow
 def test_a_sealed_command_stays_and_a_sealed_login_goes_to_no_other_registry(app, submit):
     draft = app.draft()
     draft["options"][2] |= {"sealed": "ab" * 60}

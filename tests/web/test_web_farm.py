@@ -100,6 +100,7 @@ def test_a_farmer_begins_at_her_farm_with_its_machines_apps_and_earnings(new_wor
     assert "named farm Your farm runs no apps" in read(link(page, "/farms/3"))
 
 
+@pytest.mark.slow
 def test_each_payment_to_confirm_has_its_own_reference_also_on_credit(new_world, read):
     new_world.answer("extend", paid(new_world), new_world.alice, until=NOW + 40 * DAY)
     ordered(new_world)
@@ -198,6 +199,7 @@ def test_a_farmer_trusts_a_customer_by_name_and_takes_it_back(new_world, send):
     assert "Every order waits for you" in send(link(page, "/unaccept"))
 
 
+@pytest.mark.slow
 def test_free_orders_start_by_themselves_within_limits_as_people_type_them(new_world, read, send):
     new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR"}])
     assert wrong(send("/farms/1/accept", millicores="many", disk="9" * 12, seconds="soon")) == [
@@ -214,6 +216,7 @@ def test_free_orders_start_by_themselves_within_limits_as_people_type_them(new_w
     assert "Every order waits for you" in send(link(page, "/unaccept"))
 
 
+@pytest.mark.slow
 def test_a_large_farm_has_pages_of_machines_with_those_first_that_need_a_look(new_world, read):
     for number in range(50):
         new_world.manager.directory.add_node(node_id=f"zz-{number}", farm_id=1)

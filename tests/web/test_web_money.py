@@ -70,6 +70,7 @@ def main_of(page):
     return str(page).replace(", state pay", "").partition("Keyboard /")[0].partition("The exact text")[0]
 
 
+@pytest.mark.slow
 def test_the_page_of_an_order_has_each_payment_with_the_present_account_where_it_is_due(new_world, read):
     made = paid(new_world)
     new_world.answer("extend", made, new_world.alice, until=NOW + 40 * DAY)
@@ -166,6 +167,7 @@ def test_a_farmer_reads_that_a_request_was_replaced_and_signs_the_one_that_she_s
     assert 'reservation sign extend-paid 1 --until "2027-12-11 08:00:00"' in page
 
 
+@pytest.mark.slow
 def test_who_deletes_reads_what_happens_to_the_money(new_world, read):
     """The first of two co-signers, too."""
     paid(new_world, signing_request_delete={"signers": [new_world.alice.tid, new_world.bob.tid], "quorum_min": 2})

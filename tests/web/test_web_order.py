@@ -91,6 +91,7 @@ def kept(new_world, send, ask, **changes):
     return made
 
 
+@pytest.mark.slow
 def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_server, get_new_page):
     page = get_new_page("/order")
     assert "Oslo, Norway north farm · SSD 3.50 EUR Rome, Italy south farm · SSD 5.50 EUR" in page
@@ -108,6 +109,7 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_
     assert (container.capacity.cpu, container.capacity.memory, container.volumes[0].mountpoint) == (2, 4096, "/data")
 
 
+@pytest.mark.slow
 def test_an_order_has_several_containers_disks_databases_and_signers(priced, send, new_server):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "variables": ["A=1\nB=2", ""]}
     made = kept(
@@ -138,6 +140,7 @@ def test_an_order_has_several_containers_disks_databases_and_signers(priced, sen
     assert to_dict(data.signing_request_delete) == {"signers": [priced.alice.tid, priced.bob.tid], "quorum_min": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("signs", [[], ["both"], ["delete"]])
 def test_a_customer_who_adds_a_co_signer_can_still_delete_her_order(priced, send, new_server, signs):
     made = kept(priced, send, new_server, signer="bob.3bot", signs=signs)
@@ -276,6 +279,7 @@ def test_an_order_can_be_as_short_and_as_small_as_on_the_command_line(priced, se
     assert (again["time"], again["unit"]) == (["2"], ["hours"])
 
 
+@pytest.mark.slow
 def test_users_order_for_themselves(priced, new_server, get_new_page):
     secret = {"authorization": "Bearer mallory-0123456789-abcdef"}
     assert 'name="customer"' not in get_new_page("/order", secret=secret["authorization"][7:]).response.text

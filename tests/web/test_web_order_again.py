@@ -113,6 +113,7 @@ def test_the_form_names_only_what_it_cannot_copy(grid, get_new_page):
     assert f"It leaves out: {lacks} All else" in get_new_page(f"/order?again={first.id}")
 
 
+@pytest.mark.slow
 def test_a_co_signer_who_was_removed_is_named_and_left_out(grid, get_new_page, again):
     first = earlier(grid)
     grid.sign(first, "delete", grid.bob, grid.carol)

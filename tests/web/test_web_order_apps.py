@@ -270,6 +270,7 @@ def test_a_folder_becomes_a_disk_with_a_note_and_the_server_reads_nothing_of_its
     assert [each.get("sealed") for each in text["options"]] == [None, None]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "name"), [(FILE, "POSTGRES_PASSWORD"), ({**IMAGE, "secrets": f"ADMIN={PASSWORD}"}, "ADMIN")]
 )
@@ -286,6 +287,7 @@ def test_a_password_is_on_no_page_and_outlasts_a_mistake_and_the_review(grid, se
     assert PASSWORD not in caplog.text
 
 
+@pytest.mark.slow
 def test_a_password_is_not_quoted_not_taken_from_an_address_and_of_no_use_to_others(send, new_server, get_new_page):
     page = send(IMAGE, secrets=PASSWORD)
     assert (wrong(page), PASSWORD in page.response.text) == (["secrets-1"], False)

@@ -23,6 +23,7 @@ MALLORY = "mallory-0123456789-abcdef"
 PAGES = ("/now", "/reservations", "/nodes", "/people", "/health-checks")
 
 
+@pytest.mark.slow
 def test_now_says_who_has_to_act_first_and_until_when(new_world, get_new_page):
     days = {"expiration_provisioning": NOW + 2 * 86400, "expiration_reservation": NOW + 30 * 86400}
     new_world.bring("sign", new_world.order(description="Choir", **days))
@@ -41,6 +42,7 @@ def test_when_nothing_waits_nothing_is_stuck(new_world, get_new_page):
     assert "Nothing is stuck. Nobody has to sign anything." in get_new_page("/now")
 
 
+@pytest.mark.slow
 def test_a_guest_finds_the_way_to_a_first_order(world, get_page):
     world.register()
     assert "/login?next=/order" in get_page("/now").links
@@ -111,6 +113,7 @@ def test_every_link_of_every_page_leads_somewhere(new_world, get_new_page, new_s
     assert len(seen) > 30
 
 
+@pytest.mark.slow
 def test_a_silent_node_has_a_note_for_its_farmer(new_world, get_new_page):
     """It says how many workloads wait, in a whole sentence, or nothing of them."""
     new_world.call("nodes_update_total_capacity", node_id=new_world.north.node_id, resource={"hru": 100})
@@ -121,6 +124,7 @@ def test_a_silent_node_has_a_note_for_its_farmer(new_world, get_new_page):
     assert "has not polled since 2027-01-15 08:00 UTC. 1 workload waits for it." in get_new_page(path).response.text
 
 
+@pytest.mark.slow
 def test_a_node_that_waits_for_approval_is_shown_to_its_farmer(new_world, get_new_page):
     node_id = new_world.south.node_id
     new_world.call("nodes_offer", node_id=node_id, kinds=["container", "volume"], images=["docker"])
@@ -151,6 +155,7 @@ def test_a_list_is_filtered_by_its_address_and_read_on_page_by_page(new_world, g
     assert f"/reservations/{ids[-1]}" in get_new_page(f"/reservations?node={new_world.north.node_id}").links
 
 
+@pytest.mark.slow
 def test_what_needs_a_look_is_filtered_by_customer_and_node_too(new_world, get_new_page):
     """The numbers beside the states are of all customers, so that they are shown only without these filters."""
     other = new_world.call(
@@ -167,6 +172,7 @@ def test_what_needs_a_look_is_filtered_by_customer_and_node_too(new_world, get_n
     assert "need a look 2" in get_new_page("/reservations")
 
 
+@pytest.mark.slow
 def test_a_date_of_another_year_has_its_year(new_world, get_new_page):
     made = new_world.bring("deploy", new_world.order(expiration_reservation=NOW + 2 * 365 * 86400))
     assert "ends 14 Jan 2029" in get_new_page("/reservations")
@@ -194,6 +200,7 @@ def test_what_still_has_to_be_removed_is_not_said_to_lack_a_report(new_world, ge
     assert ("Not removed yet" in page, "to report" in page) == (True, False)
 
 
+@pytest.mark.slow
 def test_nobody_says_that_all_runs_while_a_node_is_silent(new_world, get_new_page):
     """What the node said before may no longer be true."""
     made = new_world.bring("deploy", new_world.order(expiration_reservation=NOW + 86400))
@@ -208,6 +215,7 @@ def test_nobody_says_that_all_runs_while_a_node_is_silent(new_world, get_new_pag
     assert ("Silent" in page, "has not answered for 1 h" in page, "Running" in page) == (True, True, False)
 
 
+@pytest.mark.slow
 def test_a_pending_workload_says_what_its_node_is_doing(new_world, get_new_page):
     made = new_world.bring("deploy")
     new_world.call(
@@ -243,6 +251,7 @@ def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
     assert f"http://10.1.1.1/{made.id}-2/log?lines=100" in page.links
 
 
+@pytest.mark.slow
 def test_only_the_page_of_its_customer_may_load_from_the_network_of_an_order(new_world, new_server):
     """From the beginning, as the page stays open until the order runs."""
     theirs, other = (
@@ -269,6 +278,7 @@ def test_a_container_in_the_network_of_another_order_has_its_output(new_world, n
     assert f'data-from="http://10.1.1.1/{made.id}-1/log?lines=10"' in new_server("GET", f"/reservations/{made.id}").text
 
 
+@pytest.mark.slow
 def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(new_world, new_server):
     order = new_world.every_kind() | {"volumes": [], "zdbs": [], "kubernetes": []}
     (container,), ids = order["containers"], range(2, 8)
@@ -286,6 +296,7 @@ def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(new_world, ne
     assert (text.count("?service="), text.count("<iframe"), '-7/log?lines=10"' in text) == (7, 1, True)
 
 
+@pytest.mark.slow
 def test_output_in_a_network_of_ipv6_has_only_a_link(new_world, new_server):
     order = new_world.every_kind()
     order |= {"kubernetes": []}
@@ -309,12 +320,14 @@ def test_a_filter_that_nobody_understands_is_refused(world, get_page, path):
     assert "must be" in get_page(f"/{path.format(reservation.id)}", status=400)
 
 
+@pytest.mark.slow
 def test_the_latest_change_comes_first_also_within_a_second(new_world, get_new_page):
     new_world.bring("delete")
     news = repr(get_new_page("/now")).partition("Latest changes")[2]
     assert news.index("agreed to the deletion, 2 of 2") < news.index("agreed to the deletion, 1 of 2")
 
 
+@pytest.mark.slow
 def test_beside_a_failed_workload_only_those_run_that_were_reported(new_world, get_new_page):
     """The failure needs a look at once, also if the clock of its node is ahead."""
     volumes = [{"workload_id": number, "node_id": new_world.north.node_id, "size": 10} for number in (1, 2, 3)]
@@ -365,6 +378,7 @@ def test_the_list_of_people_says_how_many_signatures_each_owes_and_until_when(ne
     assert "1 signature pending, first within 10 min" in page
 
 
+@pytest.mark.slow
 def test_each_person_leads_to_what_they_have_a_part_in(new_world, get_new_page):
     request = {"signers": [new_world.bob.tid], "quorum_min": 1}
     reservation = new_world.register(new_world.order(signing_request_provision=request))
@@ -415,6 +429,7 @@ def test_a_search_leads_to_what_is_meant(ask, text, path):
     assert (response.status_code, response.headers["location"]) == (303, path)
 
 
+@pytest.mark.slow
 def test_a_list_names_a_node_that_is_waited_for_also_if_there_are_several(new_world, get_new_page):
     new_world.bring("deploy", new_world.every_kind())
     page = get_new_page("/reservations")
@@ -540,6 +555,7 @@ def test_the_commands_of_a_page_reach_the_server_that_shows_it(closed, more):
         assert f"workloadmanager reservation sign farmer {made.id} --key KEY {options}<" in page
 
 
+@pytest.mark.slow
 def test_a_command_that_works_only_beside_the_server_says_so(new_world, new_server, get_new_page):
     """On the machine of a farmer, it would reach another grid, or none."""
     path = f"/reservations/{new_world.bring('pay').id}/sign?purpose=farmer&as={new_world.frank.tid}"
@@ -584,6 +600,7 @@ def test_a_stranger_is_led_to_the_login_and_back(ask):
     assert (refused.status_code, "wrong secret" in refused.text) == (403, True)
 
 
+@pytest.mark.slow
 def test_a_wrong_secret_leads_to_the_login_however_often(new_server):
     """Also after more than a minute allows."""
     for _ in range(7):
@@ -655,6 +672,7 @@ def test_a_deletion_that_is_sent_twice_is_not_said_to_be_refused(world, ask):
     assert (again.status_code, again.headers.get("location")) == (303, path)
 
 
+@pytest.mark.slow
 def test_health_puts_first_what_is_wrong(new_world, get_new_page):
     assert "Everything works." in get_new_page("/health-checks")
     new_world.register()
@@ -664,6 +682,7 @@ def test_health_puts_first_what_is_wrong(new_world, get_new_page):
     assert page.words.index("clock") < page.words.index("threads")
 
 
+@pytest.mark.slow
 def test_files_are_kept_by_browsers_until_they_change(get_page, ask):
     files = [link for link in get_page("/now").links if link.startswith("/static/")]
     assert len(files) > 5
@@ -695,6 +714,7 @@ def test_scripts_of_others_are_the_files_that_they_released(name, digest):
     assert hashlib.sha256(script.read_bytes()).hexdigest() == digest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("state", "purpose", "said"),
     [

@@ -55,6 +55,7 @@ def link(page, part):
     return next(each for each in page.links if part in each)
 
 
+@pytest.mark.slow
 def test_a_co_signer_reads_what_differs_and_signs_that_text_with_its_number(new_world, shared, read):
     mounts = [{"volume_id": "-2", "mountpoint": "/db"}]
     draft = shared.edited(4, flist=f"docker://{IMAGE}", environment={"MODE": "a\u202eb"}, volumes=mounts)
@@ -207,6 +208,7 @@ def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(
     )
 
 
+@pytest.mark.slow
 def test_free_room_does_not_make_a_paid_order_look_free(new_world, app, read):
     new_world.call("nodes_set_free_to_use", node_id=new_world.north.node_id, free_to_use=True)
     app.change(app.edited(2, size=30))

@@ -177,6 +177,7 @@ def test_who_ordered_is_told_before_the_end(new_world, get_new_page, running, pa
     assert "Its end has passed Without the payment, it is deleted in" in get_new_page(path)
 
 
+@pytest.mark.slow
 def test_a_node_that_was_given_up_is_named(new_world, get_new_page, running, path):
     new_world.call("nodes_remove", caller=user(new_world.grace), node_id=new_world.south.node_id, lost=True)
     name = f"{new_world.south.node_id[:6]}…{new_world.south.node_id[-4:]}"
@@ -221,6 +222,7 @@ def test_who_pays_and_who_was_paid_read_the_price(new_world, get_new_page):
     assert "What 1.00 EUR: it ended before the added time began" in back
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("purpose", ["delete", "extend"])
 def test_who_ends_or_extends_an_order_reads_who_uses_its_network(new_world, get_new_page, purpose):
     lender = new_world.bring("deploy", new_world.every_kind())

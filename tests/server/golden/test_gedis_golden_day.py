@@ -76,6 +76,7 @@ class Node:
         self.client.call_as_node(method, node_id=self.key.node_id, **arguments)
 
 
+@pytest.mark.slow
 def test_a_whole_day(grid, client):
     """With reservations of every kind, one deleted by its customer and one by its deadline."""
     _live_a_day(grid, client)

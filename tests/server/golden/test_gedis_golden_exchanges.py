@@ -203,6 +203,7 @@ def test_embedded_data_is_kept_to_the_letter(grid, data):
     assert grid.reservation(int(gwid[:-2])).results[0].data_json == text
 
 
+@pytest.mark.slow
 def test_a_signed_result_needs_no_login(open_grid):
     """At a closed server a node without a secret may not poll, but its signature says who reports."""
     grid = open_grid(Gedis(listen=("tcp://127.0.0.1:0",), closed=True))
@@ -214,6 +215,7 @@ def test_a_signed_result_needs_no_login(open_grid):
         assert grid.reservation(number).results[0].state == "ok"
 
 
+@pytest.mark.slow
 def test_an_unsigned_result_is_that_of_the_node_which_polled(clock):
     """Of a node without a key, where the operator accepts such; of a network on two it could be from either."""
     with closing(Server(clock, unsigned_results=True)) as server, closing(GoldenFarm(clock, server=server)) as grid:
@@ -281,6 +283,7 @@ def test_a_node_is_known_by_where_it_polled(grid, epoch, seconds, others, is_kno
     assert grid.state(number) == ("deleted" if is_known else "delete")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("epoch", [E3, E4], ids=str)
 def test_the_nodes_of_a_network_on_one_host_are_told_apart_by_connection_or_secret(open_grid, epoch):
     """Short connections without a secret tell nothing: it could be from either."""

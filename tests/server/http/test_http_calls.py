@@ -18,6 +18,7 @@ API = "/api/v2"
 JSON = {"content-type": "application/json"}
 
 
+@pytest.mark.slow
 def test_a_reservation_is_registered_and_read(ask, world):
     body = {"customer_tid": world.alice.tid, "data_reservation": world.order(description="a shop")}
     made = ask("POST", f"{API}/reservations", json=body)

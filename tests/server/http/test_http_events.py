@@ -74,6 +74,7 @@ def watch(http):
     return open_stream
 
 
+@pytest.mark.slow
 def test_the_progress_of_a_workload_is_told(world, watch):
     one = world.bring("deploy")
     with watch(f"?reservation={one.id}") as stream:

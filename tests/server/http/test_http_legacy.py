@@ -36,6 +36,7 @@ def test_they_are_off_unless_the_operator_wants_them():
         assert [client.get(path).status_code for path in ("/explorer/users", "/api/v1/users")] == [404, 404]
 
 
+@pytest.mark.slow
 def test_nobody_logs_in_to_read(legacy, world):
     """At every address, and with what is secret."""
     made = world.register(world.every_kind())
