@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import itertools
 import json
 import signal
 import socket
@@ -245,10 +246,12 @@ def test_only_a_request_that_began_has_to_arrive_in_time(start):
     manager = start(http=HERE)
     server = manager._runtime.server.__self__  # its timeouts are checked by the clock of the test
 
-    def pass_time(seconds):
-        checked, now = threading.Event(), time.monotonic()
-        for later in (now, now + seconds):
-            server.loop.call_soon_threadsafe(server.web.sweep, later)
+    minutes = itertools.count(time.monotonic(), 60)
+
+    def pass_a_minute():
+        checked = threading.Event()
+        for now in (next(minutes), next(minutes)):
+            server.loop.call_soon_threadsafe(server.web.sweep, now)
         server.loop.call_soon_threadsafe(checked.set)
         assert checked.wait(20)
 
@@ -259,13 +262,11 @@ def test_only_a_request_that_began_has_to_arrive_in_time(start):
             while not reply.endswith(b"}"):  # the body can come after the headers
                 reply += client.recv(65536)
             assert reply.startswith(b"HTTP/1.1 200 ")
-            pass_time(60)
+            pass_a_minute()
         client.sendall(READY)
-        while client.fileno() >= 0:
-            pass_time(60)
-            with contextlib.suppress(BlockingIOError):
-                assert client.recv(1, socket.MSG_DONTWAIT) == b""
-                break
+        for _ in range(5):  # the server can read the request only after the first sweeps
+            pass_a_minute()
+        assert client.recv(1) == b""
 
 
 def test_a_client_of_the_redis_protocol_learns_at_once_that_the_address_is_for_http(limited):
