@@ -183,8 +183,9 @@ class Http:
         reader.parse("proxies", _read_network)
         reader.check("must be true or false", bool, "legacy")
         reader.check("must be a string", str, "title", "operator", "contact", "url")
-        found = _URL.fullmatch(str(self.url))
-        if self.url and not found:
+        url: object = self.url
+        found = _URL.fullmatch(str(url))
+        if isinstance(url, str) and url and not found:
             reader.refuse(f"must be an address such as https://grid.example, not {shown(self.url)}", "url")
         reader.check("give a mapping from names to URLs", Mapping, "notify")
         for name, message in validate_services(self.notify):
