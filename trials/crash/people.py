@@ -8,7 +8,7 @@ from workloadmanager.errors import NotFound
 from workloadmanager.signing import Key, sign, sign_result
 
 BEGINNING = 1_800_000_000
-"""The time at which the trials begin, in seconds since 1970."""
+"""The time at which the trials begin, in Unix time."""
 
 
 class Person(NamedTuple):
@@ -61,7 +61,7 @@ def order(random, token, now, *, signs, cosigned, seconds=3_000):
     Arguments:
         random: draws the content.
         token: a unique text that identifies the registration; it is the description.
-        now: seconds since 1970.
+        now: the Unix time.
         signs: whether the customer signs it at registration.
         cosigned: whether two of three others have to sign as well.
         seconds: the time until it has to be deployed; it ends after four times as long.

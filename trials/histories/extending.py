@@ -1,4 +1,4 @@
-"""Random calls about running reservations: later ends, new attempts, rules that accept them, and money."""
+"""Random calls about running reservations: extensions, new attempts, rules that accept them, and money."""
 
 from histories.intents import Delete, Deleted, Report, Retry, Return, Sign
 from histories.orders import BEFORE_DEPLOY, Loses
@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import rule
 
 ADDED = st.sampled_from([5000, 5000, 300_000, 1, 0, -1, 400_000_000])
-"""The seconds by which a later end is later; mostly enough for further calls."""
+"""The seconds by which an extension is later; mostly enough for further calls."""
 
 
 class Extending(Parties):
@@ -19,7 +19,7 @@ class Extending(Parties):
     @there_is_one
     @rule(which=WHICH, added=ADDED)
     def ask_for_later(self, which, added):
-        """Ask for a later end as the customer."""
+        """Ask for an extension as the customer."""
         one = self.running(which)
         until = (status(one)[0] or self.now) + added
         self.answer(one, "extend", one.terms.customer, until=until, number=len(one.requests) + 1)
@@ -126,7 +126,7 @@ class Extending(Parties):
     @there_is_one
     @rule(which=WHICH, is_early=st.booleans(), chance=st.integers(0, 3))
     def delete_what_was_extended(self, which, chance, *, is_early):
-        """Delete a reservation with a later end, and settle the money before or after its nodes have deleted it."""
+        """Delete a reservation with an extension, and settle the money before or after its nodes have deleted it."""
         number = self.running(which).terms.id
         if chance == 0 and self.book.reservations[number].state == "deploy":
             self.ask_for_later(which, 5000)
@@ -155,7 +155,7 @@ class Extending(Parties):
     @there_is_one
     @rule(which=WHICH, state=st.sampled_from(["deploy", "delete", "deleted"]), is_new=st.booleans())
     def pay_for_credit(self, which, state, *, is_new):
-        """Let rules take a reservation or a later end, bring it to a state, and confirm the payments there."""
+        """Let rules take a reservation or an extension, bring it to a state, and confirm the payments there."""
         one = self.one_of(which, lambda one: one.state == ("pay" if is_new else "deploy"))
         number, nodes = one.terms.id, sorted(dict(one.terms.owners))
         for node_id in nodes:

@@ -36,7 +36,7 @@ class Proposal(NamedTuple):
 
 
 class Sign(NamedTuple):
-    """One of the signing calls. Without a ``tid``, the customer signs; ``until`` is a later end."""
+    """One of the signing calls. Without a ``tid``, the customer signs; ``until`` is an extension."""
 
     reservation_id: int
     purpose: str

@@ -123,14 +123,14 @@ class Reservation:
     results: tuple[tuple[Place, Told], ...] = ()
     queue: frozenset[Place] = frozenset()
     history: tuple[Entry, ...] = ()
-    requests: tuple[int, ...] = ()  # the later ends that its customer asked for
+    requests: tuple[int, ...] = ()  # the extensions that its customer asked for
     agreed: tuple[int, ...] = ()  # the co-signers who agreed to the last one
     declined: tuple[int, ...] = ()  # the farmers who declined the last one, or the reservation
     payments: tuple[Payment, ...] = ()
     accepted: tuple[Payment, ...] = ()  # what the rules of its farmers took
     without: tuple[frozenset[str], ...] = ()  # the nodes that each request is not for, as they were lost
     settled: frozenset[tuple[tuple[int, int], int]] = frozenset()  # the seconds of payments that are back, or waived
-    ends: frozenset[tuple[int, int]] = frozenset()  # the farmers with a later end, and when
+    ends: frozenset[tuple[int, int]] = frozenset()  # the farmers with an extension, and when
     stopped: frozenset[tuple[int, int]] = frozenset()  # the farmers who have to delete everything, and since when
     tried: frozenset[Place] = frozenset()  # what is deleted to try it again
     lost: frozenset[tuple[str, int]] = frozenset()  # nodes that were given up, and since when
@@ -211,7 +211,7 @@ class Signs(NamedTuple):
 
 
 class Answers(NamedTuple):
-    """A user signs about a request for a later end, or a farmer declines. The signature is valid for its number."""
+    """A user signs about a request for an extension, or a farmer declines. The signature is valid for its number."""
 
     purpose: Literal["extend", "extend-paid", "decline"]
     tid: int

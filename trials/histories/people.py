@@ -107,7 +107,7 @@ class Seal(NamedTuple):
     purpose: str  # the purpose, which only a bound signature covers
     reservation_id: int  # the reservation, which a plain signature does not cover
     json: str  # the signed text
-    number: int = 0  # the number of a request for a later end
+    number: int = 0  # the number of a request for an extension
     until: int = 0  # that end
 
     @property

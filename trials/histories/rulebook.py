@@ -128,7 +128,7 @@ def receipt(reservation, purpose):
 
 
 def status(reservation):
-    """Return until when it runs, the last request for a later end with its number, and the payments to return."""
+    """Return until when it runs, the last request for an extension with its number, and the payments to return."""
     ends = [reservation.end_of(tid) for tid in reservation.running if reservation.state in (*BEFORE_DEPLOY, "deploy")]
     asked = max(reservation.requests[-1:], default=0)
     return min(ends, default=0), asked, len(reservation.requests), refunds(reservation)

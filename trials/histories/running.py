@@ -115,7 +115,7 @@ def happens(one, event, now, longest):
 
 
 def _find(one, node):
-    """Wait for a node again. If its farmer was not asked for the later end, she is now, and for this node."""
+    """Wait for a node again. If its farmer was not asked for the extension, she is now, and for this node."""
     without = one.without
     if without and node not in one.dropped and one.nodes_of(one.terms.farmer_at(node)) <= without[-1]:
         without = (*without[:-1], without[-1] - {node})

@@ -100,7 +100,7 @@ class Bill:
 
 @dataclass
 class Request:
-    """A request for a later end."""
+    """A request for an extension."""
 
     until: int
     agreed: set[int]
@@ -253,7 +253,7 @@ class Order:
     # What the books are told
 
     def ask(self, until):
-        """Note a request for a later end. It costs the present size, without the nodes that are lost."""
+        """Note a request for an extension. It costs the present size, without the nodes that are lost."""
         changes = self.changes
         self.requests.append(Request(until, {self.customer.tid}, {node: changes.size(node) for node in self.shares}))
         self.bill_the_request()

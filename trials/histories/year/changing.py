@@ -156,7 +156,7 @@ class Changing:
         self.confirm(order, farmer, 0, number)
 
     def extend_what_changes(self):
-        """Let a customer ask for a later end while a revision waits, or of an order that has changed its size."""
+        """Let a customer ask for an extension while a revision waits, or of an order that has changed its size."""
 
         def is_wanted(order):
             changes = order.changes

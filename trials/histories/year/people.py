@@ -44,7 +44,7 @@ class People:
                 self.do(tasks[0].who, tasks[0].does, order.signed.id)
 
     def ask_for_later(self):
-        """Let a customer ask for a later end, or withdraw the request."""
+        """Let a customer ask for an extension, or withdraw the request."""
         if order := self.any_order(lambda each: each.running):
             self.ask(order, self.random.choice([0, 1, 10, 10, 60]) * DAY)
             if self.happens(0.4):
@@ -72,7 +72,7 @@ class People:
             self.end(order, "operator")
 
     def decline(self):
-        """Let a farmer decline an order, or its later end."""
+        """Let a farmer decline an order, or its extension."""
         if order := self.any_order(lambda each: each.awaited):
             person = self.people[self.random.choice(order.farmers)]
             if self.attempt(lambda: self.world.answer("decline", order.signed, person)):
@@ -163,7 +163,7 @@ class People:
             self._agree(order, lambda: order.signers.add(person.tid))
 
     def ask(self, order, added):
-        """Ask for a later end as the customer, and return whether the manager takes the request."""
+        """Ask for an extension as the customer, and return whether the manager takes the request."""
         until = min(map(order.ends.get, order.running)) + added
         can_run = any(map(order.nodes, order.running))
         if not self.attempt(lambda: self.world.answer("extend", order.signed, order.customer, until=until)):

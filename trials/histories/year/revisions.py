@@ -141,7 +141,7 @@ class Changes:
         return bool(grows) or not all(map(self.is_settled, changed))
 
     def has_outgrown(self, request):
-        """Return whether more runs than a request for a later end was priced with, or a revision that grows waits."""
+        """Return whether more runs than a request for an extension was priced with, or a revision that grows waits."""
         waits = self.waiting and self.growing(self.waiting, self.size)
         return bool(waits or self.growing(self.current, request.sizes.get))
 
