@@ -21,7 +21,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         0 if it is done, 1 if it was refused, 2 if the command line is wrong, 130 after Ctrl-C, 141 if the
         reader of the output has closed it.
     """
-    gc.set_threshold(50_000)  # startup creates 40,000 objects, and frees few
+    gc.set_threshold(100_000)  # startup creates more than 50,000 objects, and frees few
     atexit.register(gc.freeze)  # skips the last collection, which takes a fifth of the time of a short command
     from ._app import run
 

@@ -26,16 +26,16 @@ MAX_TEXT_LENGTH = 255
 _MAX_DICT_BYTES = 65_536
 MAX_LIST_LENGTH = 1024
 _MAX_PROBLEMS = 50
-_KEY = re.compile(r"[0-9a-fA-F]{64}")
-_AMOUNT = re.compile(r"[0-9]{1,12}(\.[0-9]{1,12})?")
-_CIDR = re.compile(r"[^/]+/[0-9]{1,3}")
-_SPACES = re.compile(r"[\xa0\u1680\u2000-\u200a\u202f\u205f\u3000]")
+_KEY = r"[0-9a-fA-F]{64}"
+_AMOUNT = r"[0-9]{1,12}(\.[0-9]{1,12})?"
+_CIDR = r"[^/]+/[0-9]{1,3}"
+_SPACES = r"[\xa0\u1680\u2000-\u200a\u202f\u205f\u3000]"
 _NO_JOINERS = str.maketrans("", "", "\u200c\u200d")
 
 
 def plain_spaces(name: str) -> str:
     """Replace each Unicode space, such as U+3000 of Japanese keyboards, with a plain one. Names are stored so."""
-    return _SPACES.sub(" ", name)
+    return re.sub(_SPACES, " ", name)
 
 
 def same_name(name: str) -> str:
@@ -106,7 +106,7 @@ def key_problems(key: object, path: str = "public_key") -> Iterator[Problem]:
     """Yield the problems of an ed25519 public key in hex."""
     from nacl.bindings import crypto_core_ed25519_is_valid_point  # slow to import, and rarely needed
 
-    if not isinstance(key, str) or not _KEY.fullmatch(key):
+    if not isinstance(key, str) or not re.fullmatch(_KEY, key):
         yield Problem("a public key is the hex text of 32 bytes: 64 digits", path)
     elif not crypto_core_ed25519_is_valid_point(bytes.fromhex(key)):
         yield Problem("these 32 bytes are not a valid ed25519 public key", path)
@@ -163,7 +163,7 @@ def service_problems(gateway: str, name_price: str, ssh_port: int) -> Iterator[P
     """Yield the problems of a node's gateway domain, name price and SSH port."""
     if gateway and not (is_host_name(gateway) and is_host_name(proof_of(NOT_SET, gateway))):
         yield Problem(f"must be a domain in lowercase ASCII, such as gw.example.org, not {shown(gateway)}", "gateway")
-    if name_price and not (gateway and _AMOUNT.fullmatch(name_price)):
+    if name_price and not (gateway and re.fullmatch(_AMOUNT, name_price)):
         yield Problem(f"must be an amount such as 0.50, for a gateway; not {shown(name_price)}", "name_price")
     yield from _limit_problems(0, 65535, "0 to 65535", ssh_port, "ssh_port")
 
@@ -204,7 +204,7 @@ def _limit_problems(lowest: float, highest: float, allowed: str, number: float, 
 
 def _address_problems(version: int, form: str, text: str, path: str) -> Iterator[Problem]:
     """Yield the problems of an IP address or range. Nodes can read ranges only in CIDR notation."""
-    if text and form == "range" and not _CIDR.fullmatch(text):
+    if text and form == "range" and not re.fullmatch(_CIDR, text):
         yield Problem(f"must be an address with a mask, such as 192.168.1.2/24 or fd00::2/64, not {shown(text)}", path)
     elif text and version and ip_interface(text).version != version:
         yield Problem(f"must be an IPv{version} {form}, not {shown(text)}", path)

@@ -19,8 +19,8 @@ _MAIL_PREFIXES = (
     "sparkpost:",
 )
 """The URL prefixes of services that send mail."""
-_MAIL = re.compile(r"\w[\w'=+-]*(\.[\w'=+-]+)*@[\w-]+(\.[\w-]+)*", re.ASCII)
-_HANDLE = re.compile(r"[+@-]?\w[\w-]*|@\w[\w.-]*:[\w-]+(\.[\w-]+)*", re.ASCII)
+_MAIL = r"(?a)\w[\w'=+-]*(\.[\w'=+-]+)*@[\w-]+(\.[\w-]+)*"
+_HANDLE = r"(?a)[+@-]?\w[\w-]*|@\w[\w.-]*:[\w-]+(\.[\w-]+)*"
 """A phone number, a handle such as ``@alice``, or a Matrix id. Services treat many other characters as separators."""
 _MAX_ADDRESS_LENGTH = 254
 
@@ -118,8 +118,8 @@ def normal_form(address: str) -> str:
     return f"{re.split('[+=-]', name)[0].replace('.', '')}@{domain.replace('googlemail.', 'gmail.')}"
 
 
-def _fits(form: re.Pattern[str], address: str) -> bool:
-    return len(address) <= _MAX_ADDRESS_LENGTH and form.fullmatch(address) is not None
+def _fits(form: str, address: str) -> bool:
+    return len(address) <= _MAX_ADDRESS_LENGTH and re.fullmatch(form, address) is not None
 
 
 def _clean_mail(typed: str) -> str:

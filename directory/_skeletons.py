@@ -10,10 +10,10 @@ from functools import cache, lru_cache
 _REVISION = 1  # raise it when `skeletons` changes, so that stores index their names anew
 _BLANKS = "\u200c\u200d\u115f\u1160\u3164\uffa0\u2800\ufffc\U0001d159"
 """Joiners, fillers and blank symbols, which PRECIS does not count as ignorable."""
-_SHAPERS = re.compile(r"(?<=(.))[\u180b-\u180d\u180f\u200c\u200d\ufe00-\ufe0f\U000e0100-\U000e01ef]{1,2}(\u20e3)?")
+_SHAPERS = r"(?<=(.))[\u180b-\u180d\u180f\u200c\u200d\ufe00-\ufe0f\U000e0100-\U000e01ef]{1,2}(\u20e3)?"
 """Joiners and variation selectors, with the character before them, and the keycap after them if there is one."""
 _UNSHAPED = ("LATIN", "GREEK", "CYRILLIC")
-_HIDDEN_MARKS = re.compile(r"(?<=[ijl])\u0307+|(?<=([\u0300-\u036f]))\1+")
+_HIDDEN_MARKS = r"(?<=[ijl])\u0307+|(?<=([\u0300-\u036f]))\1+"
 """A dot above a letter that has one, and an accent on top of the same one."""
 
 
@@ -27,7 +27,7 @@ def first_invisible(name: str) -> str:
         is_plain = found[1].isascii() or unicodedata.name(found[1], "").startswith(_UNSHAPED)
         return found[0] if is_plain and not found[2] else ""
 
-    return next(filter(_is_invisible, _SHAPERS.sub(unless_it_shapes, unicodedata.normalize("NFC", name))), "")
+    return next(filter(_is_invisible, re.sub(_SHAPERS, unless_it_shapes, unicodedata.normalize("NFC", name))), "")
 
 
 def skeletons(name: str) -> tuple[str, str]:
@@ -49,7 +49,7 @@ def skeleton_version() -> str:
 def _skeleton(text: str) -> str:
     for _ in range(2):  # a prototype can be a capital, whose lower case has another prototype
         text = _prototypes_of(unicodedata.normalize("NFKC", text).casefold())
-    return " ".join(_HIDDEN_MARKS.sub("", text.casefold()).split())
+    return " ".join(re.sub(_HIDDEN_MARKS, "", text.casefold()).split())
 
 
 def _prototypes_of(text: str) -> str:

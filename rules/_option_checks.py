@@ -27,16 +27,14 @@ _MAX_SECONDS, _MAX_RETRIES, _MAX_SHM_SIZE = 86400, 10_000, 2**44
 _MIN_MILLICORES = 10
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?"
-_HOST_NAME = re.compile(rf"{_LABEL}(?:\.{_LABEL})*")
-_NUMERIC = re.compile(r"[0-9.-]+|0[xX][0-9a-fA-F]+")
+_HOST_NAME = rf"{_LABEL}(?:\.{_LABEL})*"
+_NUMERIC = r"[0-9.-]+|0[xX][0-9a-fA-F]+"
 _ACCOUNT = r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}\$?"
-_USER = re.compile(rf"{_ACCOUNT}(?::{_ACCOUNT})?")
-_TMPFS_OPTION = re.compile(
-    r"size=[1-9][0-9]{0,14}[kmgKMG]?|mode=0?[0-7]{3,4}|[ug]id=[0-9]{1,5}|ro|rw|exec|noexec|nosuid|nodev"
-)
-_SEALED_BOX = re.compile(r"[0-9a-fA-F]{96,}")  # its key and its tag have 48 bytes
-_DIGEST = re.compile(r"[0-9a-f]{32,128}")
-_SURROGATE = re.compile("[\ud800-\udfff]")
+_USER = rf"{_ACCOUNT}(?::{_ACCOUNT})?"
+_TMPFS_OPTION = r"size=[1-9][0-9]{0,14}[kmgKMG]?|mode=0?[0-7]{3,4}|[ug]id=[0-9]{1,5}|ro|rw|exec|noexec|nosuid|nodev"
+_SEALED_BOX = r"[0-9a-fA-F]{96,}"  # its key and its tag have 48 bytes
+_DIGEST = r"[0-9a-f]{32,128}"
+_SURROGATE = "[\ud800-\udfff]"
 _OF_THE_NODE = ("/proc", "/sys", "/etc/hosts")
 
 _Entry = tuple[str, WorkloadOptions, WorkloadRef]  # an entry of the options, with its path and its workload
@@ -83,11 +81,11 @@ def _container(options: WorkloadOptions, path: str, found: WorkloadRef) -> Itera
         if not 0 <= getattr(options, field) < NOT_SET:
             yield Problem(f"must be 0 to {NOT_SET - 1}", f"{path}.{field}")
     for name, digest in options.secrets.items():
-        if not _DIGEST.fullmatch(digest):
+        if not re.fullmatch(_DIGEST, digest):
             yield Problem("is not a digest: 32 to 128 hex digits", f"{path}.secrets.{brief(name)}")
     if options.registry_login:
         yield Problem("has a password, which others could read; seal it to the node", f"{path}.registry_login")
-    if options.sealed and (len(options.sealed) % 2 or not _SEALED_BOX.fullmatch(options.sealed)):
+    if options.sealed and (len(options.sealed) % 2 or not re.fullmatch(_SEALED_BOX, options.sealed)):
         yield Problem("is not the hex text of a box that is sealed to the node", f"{path}.sealed")
     for name, file in options.files.items():
         yield from check_private_keys(file.content.decode("latin-1"), f"{path}.files.{brief(name)}")
@@ -105,7 +103,7 @@ def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoin
         yield Problem("the container has an entrypoint already; leave out one of the two", f"{path}.entrypoint")
     yield from _strings(options.entrypoint or (), f"{path}.entrypoint", _MAX_COMMAND_BYTES)
     yield from _strings(options.command or (), f"{path}.command", _MAX_COMMAND_BYTES)
-    if options.user and not _USER.fullmatch(options.user):
+    if options.user and not re.fullmatch(_USER, options.user):
         yield Problem("is not USER or USER:GROUP, by name or number, as in 1000:1000", f"{path}.user")
     if options.working_dir not in ("", "/") and not _is_path(options.working_dir):
         yield Problem("is not an absolute path in the container, such as /app", f"{path}.working_dir")
@@ -123,7 +121,7 @@ def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoin
 def _strings(strings: Sequence[str], path: str, maximum: int) -> Iterator[Problem]:
     """Check strings that become the arguments of a program."""
     together = " ".join(strings)
-    if "\0" in together or _SURROGATE.search(together):
+    if "\0" in together or re.search(_SURROGATE, together):
         yield Problem("has a zero byte, or a character that is not Unicode", path)
     elif (size := len(together.encode())) > maximum:
         yield Problem(f"{size} bytes; the most is {maximum}", path)
@@ -153,7 +151,7 @@ def _healthcheck(check: Healthcheck, path: str) -> Iterator[Problem]:
 def _tmpfs_options(tmpfs: Sequence[str], path: str) -> Iterator[Problem]:
     for position, text in enumerate(tmpfs):
         _, colon, listed = text.partition(":")
-        wrong = [option for option in listed.split(",") if not _TMPFS_OPTION.fullmatch(option)]
+        wrong = [option for option in listed.split(",") if not re.fullmatch(_TMPFS_OPTION, option)]
         if colon and wrong:
             known = "size=16m, mode=755, uid=1000, gid=1000, ro, rw, exec, noexec, nosuid and nodev"
             yield Problem(f"{brief(wrong[0], 40)!r} is not an option such as {known}", f"{path}[{position}]")
@@ -212,9 +210,9 @@ def _names(entries: Sequence[_Entry]) -> Iterator[Problem]:
 
 def name_problem(name: str, most: int) -> str:
     """Return why a string is not a valid name or alias of up to ``most`` characters; empty if it is."""
-    if len(name) > most or not _HOST_NAME.fullmatch(name):
+    if len(name) > most or not re.fullmatch(_HOST_NAME, name):
         return f"is not a host name: up to {most} letters and digits, with - _ or . between them"
-    if _NUMERIC.fullmatch(name):
+    if re.fullmatch(_NUMERIC, name):
         return "looks like an id or an address; use a name with a letter"
     return "is what each container calls itself; use another name" if name.lower() == "localhost" else ""
 

@@ -6,8 +6,8 @@ from ipaddress import IPv6Address, ip_network
 
 from ._formats import IMAGE_NAME, is_private, read_address
 
-_HOST = re.compile(r"(?:\[(?P<address>[0-9a-f:.]+)\]|(?P<name>[\w.-]+))(?::(?P<port>[0-9]{1,5}))?", re.ASCII)
-_ENDS_IN_NUMBER = re.compile(r"(.*\.)?([0-9]+|0x[0-9a-f]*)")
+_HOST = r"(?a)(?:\[(?P<address>[0-9a-f:.]+)\]|(?P<name>[\w.-]+))(?::(?P<port>[0-9]{1,5}))?"
+_ENDS_IN_NUMBER = r"(.*\.)?([0-9]+|0x[0-9a-f]*)"
 _NEARBY = tuple(map(ip_network, ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "100.64.0.0/10", "::/127", "fe80::/10")))
 """Loopback, link-local and carrier-grade NAT ranges."""
 
@@ -40,7 +40,7 @@ def may_pull_from(registry: str, allowed: Iterable[str] = ()) -> bool:
 
 def _split(registry: str) -> tuple[str, int] | None:
     """Return the host in its usual spelling, and the port or 0."""
-    found = _HOST.fullmatch(registry.lower())
+    found = re.fullmatch(_HOST, registry.lower())
     if found is None or (found["port"] and not 0 < int(found["port"]) <= 65535):
         return None
     if found["name"]:
@@ -53,4 +53,4 @@ def _is_local(host: str) -> bool:
     if address := read_address(host):
         return is_private(ip_network(address)) or any(address in network for network in _NEARBY)
     # Resolvers also read 127.1 and 0x7f000001 as addresses.
-    return f".{host}".endswith(".localhost") or _ENDS_IN_NUMBER.fullmatch(host) is not None
+    return f".{host}".endswith(".localhost") or re.fullmatch(_ENDS_IN_NUMBER, host) is not None

@@ -19,7 +19,7 @@ RESERVED_PREFIX = "customer-"
 """The prefix of the CNAME targets that prove who owns a custom domain."""
 
 _MAX_HOST_NAME = 240  # leaves space for ``_owner.``
-_HOST_NAME = re.compile(r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?")
+_HOST_NAME = r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?"
 
 
 class Route(msgspec.Struct, frozen=True):
@@ -36,7 +36,7 @@ Routes = dict[tuple[str, int], list[Route]]
 
 def is_host_name(text: str) -> bool:
     """Return whether a string is a host name in lowercase ASCII, with at least one dot."""
-    return len(text) <= _MAX_HOST_NAME and _HOST_NAME.fullmatch(text) is not None
+    return len(text) <= _MAX_HOST_NAME and re.fullmatch(_HOST_NAME, text) is not None
 
 
 def is_below(name: str, domain: str) -> bool:

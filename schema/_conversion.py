@@ -27,8 +27,8 @@ _MAX_PROBLEMS = 50
 _MAX_QUOTED = 40
 _MAX_NAME_LENGTH = 80
 _MIN_WORD_LENGTH = 3
-_WORDS = re.compile(r"[a-z0-9]+")
-_CLAUSE = re.compile("[,;:]")
+_WORDS = r"[a-z0-9]+"
+_CLAUSE = "[,;:]"
 
 Value: TypeAlias = Any
 """The value of a property, an object of a schema, or JSON data. Its type is only known at run time."""
@@ -121,7 +121,9 @@ def closest_field(name: str, fields: dict[str, str]) -> str:
     stem = word.removesuffix("s")
     if begins := [known for known in names if known.startswith(stem)]:
         return names[min(begins, key=len)]
-    help_words = {path: _WORDS.findall(_CLAUSE.split(text.casefold(), maxsplit=1)[0]) for path, text in fields.items()}
+    help_words = {
+        path: re.findall(_WORDS, re.split(_CLAUSE, text.casefold(), maxsplit=1)[0]) for path, text in fields.items()
+    }
     if fits := [path for path, words in help_words.items() if any(_is_short_for(stem, each) for each in words)]:
         return min(fits, key=lambda path: len(help_words[path]))  # the shortest help text is the closest
     return names.get(closest(word, names, cutoff=0.7), "")
@@ -170,15 +172,15 @@ def shown(value: object) -> str:
     return f"{'an' if title[:1] in 'aeiouAEIOU' else 'a'} {title}"
 
 
-_AMOUNT = re.compile(r"(-?[0-9]+(?:\.[0-9]+)?)\s*([kKmM](?=\s|$))?\s*(%|[A-Za-z]{3,5})?")
+_AMOUNT = r"(-?[0-9]+(?:\.[0-9]+)?)\s*([kKmM](?=\s|$))?\s*(%|[A-Za-z]{3,5})?"
 _SCALES = {"": Decimal(1), "k": Decimal(1000), "m": Decimal(1_000_000)}
 _MAX_DIGITS, _MAX_DIGITS_SCALED, _MAX_AMOUNT_LENGTH = 28, 20, 60
 _DAY = 86400
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": _DAY, "w": 7 * _DAY, "M": 30 * _DAY, "Y": 365 * _DAY}
-_DIGITS = re.compile(r"(?!(?:19|20)[0-9]{2}(?:[0-9]{4})?$)[0-9]{1,20}")  # but not a year, or a day such as 20281231
-_RELATIVE = re.compile(r"([+-])\s*([0-9]{1,10})\s*([smhdwMY])")
-_ISO = re.compile(r"[0-9]{8}|[0-9]{4}-[0-9]{2}-[0-9]{2}([T ][0-9:.]+(Z|[+-][0-9]{2}:?[0-9]{2})?)?")
-_SLASHED = re.compile(
+_DIGITS = r"(?!(?:19|20)[0-9]{2}(?:[0-9]{4})?$)[0-9]{1,20}"  # but not a year, or a day such as 20281231
+_RELATIVE = r"([+-])\s*([0-9]{1,10})\s*([smhdwMY])"
+_ISO = r"[0-9]{8}|[0-9]{4}-[0-9]{2}-[0-9]{2}([T ][0-9:.]+(Z|[+-][0-9]{2}:?[0-9]{2})?)?"
+_SLASHED = (
     r"(?:(?P<first>[0-9]{1,2}|[0-9]{4})/)?(?P<month>[0-9]{1,2})/(?P<last>[0-9]{4}|[0-9]{1,2})"
     r"(?:\s+(?P<hour>[0-9]{1,2})(?P<half>am|pm)?:(?P<minute>[0-9]{2})(?::(?P<second>[0-9]{2}))?)?"
 )
@@ -245,7 +247,7 @@ def normalized_amount(value: object) -> str:
 
 
 def _parse_amount(text: str) -> Numeric:
-    match = _AMOUNT.fullmatch(text.strip()) if len(text.strip()) <= _MAX_AMOUNT_LENGTH else None
+    match = re.fullmatch(_AMOUNT, text.strip()) if len(text.strip()) <= _MAX_AMOUNT_LENGTH else None
     number, scale, unit = match.groups(default="") if match else ("", "", "")
     if not number or len(number) > (_MAX_DIGITS_SCALED if scale else _MAX_DIGITS) or (scale and unit == "%"):
         raise Refusal("must be a number, or an amount such as '10 USD', '1k' or '10%'", f", not {shown(text)}")
@@ -255,17 +257,17 @@ def _parse_amount(text: str) -> Numeric:
 def read_date(text: str, conversion: Conversion) -> int:
     """Parse a date string to Unix time (``docs/schema.md``, "Types")."""
     text = checked_text(text).strip()
-    if _DIGITS.fullmatch(text):
+    if re.fullmatch(_DIGITS, text):
         return int(text)
     wanted = "must be seconds since 1970, or a date such as '2026/11/24 18:30', '24/11/2026' or '+4h'"
-    if relative := _RELATIVE.fullmatch(text):
+    if relative := re.fullmatch(_RELATIVE, text):
         sign, count, unit = relative.groups()
         return conversion.now(text) + int(f"{sign}{count}") * _SECONDS[unit]
     try:
-        if _ISO.fullmatch(text):
+        if re.fullmatch(_ISO, text):
             moment = datetime.fromisoformat(text)
             return int((moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp())
-        if slashed := _SLASHED.fullmatch(text.lower()):
+        if slashed := re.fullmatch(_SLASHED, text.lower()):
             return _read_slashed(slashed, text, conversion)
     except (ValueError, OverflowError) as error:
         raise Refusal(wanted, f"; {shown(text)} is not a valid day or time") from error

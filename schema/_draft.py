@@ -9,10 +9,11 @@ import re
 import tomllib
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+import msgspec
 
 from ..errors import InputError, Problem, SchemaError
 from ..text_files import text_of, unseen_near
@@ -36,8 +37,7 @@ _NO_TABLE = 'a model file holds one table per schema, with its url in quotes: ["
 _NO_STRING = "the value is the text of an expression, such as '(I)' or '\"\" (S)'"
 
 
-@dataclass(frozen=True, repr=False)
-class Entry:
+class Entry(msgspec.Struct, frozen=True):
     """One line of a schema: a property, or a directive such as ``@acl = false``."""
 
     key: str
@@ -46,15 +46,14 @@ class Entry:
     line: int
 
 
-@dataclass(eq=False, repr=False)
-class Draft:
+class Draft(msgspec.Struct, eq=False):
     """A schema before its properties are parsed."""
 
     url_text: str  # as written, for the md5
     source: str
     line: int
     help: str
-    entries: list[Entry] = field(default_factory=list)
+    entries: list[Entry] = []
 
     @property
     def url(self) -> str:
@@ -109,7 +108,7 @@ def read_text_form(text: str, source: str, *, url: str = "", lines_before: int =
     problems = []
     for number, line in enumerate(map(str.strip, lines), 1):
         source_line, path = lines_before + number, ""
-        key, equals, value = (part.strip() for part in line.partition("="))
+        key, equals, value = map(str.strip, line.partition("="))
         if not line or line.startswith("#"):
             continue
         if named := _URL.fullmatch(line):
@@ -134,8 +133,8 @@ def comments_at(lines: Sequence[str], number: int, beside: str = "") -> str:
     first = number - 1
     while first > 0 and lines[first - 1].lstrip().startswith("#"):
         first -= 1
-    parts = (part.strip().lstrip("#").strip() for part in (*lines[first : number - 1], beside))
-    return " ".join(part for part in parts if part)
+    parts = [part.strip().lstrip("#").strip() for part in (*lines[first : number - 1], beside)]
+    return " ".join(filter(None, parts))
 
 
 class TomlText:

@@ -36,12 +36,12 @@ NOT_SET_64 = 2**63 - 1
 
 _MAX_TIME = 2**32 - 1  # in the year 2106
 _MAX_CACHED_LENGTH = 100  # characters; longer strings are not cached
-_DIGITS = re.compile(r"-?[0-9]{1,20}")
-_PERCENT = re.compile(r"([0-9]{1,20}(?:\.[0-9]{1,20})?)\s*%")
-_GUID = re.compile(r"(?:urn:uuid:)?\{?([0-9a-fA-F]{8}(?:-?[0-9a-fA-F]{4}){3}-?[0-9a-fA-F]{12})\}?")
-_EMAIL = re.compile(r"[^@\s]+@[^@\s.]+(\.[^@\s.]+)+")
-_TELEPHONE = re.compile(r"\+?[0-9]{6,15}(x[0-9]+)?")
-_WEB = re.compile(r"([a-zA-Z][a-zA-Z0-9+.-]*://)?([^\s/:?#@]+@)?[\w-]+(\.[\w-]+)+\.?(:[0-9]{1,5})?([/?#]\S*)?")
+_DIGITS = r"-?[0-9]{1,20}"
+_PERCENT = r"([0-9]{1,20}(?:\.[0-9]{1,20})?)\s*%"
+_GUID = r"(?:urn:uuid:)?\{?([0-9a-fA-F]{8}(?:-?[0-9a-fA-F]{4}){3}-?[0-9a-fA-F]{12})\}?"
+_EMAIL = r"[^@\s]+@[^@\s.]+(\.[^@\s.]+)+"
+_TELEPHONE = r"\+?[0-9]{6,15}(x[0-9]+)?"
+_WEB = r"([a-zA-Z][a-zA-Z0-9+.-]*://)?([^\s/:?#@]+@)?[\w-]+(\.[\w-]+)+\.?(:[0-9]{1,5})?([/?#]\S*)?"
 _BOOLEANS = {"true": True, "yes": True, "y": True, "1": True, "false": False, "no": False, "n": False, "0": False}
 
 
@@ -132,7 +132,7 @@ def _int_in(lowest: int, highest: int, allowed: str = "", step: int = 1) -> Call
     """Return a converter for integers in a range, or their digits; it rounds down to multiples of ``step``."""
 
     def convert(value: object) -> int | None:
-        number = int(value) if isinstance(value, str) and _DIGITS.fullmatch(value) else value
+        number = int(value) if isinstance(value, str) and re.fullmatch(_DIGITS, value) else value
         if isinstance(number, bool) or not isinstance(number, int):
             return None
         if not lowest <= number <= highest:
@@ -174,7 +174,7 @@ def _number(text: str) -> float | str:
 
 
 def _fraction(value: object) -> float | None:
-    percent = _PERCENT.fullmatch(value) if isinstance(value, str) else None
+    percent = re.fullmatch(_PERCENT, value) if isinstance(value, str) else None
     fraction = float(percent[1]) / 100 if percent else -1.0 if isinstance(value, str) else finite(value)
     return fraction if 0 <= fraction <= 1 else None
 
@@ -188,12 +188,12 @@ def _bytes(value: object) -> bytes | None:
         return None
 
 
-def _regex(form: re.Pattern[str], normal: Callable[[str], str] = str) -> Callable[[object], str | None]:
+def _regex(form: str, normal: Callable[[str], str] = str) -> Callable[[object], str | None]:
     """Return a converter for strings that match a pattern after they are normalized."""
 
     def convert(value: object) -> str | None:
         text = normal(checked_text(value))
-        return text if form.fullmatch(text) else None
+        return text if re.fullmatch(form, text) else None
 
     return convert
 
@@ -213,7 +213,7 @@ def _ip(read: Callable[[str], object]) -> Callable[[object], str | None]:
 
 
 def _guid(value: object) -> str | None:
-    digits = _GUID.fullmatch(checked_text(value))
+    digits = re.fullmatch(_GUID, checked_text(value))
     return str(uuid.UUID(digits[1])) if digits and uuid.UUID(digits[1]).version == 4 else None
 
 

@@ -258,7 +258,7 @@ def _make_property(entry: Entry, name: str, index: str, objects_of: ObjectsOf | 
         index=index,
         unique=index == "&" or name == "name",
         expression=expression.text,
-        help=" ".join(part for part in (entry.help, expression.comment) if part),
+        help=" ".join(filter(None, (entry.help, expression.comment))),
         line=entry.line,
     )
 

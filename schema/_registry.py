@@ -248,9 +248,9 @@ class Registry:
 
     def _register(self, schemas: list[Schema], *, documents: bool) -> list[Schema]:
         """Register schemas that were loaded together. Those that no other schema refers to are documents."""
-        owners = {md5: schema.url for md5, schema in self._by_md5.items()}
+        first: dict[str, Schema] = {}
         for schema in schemas:  # the md5 ignores spaces and line ends, so two urls can have the same
-            if (owner := owners.setdefault(schema.md5, schema.url)) != schema.url:
+            if (owner := first.setdefault(schema.md5, self._by_md5.get(schema.md5, schema)).url) != schema.url:
                 message = f"{schema.url} has the same md5 as {owner}; give it another url"
                 raise SchemaError.of([Problem(message, source=schema.source, line=schema.line)])
         embedded = {each.reference for schema in schemas for each in schema.properties if each.reference != schema.url}
