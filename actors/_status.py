@@ -13,16 +13,25 @@ from ._lost_nodes import offline_nodes
 
 _PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status.payment", "status")
 _OF_TASK = ("who", "does", "until", "done", "needed")
-_PROTOCOL = rules.Wording()
 
 Priced = TypeVar("Priced", rules.Price, rules.Payment)
 
 
-def warnings_for(context: Context, case: rules.Case, wording: rules.Wording = _PROTOCOL) -> list[str]:
+class _OfReplies(rules.Wording):
+    """The wording of the API, with the names of the phonebook."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def person(self, tid: int) -> str:
+        return f"the farmer {self._context.name_of(tid)}"
+
+
+def warnings_for(context: Context, case: rules.Case, wording: rules.Wording | None = None) -> list[str]:
     """Return the warnings of a reservation, which need not be stored yet."""
     if case.state > rules.NextAction.deploy:
         return []
-    reservation = case.reservation
+    reservation, wording = case.reservation, wording or _OfReplies(context)
     interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
     nodes = context.parties((), interactive).availability if interactive else {}
     with context.store.read() as reader:

@@ -22,8 +22,8 @@ def has_failed(case: Case, event: events.Retried, _now: int) -> bool:
     if any(urls_of(result) is not None for each, result in case.reports() if each in failed):
         raise refusal(case, f"has names in network {gwid}, which its gateway retries by itself")
     if not event.delete_data and (loss := _loss(case, failed)):
-        advice = "wait for its node to mend it, or confirm that the data can go"
-        message = f"{loss}, and trying it again deletes them: {advice}"
+        advice = "wait for its node to repair it, or confirm that the data can go"
+        message = f"{loss}, and a retry deletes them: {advice}"
         raise Conflict(message, path="delete_data", next_step=f"workload retry {gwid} --delete-data")
     return True
 

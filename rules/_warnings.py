@@ -33,7 +33,7 @@ class Wording:
         return name or node_id
 
     def person(self, tid: int) -> str:
-        """Return what a user is called."""
+        """Return what a farmer is called."""
         return f"threebot {tid}"
 
     def time(self, seconds: int) -> str:
@@ -67,7 +67,7 @@ def warnings_of(
     found += [*_image_volumes(case, wording), *_terminals(case, nodes, wording)]
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
-        found.append(f"{wording.person(answer.tid)} declined the later end{reason}")
+        found.append(f"{wording.person(answer.tid)} declined the extension{reason}")
     for node, seen in offline.items():
         which = f"{wording.noun('node')} {node}"
         found.append(f"{which} has been offline since {wording.time(seen)}; its farmer has to look after it")
@@ -152,7 +152,7 @@ def _borrowed(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[
 
 
 def _named(lent: _Lent, wording: Wording) -> str:
-    return f"network {lent}" if isinstance(lent, str) else f"disk {wording.disk(lent)}"
+    return f"network {lent}" if isinstance(lent, str) else f"{wording.noun('volume')} {wording.disk(lent)}"
 
 
 def _lends(case: Case) -> Iterator[tuple[_Lent, str]]:

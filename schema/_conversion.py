@@ -46,8 +46,14 @@ class Conversion:
     """The conversion of a value and everything in it: options, limits, and the validation errors so far."""
 
     def __init__(
-        self, *, unknown: Literal["refuse", "ignore"] = "refuse", clock: Callable[[], int] | None = None, depth: int = 0
+        self,
+        *,
+        unknown: Literal["refuse", "ignore"] = "refuse",
+        clock: Callable[[], int] | None = None,
+        depth: int = 0,
+        call: str = "",
     ) -> None:
+        self.call = call  # whose arguments the outermost object has
         self.unknown = unknown
         self.depth = depth
         self.quotes = True

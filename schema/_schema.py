@@ -83,6 +83,7 @@ class Schema:
         now: int | None = None,
         relative_dates: bool = True,
         parsed: bool = False,
+        call: str = "",
     ) -> Value:
         """Create an object from a value, and report all validation errors at once.
 
@@ -93,6 +94,7 @@ class Schema:
             now: the Unix time that relative dates (``+4h``) count from; the registry's clock by default.
             relative_dates: whether to accept dates that count from now.
             parsed: whether the value was parsed from text. It then has no shared parts, and `check_size` is skipped.
+            call: the call whose arguments the value has. Errors name it instead of the url, which callers do not know.
 
         Raises:
             InputError: with every validation error in ``errors``, each with its path.
@@ -106,7 +108,7 @@ class Schema:
             except (Refusal, *_DUMP_ERRORS):
                 pass  # the reader accepts more spellings, and finds every error
         clock = (self.clock if now is None else lambda: now) if relative_dates else None
-        conversion = Conversion(unknown=unknown, clock=clock)
+        conversion = Conversion(unknown=unknown, clock=clock, call=call)
         made = conversion.part(self.read_object, value, path)
         if conversion.problems:
             raise InputError.of(conversion.problems)
@@ -149,8 +151,9 @@ class Schema:
 
     def _read_unknown(self, name: object, conversion: Conversion, _path: str) -> Value:
         if conversion.unknown == "refuse":
-            guess = self.guess_field(name)
-            raise Refusal(f"is not a field of {self.url}" + (f"; did you mean '{guess}'?" if guess else ""))
+            guess, is_argument = self.guess_field(name), conversion.call and conversion.depth == 1
+            what = f"an argument of {conversion.call}" if is_argument else f"a field of {self.url}"
+            raise Refusal(f"is not {what}" + (f"; did you mean '{guess}'?" if guess else ""))
         return msgspec.UNSET
 
     def encode(self, obj: Value) -> bytes:

@@ -44,7 +44,7 @@ def noun_of(kind: str) -> str:
 
 def in_page_words(message: str) -> str:
     """Return a message of the API with "machine" for the nouns "node" and "gateway"."""
-    return _NODE.sub(r"\1machine", message.replace("no gateway", "no other node"))
+    return _NODE.sub(r"\1machine", message)
 
 
 def sentence_of(message: str) -> str:

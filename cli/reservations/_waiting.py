@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
@@ -33,8 +32,7 @@ def say_warnings(session: Session, reply: Record) -> None:
     said: set[str] = session.obj.setdefault("warnings", set())
     for warning in (each for each in status_list(reply, "warnings") if each not in said):
         said.add(warning)
-        named = re.sub("^threebot ([0-9]+)", lambda found: f"the farmer {session.name_of(int(found[1]))}", warning)
-        session.note(as_sentence(named), Style.WARNING)
+        session.note(as_sentence(warning), Style.WARNING)
 
 
 def label_of(workload: Record) -> str:

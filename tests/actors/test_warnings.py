@@ -38,7 +38,7 @@ def test_who_deletes_an_order_is_told_who_uses_it(new_world, lender):
     machine = {"workload_id": 1, "node_id": new_world.south.node_id, "size": 1, "network_id": network_of(lender)}
     other = new_world.register(new_world.order(volumes=[], kubernetes=[{**machine, "ipaddress": "10.1.2.11"}]))
     assert new_world.status(lender).warnings == [
-        f"container {one.id}-1 uses its disk {lender.id}-3",
+        f"container {one.id}-1 uses its volume {lender.id}-3",
         f"container {one.id}-1 uses its network {network_of(lender)}",
         f"machine {other.id}-1 uses its network {network_of(lender)}",
     ]
@@ -52,14 +52,14 @@ def test_an_order_says_what_ends_before_it(new_world, lender):
     lasting = using(new_world, lender, 7200)
     end = "2027-01-15 09:00:00 UTC"
     assert new_world.status(lasting).warnings == [
-        f"container {lasting.id}-1 uses disk {lender.id}-3, which ends before it, at {end}",
+        f"container {lasting.id}-1 uses volume {lender.id}-3, which ends before it, at {end}",
         f"container {lasting.id}-1 uses network {network_of(lender)}, which ends before it, at {end}",
     ]
     new_world.extend(lender, new_world.clock.now + 7200, new_world.frank)
     assert new_world.status(lasting).warnings == []
     new_world.sign(lender, "delete", new_world.bob, new_world.carol)
     assert new_world.status(lasting).warnings == [
-        f"container {lasting.id}-1 uses disk {lender.id}-3, which is deleted",
+        f"container {lasting.id}-1 uses volume {lender.id}-3, which is deleted",
         f"container {lasting.id}-1 uses network {network_of(lender)}, which is deleted",
     ]
 

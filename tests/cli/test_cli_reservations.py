@@ -226,11 +226,11 @@ def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     data["containers"] = [{**container, "volumes": [mount], "network_connection": [connection]}]
     data["expiration_reservation"] = "+365d"
     registered = cli(*REGISTER, "--sign-with", "alice", stdin=json.dumps(reservation))
-    assert "Container 2-1 uses disk 1-1, which ends before it" in registered.out
-    assert "Container 2-1 uses its disk 1-1." in cli("reservation", "get", "1").out
-    assert "container 2-1 uses its disk 1-1): confirm with --yes" in cli("reservation", "delete", "1").err
-    assert "Container 2-1 uses its disk 1-1." in cli("reservation", "delete", "1", "--key", "alice").out
-    assert "Container 2-1 uses disk 1-1, which is deleted." in cli("reservation", "get", "2").out
+    assert "Container 2-1 uses volume 1-1, which ends before it" in registered.out
+    assert "Container 2-1 uses its volume 1-1." in cli("reservation", "get", "1").out
+    assert "container 2-1 uses its volume 1-1): confirm with --yes" in cli("reservation", "delete", "1").err
+    assert "Container 2-1 uses its volume 1-1." in cli("reservation", "delete", "1", "--key", "alice").out
+    assert "Container 2-1 uses volume 1-1, which is deleted." in cli("reservation", "get", "2").out
 
 
 @pytest.mark.slow

@@ -66,7 +66,8 @@ def test_a_declined_order_says_why_and_who_has_to_return_money(cli):
     assert "The farmer farmer has to return a payment: it was paid too late.\n" in shown
     assert "Next: workloadmanager reservation returned 1 --from farmer" in shown
     assert cli("reservation", "returned", "1", "--from", "farmer").out.startswith("The money is back from farmer")
-    assert "has no payment that threebot 2 has to return" in cli("reservation", "returned", "1", "--from", "bob").err
+    refused = cli("reservation", "returned", "1", "--from", "bob")
+    assert (refused.status, "threebot 2" in refused.err) == (1, True)
 
 
 @pytest.mark.slow
@@ -76,7 +77,7 @@ def test_the_customer_reads_why_a_later_end_was_declined_until_the_next_request(
     for name in ("bob", "carol"):
         cli("reservation", "extend", "1", "--key", name)
     cli("reservation", "decline", "1", "--key", "farmer", "--reason", "closing down")
-    assert "The farmer farmer declined the later end (closing down).\n" in cli("reservation", "get", "1").out
+    assert "The farmer farmer declined the extension (closing down).\n" in cli("reservation", "get", "1").out
     cli("reservation", "extend", "1", "--for", "5 days", "--key", "alice")
     assert status()["warnings"] == []
 

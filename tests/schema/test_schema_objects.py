@@ -60,6 +60,12 @@ def test_a_field_that_the_schema_does_not_have_is_refused_with_a_guess(reservati
     }
 
 
+def test_only_the_outermost_unknown_fields_are_called_arguments_of_a_call(reservation):
+    found = problems_of(reservation, {"zzz": 1, "data_reservation": {"zzz": 1}}, call="shop_order")
+    named = {path: message.split()[-1] for path, message in found.items()}
+    assert named == {"zzz": "shop_order", "data_reservation.zzz": "tfgrid.workloads.reservation.data.1"}
+
+
 def test_unknown_fields_can_be_ignored_at_every_depth(reservation):
     value = {"new": 1, "data_reservation": {"newer": 2, "volumes": [{"newest": 3, "size": 5}]}}
     made = reservation.convert(value, unknown="ignore")
@@ -356,5 +362,5 @@ def test_a_mistake_in_a_secret_does_not_quote_it(safe, fields, expected):
         safe.convert(fields)
     found = {problem.path: problem.message for problem in caught.value.errors}
     assert found.items() >= expected.items()
-    assert found.get("inner[1].name", "must be a text, not 1234") == "must be a text, not 1234"
+    assert all("1234" in found[path] for path in found.keys() - expected.keys())  # those of fields that are not secret
     assert caught.value.__cause__ is None

@@ -92,10 +92,8 @@ def test_named_parts_and_warnings_have_the_words_of_pages_while_the_api_keeps_it
     pages = {path: read(path) for path in ("/apps", app, f"{app}/{sign}delete", f"{app}/extend", f"{app}/change")}
     for words in (pages[app], pages[f"{app}/{sign}delete"]):
         assert "Service db has no disk at /var/lib/db" in words
-        assert re.search(r"rank.3bot declined the later end.*Machine \S+ has been offline", words, re.DOTALL)
+        assert re.search(r"rank.3bot declined the extension.*Machine \S+ has been offline", words, re.DOTALL)
     assert {word for found in found_in(pages, glossary).values() for word in found} <= {"farmer"}, "pages say that, too"
     assert found_in(pages, PROTOCOL) == {}
     status_text = "\n".join(new_world.call("reservation_get", reservation_id=choir.id, status=True).status.warnings)
-    assert re.search(
-        rf"container {db} \(db\) has no volume.*\nthreebot {new_world.frank.tid} declined.*\nnode ", status_text
-    )
+    assert re.search(rf"container {db} \(db\) has no volume.*\nthe farmer frank.3bot declined.*\nnode ", status_text)
