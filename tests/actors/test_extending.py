@@ -289,7 +289,7 @@ def test_money_for_time_after_a_deletion_is_named(new_world, running):
 
 
 def test_who_was_not_paid_has_nothing_to_return(new_world, running):
-    with pytest.raises(Conflict, match="has no payment that threebot"):
+    with pytest.raises(Conflict, match=f"has no payment that threebot {new_world.frank.tid} has to return"):
         new_world.call("payment_returned", reservation_id=running.id, tid=new_world.frank.tid)
 
 

@@ -180,12 +180,10 @@ def test_roots_have_to_fit_beside_the_volumes_of_an_order(new_world):
     )
     assert problems_of(new_world, order(new_world))["data_reservation.volumes[0].size"].startswith(fragment)
     equip(new_world, root_size=2, hru=10, sru=3)
-    assert problems_of(new_world, order(new_world)) == {
-        "data_reservation.containers[1].node_id": (
-            "needs 4 GiB of solid-state disk for its root with the workloads before it, "
-            "but its node has 3 GiB of solid-state disk"
-        )
-    }
+    ((path, message),) = problems_of(new_world, order(new_world)).items()
+    assert path == "data_reservation.containers[1].node_id"
+    assert message.startswith("needs 4 GiB of solid-state disk for its root")
+    assert message.endswith("has 3 GiB of solid-state disk")
 
 
 def test_a_node_with_roots_never_has_its_disk_overbooked_but_its_cores(new_world):

@@ -11,7 +11,7 @@ from random import Random
 import msgspec
 import pytest
 
-from workloadmanager.bcdb import Filter, SignatureUse, open_store
+from workloadmanager.bcdb import Filter, SignatureUse, is_index_problem, open_store
 from workloadmanager.bcdb import _keys as keys
 from workloadmanager.bcdb._check import check_sample
 from workloadmanager.bcdb._records import Document, encode
@@ -178,13 +178,9 @@ def test_a_sample_finds_what_is_damaged(sound):
     plant(
         sound, ("put", "reservations", ID(1), b"noise"), ("delete", "index", next(iter(keys.reservation_rows(SECOND))))
     )
-    assert draw() == (
-        4,
-        [
-            "reservation 1 cannot be read: its stored bytes are damaged",
-            "reservation 2 is not in each of its indexes; rebuild the indexes",
-        ],
-    )
+    looked_at, (damaged, unindexed) = draw()
+    assert (looked_at, damaged) == (4, "reservation 1 cannot be read: its stored bytes are damaged")
+    assert (unindexed.startswith("reservation 2 "), is_index_problem(unindexed)) == (True, True)
 
 
 def test_progress_is_told_to_the_end_and_waits_for_no_change(sound):

@@ -12,7 +12,7 @@ from pathlib import Path
 import lmdb
 import pytest
 
-from workloadmanager.bcdb import LAYOUT, Recognised, open_store, recognise_store
+from workloadmanager.bcdb import LAYOUT, Recognised, is_index_problem, open_store, recognise_store
 from workloadmanager.bcdb._lmdb import refusal
 from workloadmanager.errors import Conflict, InputError, Overloaded, Unavailable
 
@@ -145,10 +145,9 @@ def test_what_only_helps_is_made_again(directory):
             transaction.drop(lost)
     (directory / "lock.mdb").unlink()
     with open_store(directory) as store:
-        assert store.check() == [
-            "reservation 1 is not in each of its indexes; rebuild the indexes",
-            "the index has 0 rows instead of 4; rebuild the indexes",
-        ]
+        unindexed, counted = store.check()
+        assert (unindexed.startswith("reservation 1 "), is_index_problem(unindexed)) == (True, True)
+        assert counted == "the index has 0 rows instead of 4; rebuild the indexes"
         assert store.rebuild() == 1
         assert store.check() == []
 

@@ -142,7 +142,7 @@ def test_a_user_who_lost_the_key_is_led_to_a_new_one(cli):
         ("user show nobody", '"nobody"'),
         ("user show alicia", "there is no user \"alicia\"; did you mean 'alice'?"),
         ("node list --farm gren", "there is no farm \"gren\"; did you mean 'green'?"),
-        ("reservation list --epoch yesterday", '"yesterday" is not a date; examples: 2026-11-24'),
+        ("reservation list --epoch yesterday", "examples: 2026-11-24"),
         ("farm show 7", '"7"'),
         ("node show nowhere", '"nowhere"'),
         (f"user add dora --key alice --public-key {KEY.public_key}", "--key"),

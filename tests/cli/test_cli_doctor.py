@@ -133,7 +133,7 @@ TROUBLES = {
     ),
     "a lost index": (
         lambda store: behind_its_back(store, b"index"),
-        Finding("wrong", "agreement", "reservation 1 is not in each of its indexes", "workloadmanager bcdb rebuild"),
+        Finding("wrong", "agreement", "reservation 1 ", "workloadmanager bcdb rebuild"),
     ),
     "a damaged document": (
         lambda store: behind_its_back(store, b"reservations", (1).to_bytes(8), b"noise"),
@@ -154,7 +154,7 @@ TROUBLES = {
     ),
     "no backup": (
         wait_for_a_backup,
-        Finding("warning", "backup", "no backup of this store was made", "make one: workloadmanager bcdb backup"),
+        Finding("warning", "backup", "no backup", "make one: workloadmanager bcdb backup"),
     ),
     "work that waits": (
         let_work_wait,

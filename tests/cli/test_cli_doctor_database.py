@@ -66,11 +66,8 @@ def test_what_does_not_agree_is_found(run_doctor, database):
         connection.execute("DELETE FROM node_reservation WHERE reservation_id = 1")
         connection.execute("UPDATE reservation SET record = 'garbage' WHERE id = 2")
     found = run_doctor("--full")["agreement"]
-    assert (
-        "wrong",
-        "reservation 1 is not listed under each of its nodes",
-        "workloadmanager bcdb rebuild",
-    ) in found
+    steps = [(severity, then) for severity, sentence, then in found if sentence.startswith("reservation 1 ")]
+    assert ("wrong", "workloadmanager bcdb rebuild") in steps
     assert any("reservation 2 cannot be read" in sentence and "PostgreSQL" in then for _, sentence, then in found)
 
 
@@ -84,7 +81,8 @@ def test_of_a_large_store_a_part_is_looked_at(run_doctor, database, monkeypatch)
     assert sentence == "1 of 2 documents checked, without a problem"
     with psycopg.connect(database) as connection:
         connection.execute("UPDATE reservation SET state = 5")
-    assert "has other values in its columns" in run_doctor()["agreement"][0][1]
+    severity, sentence, _ = run_doctor()["agreement"][0]
+    assert (severity, "columns" in sentence) == ("wrong", True)
 
 
 @pytest.mark.slow

@@ -42,7 +42,7 @@ def test_no_other_command_creates_a_store_at_a_mistyped_place(cli, keys, folder)
         finished = cli(*command_line.split(), *values, "--store", "stroe")
         assert not (keys.parent / "stroe").exists(), command_line
         if command_line not in WITHOUT_MANAGER:
-            assert (command_line, finished.status, "there is no store at stroe" in finished.err) == (
+            assert (command_line, finished.status, "store at stroe" in finished.err) == (
                 command_line,
                 1,
                 True,

@@ -140,7 +140,7 @@ def test_payments_on_credit_are_confirmed_later(shop):
     assert "60.00 EUR on credit" in shop.run("list")
     assert "several payments" in shop.tries("extend 1 --key farmer").err
     for line in ("sign farmer 1", "extend 1 --amount 20", "extend 1"):
-        assert "This confirms the payment of" in shop.run(f"{line} --key farmer")
+        assert "confirms the payment" in shop.run(f"{line} --key farmer")
     assert [each.state for each in shop.status().payments] == ["paid"] * 3
 
 

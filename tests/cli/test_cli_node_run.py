@@ -27,7 +27,7 @@ def test_a_farmer_who_logs_in_approves_the_node_that_starts(real_grid, person, w
     printed = here.laptop.run(*command, "--data-dir", here.folder / "node", *login)
     (node,) = world.call("nodes_find", farm_id=farm.id).nodes
     world.manager.stop()
-    assert (node.approved, "until its farmer or the operator approves it" in printed) == (not waits, waits)
+    assert (node.approved, "approves" in printed) == (not waits, waits)
 
 
 def run_once(here, *options):

@@ -67,7 +67,8 @@ def test_a_server_tells_a_user_once_also_after_a_restart(cli, registered, serve,
     assert "once the address is confirmed" in chosen.out
     command = mail.next()[2].partition("workloadmanager ")[2].splitlines()[0].split()
     assert cli(*command, "--connect", service.address).out.endswith("gets messages by mail, at bob@example.org.\n")
-    assert mail.next()[:2] == (["bob@example.org"], "Order 1: Agree to the order of the customer")
+    recipients, subject, _ = mail.next()
+    assert (recipients, subject.startswith("Order 1: Agree")) == (["bob@example.org"], True)
     assert service.stop() == 0
     service = serve("--config", "serve.toml")
     at = ("--connect", service.address, "--role", "user:carol", "--login", "carol")

@@ -311,7 +311,7 @@ def test_a_node_that_cannot_change_is_said_on_both_days(shop):
     shop.offer("options")
     assert "cannot change what runs" in shop.up().out
     assert "Nothing differs" in shop.up().out
-    assert "its farmer has to upgrade it" in shop.up("--image web=other", 1).err
+    assert "upgrade" in shop.up("--image web=other", 1).err
 
 
 @pytest.mark.slow

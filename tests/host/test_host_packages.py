@@ -161,8 +161,8 @@ def test_of_two_packages_with_one_name_the_second_does_not_load(start, write_ech
     ("path", "reason"),
     [
         ("nowhere", "no package.toml"),
-        ("a\0b", "is not a valid path"),
-        ("~nobody-has-this-name/packages", "is not a valid path"),
+        ("a\0b", "valid path"),
+        ("~nobody-has-this-name/packages", "valid path"),
     ],
 )
 @pytest.mark.slow

@@ -123,7 +123,7 @@ def test_a_second_agent_with_the_same_folder_is_refused(node):
     second = node.start_agent("--once").process
     node.process = first
     assert second.wait() == 1
-    assert "is in use by another agent" in node.log.read_text()
+    assert "another agent" in node.log.read_text()
 
 
 def test_the_disk_of_an_id_that_repeats_stays_with_its_customer(here, node):

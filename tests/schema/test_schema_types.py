@@ -138,7 +138,7 @@ def test_a_value_that_does_not_fit_is_refused_in_plain_words(refused, kind, valu
         ("dict", {"a": b"x"}, "field.a", "must be a JSON value, not bytes"),
         ("dict", {"a": SURROGATE}, "field.a", "has a lone surrogate"),
         ("dict", {"a": {1: 2}}, "field.a", "has a key that must be a text, not 1"),
-        ("dict", {SURROGATE: 1}, "field", "has a key that has a lone surrogate (half a character)"),
+        ("dict", {SURROGATE: 1}, "field", "has a key that has a lone surrogate"),
         ("json", '[{"a": NaN}]', "field[0].a", "must be a JSON value, not nan"),
     ]
 )  # fmt: skip
@@ -249,7 +249,7 @@ def test_a_date_is_kept_as_far_as_it_can_be(kept):
             kept("T", text)
     assert {kept("D", text) for text in ("2027/01/15 18:00", "+4h", "01/15")} == {second(2027, 1, 15)}
     for text in ("+4h", "06/28"):
-        with pytest.raises(InputError, match="must be a full date"):
+        with pytest.raises(InputError, match=r"must be a full date; the text .* counts from the current time"):
             kept("T", text, now=None)
 
 

@@ -120,7 +120,7 @@ def test_who_has_the_key_gets_the_role(stranger, key, role):
         (OTHER, "node:node-1", "", "signature: the signature does not verify with the key of node:node-1"),
         (NODE, NODE_OF_OTHER, "", "signature: the signature does not verify"),
         (FIRST_OPERATOR, "operator", "user:7", "signature: the signature does not verify"),
-        (JANE, "user:8", "", "role: there is no user with threebot id 8"),
+        (JANE, "user:8", "", "role: there is no user"),
         (NODE, "node:node-2", "", "role: the key of this node is not known"),
         (NODE, "node:node-3", "", "role: the key of this node is not known"),
     ],

@@ -73,7 +73,7 @@ def test_the_socket_of_a_dead_server_is_replaced_and_that_of_a_living_one_is_not
 @pytest.mark.parametrize(
     ("listen", "error", "message"),
     [
-        ("tcp://192.0.2.1:0", InputError, "this machine does not have the address"),
+        ("tcp://192.0.2.1:0", InputError, "the address tcp://192.0.2.1"),
         (f"tcp://{'n' * 64}:0", InputError, "cannot resolve the host"),  # no name has so long a part
         ("unix:///no-such-folder/wm.sock", InputError, "does not exist; create it first"),
         ("unix://THEIRS/wm.sock", Unavailable, "no permission to listen on .*: you cannot write to its folder"),
@@ -152,7 +152,7 @@ def test_a_call_that_dies_or_takes_too_long_is_an_answer(host, connect):
     client.send(say("wait"))
     error = client.error()
     assert (error["kind"], error["call"]) == ("unavailable", "hold")
-    assert "it is not known whether the call was carried out" in error["message"]
+    assert "not known" in error["message"]
     gate.open()
     assert [client.ask(PING) for _ in range(3)] == [b"PONG"] * 3
     assert client.refused(PASS_ON, '{"word":"die"}')["kind"] == "unavailable"

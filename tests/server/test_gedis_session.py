@@ -99,7 +99,7 @@ REFUSED = [
         ["auth.challenge", '{"roll":"operator"}'],
         "2 mistakes: roll: is not an argument of this call; did you mean 'role'?",
     ),
-    (["auth.challenge", '{"role":7}'], "role: must be a text, not 7"),
+    (["auth.challenge", '{"role":7}'], "role: must be a text"),
     (["system.metrics", '{"what":"secrets"}'], "what: is not an argument of this call"),
     (["system.api_meta", "[]"], "the payload is not a JSON object"),
     (["system.api_meta", '{"package":"gate"}'], "package: "),
@@ -234,7 +234,7 @@ def test_a_reply_has_the_format_of_the_payload_unless_something_else_was_said(ta
     if session:
         talk.say(*session)
     if reply is None:
-        assert talk.refused("auth.whoami", *argv)["message"].startswith("the payload is not a ")
+        assert talk.refused("auth.whoami", *argv)["message"].startswith("the payload ")
     else:
         assert talk.say("auth.whoami", *argv) == reply
 

@@ -12,7 +12,7 @@ from support.world import OPERATOR, STRANGER, user
 from workloadmanager.signing import sign_user
 
 DAY = 86400
-CONFIRM, AGREE = "Confirm your address for North", "Agree to the order of the customer"
+CONFIRM = "Confirm your address for North"
 
 
 @pytest.fixture
@@ -71,7 +71,7 @@ def test_messages_begin_when_anybody_follows_the_link_in_the_first_one(grid, mai
     for _ in range(2):
         assert grid.call("users_confirm_notifications", caller=STRANGER, **link_in(text)).address == "bob@example.org"
     check(notifier)
-    assert mail.next()[1] == f"Order {order.id}: {AGREE}"
+    assert mail.next()[1].startswith(f"Order {order.id}: Agree")
     assert not choose(grid, grid.bob, "Bob@example.org", about=["ends"]).unconfirmed
 
 

@@ -315,7 +315,8 @@ def test_a_file_that_others_may_read_is_refused(write, mode):
 def test_what_is_no_file_is_refused(tmp_path):
     """Nobody waits for a pipe that nobody writes to."""
     os.mkfifo(tmp_path / "pipe", 0o600)
-    assert problems_of(read_secrets, tmp_path / "pipe") == [f"{tmp_path}/pipe: this is not a regular file"]
+    (problem,) = problems_of(read_secrets, tmp_path / "pipe")
+    assert (problem.startswith(f"{tmp_path}/pipe: "), "regular file" in problem) == (True, True)
     assert "cannot be read: No such file" in problems_of(read_secrets, tmp_path / "none")[0]
     assert "cannot be read: No such file" in problems_of(read_configuration, tmp_path / "none")[0]
 

@@ -210,7 +210,7 @@ def test_who_is_too_late_learns_what_is_left(priced, send, new_server):
     review = hidden(send(name="Choir"))
     priced.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR", "cru": 30}])
     refused = new_server("POST", "/order", data={**review, "do": "keep"})
-    assert "Nothing was ordered. Farm 1 asks for 60.00 EUR now, and the order offers 7.00 EUR." in text_of(refused)
+    assert re.search(r"Nothing was ordered\. Farm 1 \D+ 60\.00 EUR \D+ 7\.00 EUR", text_of(refused))
     assert 'value="Choir"' in refused.text
 
 

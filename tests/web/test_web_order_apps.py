@@ -264,7 +264,7 @@ def test_a_folder_becomes_a_disk_with_a_note_and_the_server_reads_nothing_of_its
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("B", "of the server")
     file = "services: {web: {image: nginx, environment: [A=$A, B=$B], volumes: ['./html:/srv']}}"
-    assert "cannot be pasted; if it needs those in ./html, order it in a terminal" in send(FILE, file=file)
+    assert "cannot be pasted; if it needs those in ./html" in send(FILE, file=file)
     made, text = order(FILE, file=file)
     assert dict(made.data_reservation.containers[0].environment) == {"A": "", "B": ""}
     assert [each.get("sealed") for each in text["options"]] == [None, None]

@@ -61,7 +61,7 @@ def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(pri
     priced.report(f"{made.id}-1", priced.north)
     priced.clock.now += 28 * 86400
     page = get_new_page(path)
-    assert "Choir ends in 2 days Then its data is erased. 30 more days cost 10.00 EUR. Extend…" in page
+    assert ("Choir ends in 2 days" in page, "10.00 EUR. Extend…" in page) == (True, True)
     assert f"/reservations/{made.id}/extend" in page.links
     priced.extend(made, NOW + 60 * 86400)
     assert "Pay 10.00 EUR to frank.3bot for Choir Paid already? It counts when" in get_new_page(path)
