@@ -8,7 +8,7 @@ from workloadmanager.errors import NotFound
 from workloadmanager.signing import Key, sign, sign_result
 
 BEGINNING = 1_800_000_000
-"""The time at which the trials begin, in Unix time."""
+"""The Unix time at which the trials begin."""
 
 
 class Person(NamedTuple):

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import rule
 
 ADDED = st.sampled_from([5000, 5000, 300_000, 1, 0, -1, 400_000_000])
-"""The seconds by which an extension is later; mostly enough for further calls."""
+"""The seconds that an extension adds; mostly enough for further calls."""
 
 
 class Extending(Parties):

@@ -36,7 +36,7 @@ class Proposal(NamedTuple):
 
 
 class Sign(NamedTuple):
-    """One of the signing calls. Without a ``tid``, the customer signs; ``until`` is an extension."""
+    """One of the signing calls. Without a ``tid``, the customer signs; ``until`` is the new end."""
 
     reservation_id: int
     purpose: str
