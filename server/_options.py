@@ -182,10 +182,10 @@ class Http:
         reader.parse("origins", _matching(r"https?://[^/@?#\s]+", "is not an origin such as https://shop.example"))
         reader.parse("proxies", _read_network)
         reader.check("must be true or false", bool, "legacy")
-        reader.check("must be a string", str, "title", "operator", "contact", "url")
+        reader.check("must be a string", str, "title", "operator", "contact")
         url: object = self.url
-        found = _URL.fullmatch(str(url))
-        if isinstance(url, str) and url and not found:
+        found = _URL.fullmatch(url) if isinstance(url, str) else None
+        if url != "" and not found:
             reader.refuse(f"must be an address such as https://grid.example, not {shown(self.url)}", "url")
         reader.check("give a mapping from names to URLs", Mapping, "notify")
         for name, message in validate_services(self.notify):

@@ -234,7 +234,7 @@ def test_a_program_is_told_all_mistakes_at_once():
             "strings, not an object",
         ),
         (lambda: Http(listen="127.0.0.1:70000"), "http.listen", "the port 70000 is above 65535"),
-        (lambda: Http(url=7), "http.url", "must be a string"),
+        (lambda: Http(url=7), "http.url", "not 7"),
         (lambda: Http(legacy=1), "http.legacy", "true or false"),
         (lambda: Http(notify=["m"], url="https://h"), "http.notify", "give a mapping"),
         (lambda: read_options([], None), "gedis.listen", "at least one"),
