@@ -199,6 +199,7 @@ def test_dns_decides_whose_a_domain_is_and_an_outage_decides_nothing(lab):
     lab.dns[name] = lab.node.address
     lab.grid.wait(alices)
     assert lab.page(name) == "alice"
+    until(lambda: lab.grid.status(bobs)["2"] == "ok", "the container of bob")  # a name can be ok before it
 
     resolver = lab.node.home / "resolv.conf"
     working = resolver.read_text()
