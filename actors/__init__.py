@@ -19,9 +19,10 @@ from . import (
     reservations_attention,
     signing_calls,
 )
-from ._accepting import accept_waiting as accept_waiting  # for the directory alone
-from ._accepting import with_accepted
-from ._access import (
+from .claims._capacity import forget_reserved_resources
+from .clock_confirm import clock_warning
+from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
+from .runtime._access import (
     HOST,
     Access,
     Call,
@@ -38,36 +39,35 @@ from ._access import (
     takes_part,
     with_visible_results,
 )
-from ._access import read_call as read_call  # "as" marks what is for the server alone
-from ._call import CallActor, call_of
-from ._call import calls_in as calls_in  # for the directory alone
-from ._capacity import forget_reserved_resources
-from ._changes import HOLD_RELEASED, expire_due
-from ._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
-from ._documents import Documents, History
-from ._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
-from ._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
-from ._lost_nodes import offline_nodes
-from ._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
-from ._metrics import POLL_OFFLINE_AFTER as POLL_OFFLINE_AFTER  # for the server and the dashboard
-from ._node_tasks import APPROVE as APPROVE  # for the server alone
-from ._node_tasks import OFFLINE as OFFLINE
-from ._node_tasks import NodeTask as NodeTask
-from ._node_tasks import NodeTasks as NodeTasks
-from ._reading import Page, check_numbers, reserved_by_node, reserved_on_nodes
-from ._reading import catch_up as catch_up  # for the server alone
-from ._reading import current_tasks as current_tasks
-from ._reading import reading as reading  # for the directory alone
-from ._runtime import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
-from ._status import payments_for
-from ._status import warnings_for as warnings_for  # for the dashboard
-from ._tasks import Tasks as Tasks  # for the server alone
-from ._tasks import paying_tasks as paying_tasks
-from ._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone
-from ._waiting import WaitingRequest as WaitingRequest  # for the server alone
-from ._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
-from .clock_confirm import clock_warning
-from .reporting_calls import ASSUMED as ASSUMED  # for the server and the dashboard
+from .runtime._access import read_call as read_call  # "as" marks what is for the server alone
+from .runtime._actor import Actor, ActorStopped, AsyncReply, ErrorDetails, Inbox, Reply, ask_async, ask_into
+from .runtime._call import CallActor, call_of
+from .runtime._call import calls_in as calls_in  # for the directory alone
+from .runtime._context import NAMED, Context, Directory, ManyNodes, ManyUsers, Phonebook, id_of
+from .runtime._documents import Documents, History
+from .runtime._metrics import ELSEWHERE, Happened, Meter, Meters, RateLimit
+from .runtime._metrics import POLL_OFFLINE_AFTER as POLL_OFFLINE_AFTER  # for the server and the dashboard
+from .runtime._tasks import Tasks as Tasks  # for the server alone
+from .runtime._tasks import paying_tasks as paying_tasks
+from .runtime._waiting import WaitingRequest as WaitingRequest  # for the server alone
+from .runtime._waiting import seconds_to_wait as seconds_to_wait  # for all that have a timeout
+from .transactions._accepting import accept_waiting as accept_waiting  # for the directory alone
+from .transactions._accepting import with_accepted
+from .transactions._changes import HOLD_RELEASED, expire_due
+from .transactions._idempotency import MAX_KEY_LENGTH as MAX_KEY_LENGTH  # for the server alone
+from .transactions._lost_nodes import mark_node_lost as mark_node_lost  # for the directory alone
+from .transactions._lost_nodes import offline_nodes
+from .transactions._node_tasks import APPROVE as APPROVE  # for the server alone
+from .transactions._node_tasks import OFFLINE as OFFLINE
+from .transactions._node_tasks import NodeTask as NodeTask
+from .transactions._node_tasks import NodeTasks as NodeTasks
+from .transactions._reading import Page, check_numbers, reserved_by_node, reserved_on_nodes
+from .transactions._reading import catch_up as catch_up  # for the server alone
+from .transactions._reading import current_tasks as current_tasks
+from .transactions._reading import reading as reading  # for the directory alone
+from .transactions._status import payments_for
+from .transactions._status import warnings_for as warnings_for  # for the dashboard
+from .transactions._upgrade import upgrade_reservations as upgrade_reservations  # for the host alone
 
 # Calls, and who makes them:
 __all__ = ["CALLS", "HOST", "NAMED", "Access", "Call", "CallActor", "Caller", "Page", "Request", "Role", "Schemas"]

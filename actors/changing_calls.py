@@ -8,19 +8,19 @@ from .. import rules
 from ..bcdb import Reader, Transaction
 from ..errors import InputError, NotFound, PermissionDenied, Problem
 from ..rules import Case, KnownEntries, Purpose
-from ._accepting import accept_by_rule, with_accepted
-from ._access import Access, Role, sees_secrets
-from ._call import CallActor
-from ._capacity import needs_sums
-from ._changes import Cause, ChangingCall, change_one, current_case, record_of
-from ._claims import revision_problems
-from ._context import Context
-from ._reading import reading
-from ._revisions import KEPT, Revision, as_of, revisions_of, store_revision
-from ._status import Statuses
-from ._submission import Problems, Submission, read_submission
+from .claims._capacity import needs_sums
+from .claims._checks import revision_problems
 from .reservation_register import look_up
+from .runtime._access import Access, Role, sees_secrets
+from .runtime._call import CallActor
+from .runtime._context import Context
 from .signing_calls import SigningCall, verify_revision
+from .transactions._accepting import accept_by_rule, with_accepted
+from .transactions._changes import Cause, ChangingCall, change_one, current_case, record_of
+from .transactions._reading import reading
+from .transactions._revisions import KEPT, Revision, as_of, revisions_of, store_revision
+from .transactions._status import Statuses
+from .transactions._submission import Problems, Submission, read_submission
 
 
 class ReservationChange(ChangingCall):

@@ -2,8 +2,8 @@
 
 from ..rules import LIVE
 from ..words import date
-from ._call import CallActor
-from ._context import Context
+from .runtime._call import CallActor
+from .runtime._context import Context
 
 
 class ClockConfirm(CallActor):

@@ -8,7 +8,7 @@ from itertools import groupby
 from ..bcdb import Filter, Reader
 from ..errors import InputError
 from ..rules import Case, NextAction, Workload, envelope, hand_out, parse_gwid
-from ._access import (
+from .runtime._access import (
     Access,
     Caller,
     Role,
@@ -16,12 +16,12 @@ from ._access import (
     larger_reply,
     own_node,
 )
-from ._call import CallActor
-from ._changes import case_of
-from ._context import Context
-from ._lost_nodes import mark_node_found
-from ._reading import Page, check_numbers, reading
-from ._waiting import MAX_WAIT, WaitingPolls, WaitingRequest
+from .runtime._call import CallActor
+from .runtime._context import Context
+from .runtime._waiting import MAX_WAIT, WaitingPolls, WaitingRequest
+from .transactions._changes import case_of
+from .transactions._lost_nodes import mark_node_found
+from .transactions._reading import Page, check_numbers, reading
 
 _HANDED_OUT = (int(NextAction.deploy), int(NextAction.delete))
 """The states in which nodes get the workloads of a reservation."""

@@ -11,17 +11,17 @@ from ..bcdb import Filter, Reader, Record
 from ..errors import InputError
 from ..rules import NextAction, waits_for
 from ..schema import NOT_SET, brief, closest
-from ._access import (
+from .runtime._access import (
     Access,
     as_seen_by,
     larger_reply,
     sees_secrets,
     with_visible_results,
 )
-from ._call import CallActor
-from ._changes import METADATA, record_of
-from ._reading import Page, check_numbers, reading
-from ._status import Statuses, warnings_for
+from .runtime._call import CallActor
+from .transactions._changes import METADATA, record_of
+from .transactions._reading import Page, check_numbers, reading
+from .transactions._status import Statuses, warnings_for
 
 
 class ReservationGet(CallActor):

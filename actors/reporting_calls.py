@@ -10,9 +10,9 @@ from .. import rules
 from ..bcdb import Transaction
 from ..errors import InputError, printable
 from ..schema import NOT_SET
-from ._access import Access, Role, acting_node, own_node, reports_unsigned
-from ._changes import ChangingCall, case_of, current_case, record_of
-from ._lost_nodes import mark_node_found
+from .runtime._access import Access, Role, acting_node, own_node, reports_unsigned
+from .transactions._changes import ChangingCall, case_of, current_case, record_of
+from .transactions._lost_nodes import mark_node_found
 
 ASSUMED = "deletion_assumed"
 """The call in the history if the server reports for an old node, which does not report deletions."""

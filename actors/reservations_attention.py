@@ -10,13 +10,13 @@ from itertools import islice
 
 from ..errors import NotFound
 from ..rules import NextAction
-from ._access import Access, sees_queues
-from ._call import CallActor
-from ._context import Context
-from ._node_tasks import APPROVE, OFFLINE, NodeTask, NodeTasks
-from ._reading import check_numbers, current_tasks
-from ._tasks import PAY, TaskRow, Waiting, urgency
 from .clock_confirm import clock_warning
+from .runtime._access import Access, sees_queues
+from .runtime._call import CallActor
+from .runtime._context import Context
+from .runtime._tasks import PAY, TaskRow, Waiting, urgency
+from .transactions._node_tasks import APPROVE, OFFLINE, NodeTask, NodeTasks
+from .transactions._reading import check_numbers, current_tasks
 
 _MAX_LISTED = 100
 """How many people and nodes are listed by default, and how many reservations of each."""

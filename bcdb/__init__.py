@@ -4,14 +4,15 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from ..released import Counts, Together, once_together
-from ._check import is_index_problem as is_index_problem  # only for the command line
 from ._clock import Timekeeper, stored_clock
 from ._files import is_database, is_folder, processes_of, store_exists, without_password
 from ._lmdb_open import LAYOUT, MAP_SIZE
 from ._open import open_store
-from ._reader import Reader
-from ._recent import Appended, Changed
-from ._records import (
+from ._store import Store
+from .tables._check import is_index_problem as is_index_problem  # only for the command line
+from .tables._reader import Reader
+from .tables._recent import Appended, Changed
+from .tables._records import (
     EVERYTHING,
     Expected,
     Filter,
@@ -28,9 +29,8 @@ from ._records import (
     Vitals,
     WriterFigures,
 )
-from ._store import Store
-from ._transaction import Transaction
-from ._writer import Change, Hear, Listener, next_origin, origin_name
+from .tables._transaction import Transaction
+from .tables._writer import Change, Hear, Listener, next_origin, origin_name
 
 if TYPE_CHECKING:
     from ._backup import Backup, Contents, Pruned, newest_backup, prune_backups

@@ -14,14 +14,14 @@ from lmdb.verify import VerifyError, verify
 
 from ..errors import Conflict, InputError, Unavailable
 from ..private_files import new_private_file
-from . import _keys as keys
-from ._check import check_tables
 from ._files import DATA_FILE, LOCK_FILE, made_beside
 from ._lmdb import LmdbTables, LmdbView, translated
 from ._lmdb_open import LAYOUT, opened, read_layout
-from ._reader import TablesReader
-from ._records import Progress
-from ._tables import DOCUMENTS, RESERVATIONS, TABLES
+from .tables import _keys as keys
+from .tables._check import check_tables
+from .tables._reader import TablesReader
+from .tables._records import Progress
+from .tables._view import DOCUMENTS, RESERVATIONS, TABLES
 
 _METADATA_FILE = "backup.json"
 _FILES = (DATA_FILE, LOCK_FILE, _METADATA_FILE)  # in the order in which they are deleted

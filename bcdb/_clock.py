@@ -10,10 +10,10 @@ import msgspec
 from msgspec.structs import replace
 
 from ..errors import Overloaded, Unavailable
-from ._reader import Reader
-from ._records import T
 from ._store import Store
-from ._transaction import Transaction
+from .tables._reader import Reader
+from .tables._records import T
+from .tables._transaction import Transaction
 
 _COLLECTION, _KEY = "deadline_clock", 0
 _TOLERANCE = 3600  # seconds; smaller jumps are ignored

@@ -11,15 +11,15 @@ from random import Random
 from typing import Any, NamedTuple
 
 from ._backup import verify_pages
-from ._check import check_sample, check_tables
 from ._clock import stored_clock
 from ._files import DATA_FILE, locked, processes_of
 from ._lmdb import LmdbView, translated
 from ._lmdb_open import closed_store, known_layout, opened, read_layout
 from ._open import import_postgres
-from ._reader import TablesReader
-from ._records import Progress, Promise
-from ._tables import DOCUMENTS, RESERVATIONS, View
+from .tables._check import check_sample, check_tables
+from .tables._reader import TablesReader
+from .tables._records import Progress, Promise
+from .tables._view import DOCUMENTS, RESERVATIONS, View
 
 _MAX_FULL_CHECK = 50_000  # documents; in larger stores, only a sample is checked
 _MAX_VERIFIED_SIZE = 256 * 1024**2  # the largest file whose pages are verified by default, in bytes

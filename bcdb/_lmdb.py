@@ -14,11 +14,11 @@ from weakref import WeakSet
 import lmdb
 
 from ..errors import Conflict, Overloaded, Problem, Unavailable, WorkloadManagerError
-from ._recent import note_commit
-from ._records import StoreSize
-from ._tables import ENDED, TABLES, WritableView
-from ._transaction import TablesTransaction
-from ._writer import Batch, Committer
+from .tables._recent import note_commit
+from .tables._records import StoreSize
+from .tables._transaction import TablesTransaction
+from .tables._view import ENDED, TABLES, WritableView
+from .tables._writer import Batch, Committer
 
 _REASONS: dict[type[Exception] | int, str] = {
     lmdb.MapFullError: "is full: it reached the size that it was opened with; open it with a larger map_size",

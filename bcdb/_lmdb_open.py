@@ -16,13 +16,13 @@ import lmdb
 
 from ..errors import Conflict, InputError, NotFound, Unavailable, printable
 from . import _files as files
-from . import _keys as keys
-from ._check import rebuild_tables
 from ._lmdb import LmdbTables, LmdbView, refuse_open, translated
-from ._records import Progress
-from ._tables import COUNTERS, PENDING
-from ._transaction import TablesTransaction
-from ._writer import wait_for_closing
+from .tables import _keys as keys
+from .tables._check import rebuild_tables
+from .tables._records import Progress
+from .tables._transaction import TablesTransaction
+from .tables._view import COUNTERS, PENDING
+from .tables._writer import wait_for_closing
 
 LAYOUT = 9
 """The version of the tables, their keys and their values. Stores with a newer one are refused."""

@@ -12,18 +12,18 @@ from typing import NamedTuple
 
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ..private_files import new_private_file
-from ._archive import CounterEntry, DocumentEntry, Entry, KeyedEntry, PendingEntry, ReservationEntry, store_entry
 from ._backup import Backup, Contents, backed_up, copy_backup, read_copy, refuse_problems
-from ._check import check_tables
 from ._examine import recognise_store
 from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, require_folder
 from ._lmdb import LmdbView
 from ._lmdb_open import LAYOUT, UPGRADABLE, closed_store, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
-from ._reader import TablesReader
-from ._records import Progress, Upgraded, counted
 from ._store import Store
-from ._transaction import Transaction, fixed_fields
+from .tables._archive import CounterEntry, DocumentEntry, Entry, KeyedEntry, PendingEntry, ReservationEntry, store_entry
+from .tables._check import check_tables
+from .tables._reader import TablesReader
+from .tables._records import Progress, Upgraded, counted
+from .tables._transaction import Transaction, fixed_fields
 
 Difference = tuple[Entry | None, Entry | None]  # an entry in the source of a copy, and in the target
 _COPY_BATCH_SIZE = 200  # how many differences are written to a copy in one change

@@ -9,10 +9,10 @@ from ..errors import InputError
 from ._files import MEMORY, is_database, require_folder
 from ._lmdb import LmdbTables, LmdbView
 from ._lmdb_open import LAYOUT, MAP_SIZE, open_directory, open_memory
-from ._records import StoreSize
 from ._store import Store
-from ._tables import View
-from ._writer import WAITING
+from .tables._records import StoreSize
+from .tables._view import View
+from .tables._writer import WAITING
 
 
 class LmdbStore(Store):

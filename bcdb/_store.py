@@ -19,19 +19,19 @@ from typing import TYPE_CHECKING, BinaryIO, ClassVar
 
 from ..errors import Conflict, InputError, Internal, Unavailable
 from ..released import with_released
-from ._check import check_tables, rebuild_tables
-from ._keys import OWN, read_document
 from ._lmdb import LmdbTables
-from ._reader import Reader, TablesReader
-from ._recent import changing_all
-from ._records import Expected, Key, Progress, Statistics, StoreSize, T, Vitals
-from ._tables import CLOSED, COUNTERS, DOCUMENTS, PENDING, TABLES, DraftView, View, WritableView
-from ._transaction import TablesTransaction, Transaction
-from ._writer import Change, Committer, Listener, Writer
+from .tables._check import check_tables, rebuild_tables
+from .tables._keys import OWN, read_document
+from .tables._reader import Reader, TablesReader
+from .tables._recent import changing_all
+from .tables._records import Expected, Key, Progress, Statistics, StoreSize, T, Vitals
+from .tables._transaction import TablesTransaction, Transaction
+from .tables._view import CLOSED, COUNTERS, DOCUMENTS, PENDING, TABLES, DraftView, View, WritableView
+from .tables._writer import Change, Committer, Listener, Writer
 
 if TYPE_CHECKING:
-    from ._archive import KeyedEntry
     from ._backup import Backup
+    from .tables._archive import KeyedEntry
 
 
 @with_released
@@ -129,14 +129,14 @@ class Store(AbstractContextManager["Store"], ABC):
 
     def export(self, stream: BinaryIO, progress: Progress | None = None) -> int:
         """Write a consistent state of the store to a stream, which stays open, and return the number of entries."""
-        from ._archive import write_archive
+        from .tables._archive import write_archive
 
         with self.entries() as (total, entries):
             return write_archive(stream, entries, total, progress)
 
     def load(self, stream: BinaryIO, progress: Progress | None = None) -> int:
         """Load the output of `export` into this empty store, all or nothing, and return the number of entries."""
-        from ._archive import read_archive, store_entry
+        from .tables._archive import read_archive, store_entry
 
         with self.rewriting() as transaction:
             return read_archive(stream, partial(store_entry, transaction), progress)
@@ -211,7 +211,7 @@ class Store(AbstractContextManager["Store"], ABC):
     @contextmanager
     def entries(self) -> Iterator[tuple[int, Iterator[KeyedEntry]]]:
         """Open a consistent view of everything for a ``with`` block: the number of entries, and an iterator."""
-        from ._archive import entries_of
+        from .tables._archive import entries_of
 
         with self._view() as view:
             own = sum(1 for _ in view.scan(COUNTERS, OWN))

@@ -26,7 +26,7 @@ from support.registries import Registry
 from world import World
 
 import workloadmanager
-from workloadmanager.node._process import enter_netns
+from workloadmanager.node.system._process import enter_netns
 from workloadmanager.signing import seal, sign
 
 FILES = 135_000

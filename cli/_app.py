@@ -24,8 +24,11 @@ DEBUG = "WORKLOADMANAGER_DEBUG"
 INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT
 CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 128 + SIGPIPE
 
-MODULES = {"whoami": "login", "logout": "login"}
-MODULES |= dict.fromkeys(("attention", "clock", "completion", "demo", "doctor", "metrics", "shell"), "top")
+MODULES = dict.fromkeys(("whoami", "logout"), "_login")
+MODULES |= {word: f"customer._{word}" for word in ("down", "explain", "reservation", "up", "workload")}
+MODULES |= {word: f"farmer._{word}" for word in ("farm", "node")}
+MODULES |= {word: f"operator._{word}" for word in ("bcdb", "serve", "setup")}
+MODULES |= dict.fromkeys(("attention", "clock", "completion", "demo", "doctor", "metrics", "shell"), "operator._top")
 """The module that declares a command or the verbs of a noun, if it has another name."""
 
 SYNONYMS = (
@@ -64,7 +67,7 @@ def application() -> Group:
 @cache
 def _load(word: str) -> Any:  # noqa: ANN401 - typer's type has no public name
     """Return typer's command for the first word of a command line."""
-    import_module(f".commands._{MODULES.get(word, word)}", __package__)
+    import_module(".commands." + MODULES.get(word, f"_{word}"), __package__)
     if word not in NOUNS:
         return VERBS[""][word]()
     commands: Any = VERBS[word]

@@ -128,7 +128,7 @@ def _live(metavar: str, session: Session) -> Items:
     elif metavar.endswith("LOGIN"):
         yield from ((name, login["connect"]) for name, login in read_logins(session.logins)["grids"].items())
     elif metavar == "PART":
-        from .commands._node import Kind
+        from .commands.farmer._node import Kind
 
         yield from ((kind, "") for kind in Kind)
     elif metavar in LIVE and _may_ask(session):

@@ -10,10 +10,10 @@
 from typing import TYPE_CHECKING
 
 from . import _ssh_protocol
-from ._agent_types import InProgress, Round, Workload
 from ._connect import connect
-from ._node_agent import NodeAgent
 from ._node_logs import read_logs as read_logs  # for the command line alone
+from .agent._agent import NodeAgent
+from .agent._types import InProgress, Round, Workload
 
 if TYPE_CHECKING:
     from ._client import Client

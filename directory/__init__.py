@@ -4,18 +4,6 @@ from types import MappingProxyType
 
 from ..actors import calls_in
 from ..models.documents import FarmEntry, NodeEntry, Proof, UserEntry
-from . import (
-    _earnings_calls,
-    _farm_calls,
-    _farmer_calls,
-    _find_calls,
-    _node_calls,
-    _notification_calls,
-    _token_calls,
-    _user_calls,
-)
-from ._calls import Relay as Relay
-from ._calls import is_located as is_located
 from ._checks import MAX_LIST_LENGTH as MAX_LIST_LENGTH
 from ._checks import MAX_NAME_LENGTH as MAX_NAME_LENGTH  # "as" marks what is for the server alone
 from ._checks import MAX_NODE_ID_LENGTH as MAX_NODE_ID_LENGTH
@@ -25,9 +13,6 @@ from ._currencies import MODEL_CURRENCIES as MODEL_CURRENCIES
 from ._currencies import digits_of as digits_of
 from ._directory import Directory
 from ._earnings import Earnings as Earnings
-from ._find_calls import ENTRY_OFFLINE_AFTER as ENTRY_OFFLINE_AFTER
-from ._find_calls import NodeCapacity, capacity_of_nodes, total_capacity
-from ._find_calls import best_nodes as best_nodes
 from ._phonebook import Phonebook
 from ._preferences import ADDRESS as ADDRESS
 from ._preferences import KINDS as KINDS
@@ -38,7 +23,20 @@ from ._preferences import normal_form as normal_form
 from ._preferences import preferences_in as preferences_in
 from ._preferences import sends_mail as sends_mail
 from ._preferences import url_for as url_for
-from ._token_calls import token_in as token_in
+from .calls import _earnings as _earnings_calls
+from .calls import _farmers as _farmer_calls
+from .calls import _farms as _farm_calls
+from .calls import _find as _find_calls
+from .calls import _nodes as _node_calls
+from .calls import _notifications as _notification_calls
+from .calls import _tokens as _token_calls
+from .calls import _users as _user_calls
+from .calls._base import Relay as Relay
+from .calls._base import is_located as is_located
+from .calls._find import ENTRY_OFFLINE_AFTER as ENTRY_OFFLINE_AFTER
+from .calls._find import NodeCapacity, capacity_of_nodes, total_capacity
+from .calls._find import best_nodes as best_nodes
+from .calls._tokens import token_in as token_in
 
 __all__ = ["CALLS", "DIRECTORY_CALLS", "PHONEBOOK_CALLS", "Directory", "FarmEntry", "NodeCapacity", "NodeEntry"]
 __all__ += ["Phonebook", "Proof", "UserEntry", "capacity_of_nodes", "errors_by_argument", "renamed", "total_capacity"]

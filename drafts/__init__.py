@@ -23,29 +23,9 @@ Revisions
     _revision           writes the revision, and gets its plan and price from a dry run
 """
 
-from ._build import Sources
-from ._defaults import DATA, DATA_MODEL, PAYING, complete
-from ._devices import Device, devices_in
 from ._from_pasted import ProjectDraft
-from ._from_requirements import Draft, draft_of
-from ._images import Logins, check_images
-from ._lookup import farm_of, gwid_of, node_of, user_of
-from ._network import access_of, configuration_of, make_network
-from ._nodes import default_image, farms_with_capacity, is_gone
-from ._options import files_in
-from ._order_file import NAMED, OPTIONS, RESERVATION, own_registry
 from ._register import Order
-from ._requirements import NO_GATEWAY, Container, Part, Requirements, image_address, ssh_keys_of, variables_of
-from ._revision import DELETE_DATA, Change
-from ._revision_base import Customer, Present, data_in, read_present
-from ._revision_edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
-from ._revision_rollback import rollback
-from ._secret_digests import Entry
-from ._site_syntax import Publication, label_from, port_in, publication_of, web_name
-from ._sites import DnsRecord, Route, dns_records, route_of
-from ._syntax import format_of, write_order_text
 from ._up import App, NewOrder, check_order_file
-from ._variables import split_command
 from .compose import (
     Choices,
     Folder,
@@ -62,6 +42,26 @@ from .compose import (
     read_pasted,
     reservation_name,
 )
+from .finishing._build import Sources
+from .finishing._images import Logins, check_images
+from .finishing._secret_digests import Entry
+from .inputs._defaults import DATA, DATA_MODEL, PAYING, complete
+from .inputs._lookup import farm_of, gwid_of, node_of, user_of
+from .inputs._options import files_in
+from .inputs._order_file import NAMED, OPTIONS, RESERVATION, own_registry
+from .inputs._requirements import NO_GATEWAY, Container, Part, Requirements, image_address, ssh_keys_of, variables_of
+from .inputs._site_syntax import Publication, label_from, port_in, publication_of, web_name
+from .inputs._syntax import format_of, write_order_text
+from .inputs._variables import split_command
+from .placement._from_requirements import Draft, draft_of
+from .placement._network import access_of, configuration_of, make_network
+from .placement._nodes import default_image, farms_with_capacity, is_gone
+from .placement._sites import DnsRecord, Route, dns_records, route_of
+from .revisions._base import Customer, Present, data_in, read_present
+from .revisions._devices import Device, devices_in
+from .revisions._edits import Edit, Edits, add_device, edit, entrance, may_be_sealed, remove_device, seal_for
+from .revisions._propose import DELETE_DATA, Change
+from .revisions._rollback import rollback
 
 # From requirements:
 __all__ = ["DATA", "PAYING", "Container", "Draft", "Requirements", "complete", "default_image", "draft_of"]

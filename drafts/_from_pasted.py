@@ -3,17 +3,17 @@
 from contextlib import AbstractContextManager
 
 from ..errors import InputError
-from ._build import Sources, finish
-from ._compose_adapter import ProjectFile
-from ._defaults import DATA, complete
-from ._from_requirements import Draft
-from ._options import no_files
-from ._placement import part_of, place_workloads
-from ._requirements import Requirements
-from ._sealing import Secrets
-from ._sites import Defaults
-from ._types import Fields, Manager
 from .compose import Project
+from .finishing._build import Sources, finish
+from .finishing._compose_adapter import ProjectFile
+from .finishing._sealing import Secrets
+from .inputs._defaults import DATA, complete
+from .inputs._options import no_files
+from .inputs._requirements import Requirements
+from .inputs._types import Fields, Manager
+from .placement._from_requirements import Draft
+from .placement._place import part_of, place_workloads
+from .placement._sites import Defaults
 
 
 class ProjectDraft:

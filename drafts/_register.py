@@ -10,14 +10,14 @@ from typing import Any
 
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..rules import LIVE, extras_of, is_name
-from ._build import Sources, finish, refuse_old_server
-from ._defaults import DATA, PAYING, complete
-from ._images import image_ports
-from ._order_file import MOMENTS, OrderFile
-from ._placement import lacks_network, lacks_nodes, place_workloads
-from ._sealing import Secrets
-from ._sites import Defaults
-from ._types import Manager
+from .finishing._build import Sources, finish, refuse_old_server
+from .finishing._images import image_ports
+from .finishing._sealing import Secrets
+from .inputs._defaults import DATA, PAYING, complete
+from .inputs._order_file import MOMENTS, OrderFile
+from .inputs._types import Manager
+from .placement._place import lacks_network, lacks_nodes, place_workloads
+from .placement._sites import Defaults
 
 _IDEMPOTENCY_KEY_TTL = 32 * 86400  # seconds; servers keep an idempotency key for 30 whole days
 

@@ -13,23 +13,23 @@ from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
 from ..rules import LIVE, OPEN, check_name, image_form, registry_of
 from ..signing import sign
 from ..words import DAY, date
-from ._build import Finished, Sources, finish, refuse_old_server
-from ._compose_adapter import ProjectFile
-from ._defaults import DATA, PAYING, complete
-from ._images import image_ports
-from ._nodes import can_change
-from ._options import WrittenOptions
-from ._order_file import OrderFile, own_registry
-from ._placement import place_workloads
-from ._revision import Change, ids_to_delete, json_of, propose
-from ._revision_base import Customer, Present, Version, read_present
-from ._revision_matching import FIXED_KINDS, Matching
-from ._revision_sites import republish, sites_after
-from ._sealing import Secrets
-from ._secret_digests import Entry, Keeper, Need, variables_set
-from ._sites import Defaults
-from ._types import Fields, Manager
 from .compose import Project, reservation_name
+from .finishing._build import Finished, Sources, finish, refuse_old_server
+from .finishing._compose_adapter import ProjectFile
+from .finishing._images import image_ports
+from .finishing._sealing import Secrets
+from .finishing._secret_digests import Entry, Keeper, Need, variables_set
+from .inputs._defaults import DATA, PAYING, complete
+from .inputs._options import WrittenOptions
+from .inputs._order_file import OrderFile, own_registry
+from .inputs._types import Fields, Manager
+from .placement._nodes import can_change
+from .placement._place import place_workloads
+from .placement._sites import Defaults
+from .revisions._base import Customer, Present, Version, read_present
+from .revisions._matching import FIXED_KINDS, Matching
+from .revisions._propose import Change, ids_to_delete, json_of, propose
+from .revisions._sites import republish, sites_after
 
 DURATION = 30 * DAY
 _OLD_SERVER = "this server is an earlier version, which cannot change what runs"

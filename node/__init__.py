@@ -25,14 +25,14 @@ Names that are imported ``as`` themselves are only for the command line.
 """
 
 from ._capacity import capacity_of, default_root_size
-from ._doctor import check_containers_once, examine, problems
-from ._doctor_gateway import examine_gateway as examine_gateway
-from ._gateway_caddy import GatewayOptions
 from ._machine import Machine, Options
 from ._node import Node
-from ._podman_storage import run_podman
-from ._trust import known_customer as known_customer
-from ._trust import trust_key as trust_key
+from .doctor._gateway import examine_gateway as examine_gateway
+from .doctor._machine import check_containers_once, examine, problems
+from .gateway._caddy import GatewayOptions
+from .system._podman_storage import run_podman
+from .trust._verify import known_customer as known_customer
+from .trust._verify import trust_key as trust_key
 
 __all__ = ["Machine", "Node", "Options", "capacity_of", "check_containers_once", "default_root_size", "examine"]
 __all__ += ["GatewayOptions", "problems", "run_podman"]

@@ -5,8 +5,8 @@ from pathlib import Path
 from shutil import disk_usage
 
 from ..errors import InputError
-from ._loop_disks import GIB, parse_size
-from ._podman_storage import default_image_space, usable_disk
+from .system._loop_disks import GIB, parse_size
+from .system._podman_storage import default_image_space, usable_disk
 
 _RESERVED_MEMORY = 1  # GiB that the machine keeps for itself
 _SMALL_DISK = 3 * GIB  # below this, a root file system of 2 GiB does not fit beside the images and the reserve

@@ -11,29 +11,29 @@ from ipaddress import IPv6Network
 from pathlib import Path
 
 from ..client import InProgress, Workload
-from ._container_dependencies import Dependencies
-from ._container_legacy import LegacyContainers
-from ._container_lifecycle import ContainerLifecycle
-from ._container_podman import Containers
-from ._container_versions import Versions
-from ._firewall import Firewall
-from ._gateway import Gateway
-from ._gateway_caddy import GatewayOptions
-from ._gateway_publisher import Publisher
-from ._images import Images
-from ._log_server import LogServer
-from ._logs import Logs
-from ._loop_disks import make_traversable, parse_size, remove_folder, unmount
-from ._networks import NetworkManager
-from ._podman import Podman
-from ._podman_storage import Storage, default_image_space
-from ._process import short_hash
-from ._tasks import State, Task, Tasks, Trial, seconds_until
 from ._volume_lifecycle import VolumeLifecycle
-from ._wireguard import NodeHosts
-from ._wireguard_peers import Peers
-from ._workload import LocalWorkload, since_in
+from .containers._commands import Containers
+from .containers._dependencies import Dependencies
+from .containers._images import Images
+from .containers._legacy import LegacyContainers
+from .containers._lifecycle import ContainerLifecycle
+from .containers._versions import Versions
+from .gateway._caddy import GatewayOptions
+from .gateway._gateway import Gateway
+from .gateway._publisher import Publisher
+from .network._firewall import Firewall
+from .network._log_server import LogServer
+from .network._networks import NetworkManager
+from .network._wireguard import NodeHosts
+from .network._wireguard_peers import Peers
 from .ssh import Inside, Ports
+from .system._logs import Logs
+from .system._loop_disks import make_traversable, parse_size, remove_folder, unmount
+from .system._podman import Podman
+from .system._podman_storage import Storage, default_image_space
+from .system._process import short_hash
+from .system._tasks import State, Task, Tasks, Trial, seconds_until
+from .system._workload import LocalWorkload, since_in
 
 _RESTART_DELAY = 10.0  # seconds until a container that exited is restarted while its next image is pulled
 

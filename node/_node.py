@@ -15,12 +15,12 @@ from typing import Any
 from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, in_words
-from ._firewall import ChangeMonitor
-from ._images import ARCHITECTURE
-from ._loop_disks import GIB, parse_size
 from ._machine import Machine, Options
-from ._trust import Trust
+from .containers._images import ARCHITECTURE
+from .network._firewall import ChangeMonitor
 from .ssh import SshServer
+from .system._loop_disks import GIB, parse_size
+from .trust._verify import Trust
 
 logger = logging.getLogger(__name__)
 

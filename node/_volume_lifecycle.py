@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from ._container_dependencies import missing_volume
-from ._container_lifecycle import ContainerLifecycle
-from ._loop_disks import GIB, mount_disk, mount_file, unmount
-from ._process import run
-from ._tasks import Task, Tasks
-from ._workload import LocalWorkload
+from .containers._dependencies import missing_volume
+from .containers._lifecycle import ContainerLifecycle
+from .system._loop_disks import GIB, mount_disk, mount_file, unmount
+from .system._process import run
+from .system._tasks import Task, Tasks
+from .system._workload import LocalWorkload
 
 _RESIZE_TIMEOUT = 3600.0  # seconds for e2fsck or resize2fs
 _RELEASE_TIMEOUT = 10.0  # seconds for the kernel to detach the loop device after the unmount

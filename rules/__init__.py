@@ -31,19 +31,42 @@ from ..models.documents import (
     Zdb,
 )
 from ..released import Plain, VolumeFact, plainly_right
-from ._accept_rules import ACCEPTED, AcceptRule
-from ._accept_rules import acceptance_of as acceptance_of  # for the actors alone
-from ._accept_rules import with_acceptance as with_acceptance
-from ._addresses import answers_at
-from ._bills import MAX_WAIT, PaymentState
-from ._case import Case, Placement, Progress, Proposal, QueueRow, Step, WorkloadRef, placements_of, workloads_of
-from ._case import with_fields as with_fields  # for the directory alone
-from ._due import added_prices, awaited_farmers, is_free
-from ._due import monthly_prices as monthly_prices
-from ._due import unpaid as unpaid
-from ._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
-from ._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
-from ._events import (
+from .hosting._networks import client_peers, node_address, node_address_beside
+from .hosting._networks import members_of as members_of
+from .hosting._offers import AVAILABLE, IMAGES, Availability, image_form
+from .hosting._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
+from .hosting._option_labels import describe_options
+from .hosting._option_reading import read_options, unseal_options
+from .hosting._plan import Difference, plan_of
+from .hosting._registries import is_registry, may_pull_from, registry_of
+from .hosting._signed_text import DIFFERS_FROM_JSON as DIFFERS_FROM_JSON
+from .hosting._signed_text import MAX_DEVICE_NAME as MAX_DEVICE_NAME
+from .hosting._signed_text import Extras as Extras
+from .hosting._signed_text import (
+    Heading,
+    check_prices,
+    digest_of,
+    heading_of,
+    is_about_workloads,
+    is_name,
+    options_of,
+    sites_of,
+)
+from .hosting._signed_text import check_name as check_name
+from .hosting._signed_text import check_unknown_workloads as check_unknown_workloads
+from .hosting._signed_text import device_labels as device_labels
+from .hosting._signed_text import extras_of as extras_of
+from .hosting._signed_text import read_extras as read_extras
+from .hosting._signed_text import split_extras as split_extras
+from .hosting._signed_text import with_extras as with_extras
+from .hosting._signed_text import with_prices as with_prices
+from .hosting._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in
+from .hosting._sites import SITES_PATH as SITES_PATH
+from .lifecycle._accept_rules import ACCEPTED, AcceptRule
+from .lifecycle._accept_rules import acceptance_of as acceptance_of  # for the actors alone
+from .lifecycle._accept_rules import with_acceptance as with_acceptance
+from .lifecycle._engine import apply, as_deleted, can_sign, open_case, still_needed, with_signature
+from .lifecycle._events import (
     Accepted,
     Answered,
     CustomerSigned,
@@ -62,49 +85,52 @@ from ._events import (
     RevisionAnswered,
     WorkloadDeleted,
 )
-from ._formats import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alone
-from ._formats import IMAGE_NAME as IMAGE_NAME
-from ._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
-from ._formats import is_open_secret as is_open_secret  # for drafts alone
-from ._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
-from ._known import (
-    KnownEntries,
-    Lookups,
-    check_other_reservations,
-    continued_networks,
-    farmers_of,
-    needs,
-    owners_of,
+from .lifecycle._handout import SECRET_FIELDS, envelope, hand_out, turn_of, without_secrets
+from .lifecycle._revising import changes_of as changes_of
+from .lifecycle._revising import without_workloads as without_workloads
+from .lifecycle._states import TABLE, Row, Trigger, next_deadline, next_due
+from .lifecycle._tasks import SIGNING, Task, ends_soon, tasks_of, waits_for, who_signs, why_invalid
+from .money._bills import MAX_WAIT, PaymentState
+from .money._due import added_prices, awaited_farmers, is_free
+from .money._due import monthly_prices as monthly_prices
+from .money._due import unpaid as unpaid
+from .money._payments import Payment, payments_of, reference_of
+from .money._prices import Tariff, names_by_node, prices_of
+from .money._prices import recovered_rates as recovered_rates  # for the actors alone
+from .money._refunds import Refund, refunds_of
+from .reservation._case import (
+    Case,
+    Placement,
+    Progress,
+    Proposal,
+    QueueRow,
+    Step,
+    WorkloadRef,
+    placements_of,
+    workloads_of,
 )
-from ._known import first_terms as first_terms  # for the actors alone
-from ._networks import client_peers, node_address, node_address_beside
-from ._networks import members_of as members_of
-from ._offers import AVAILABLE, IMAGES, Availability, image_form
-from ._option_checks import MAX_ALIAS, MAX_FILES_BYTES, MAX_NAME, name_problem
-from ._option_labels import describe_options
-from ._option_reading import read_options, unseal_options
-from ._options import SEALABLE, ContainerReport, File, Healthcheck, RegistryLogin, WorkloadOptions, options_in
-from ._options import Options as Options
-from ._payments import Payment, payments_of, reference_of
-from ._plan import Difference, plan_of
-from ._prices import Tariff, names_by_node, prices_of
-from ._prices import recovered_rates as recovered_rates  # for the actors alone
-from ._quorum import Quorum, can_extend, quorum, signers_of
-from ._quorum import gives_shell as gives_shell
-from ._refunds import Refund, refunds_of
-from ._registration import (
-    check_document_size,
-    check_json,
-    check_registration,
-    same_data,
+from .reservation._case import with_fields as with_fields  # for the directory alone
+from .reservation._enums import CATEGORY_OF, LIVE, OPEN, PURPOSE_OF, NextAction, Purpose, ResultState, WorkloadKind
+from .reservation._formats import FLIST_ADDRESS as FLIST_ADDRESS  # for the command line alone
+from .reservation._formats import IMAGE_NAME as IMAGE_NAME
+from .reservation._formats import Gwid, check_private_keys, format_gwid, is_endpoint, parse_gwid
+from .reservation._formats import is_open_secret as is_open_secret  # for drafts alone
+from .reservation._options import (
+    SEALABLE,
+    ContainerReport,
+    File,
+    Healthcheck,
+    RegistryLogin,
+    WorkloadOptions,
+    options_in,
 )
-from ._registration import check_nodes_take as check_nodes_take
-from ._registration import check_revision as check_revision
-from ._registries import is_registry, may_pull_from, registry_of
-from ._reports import report_of, reverted, without_logs
-from ._reports import split_log_lines as split_log_lines
-from ._reports import with_log_lines as with_log_lines
-from ._resources import (
+from .reservation._options import Options as Options
+from .reservation._quorum import Quorum, can_extend, quorum, signers_of
+from .reservation._quorum import gives_shell as gives_shell
+from .reservation._reports import report_of, reverted, without_logs
+from .reservation._reports import split_log_lines as split_log_lines
+from .reservation._reports import with_log_lines as with_log_lines
+from .reservation._resources import (
     NOTHING,
     Hardware,
     Resources,
@@ -117,11 +143,9 @@ from ._resources import (
     root_resources,
     total_of,
 )
-from ._resources import spare_resources as spare_resources
-from ._revising import changes_of as changes_of
-from ._revising import without_workloads as without_workloads
-from ._settings import Settings
-from ._signatures import (
+from .reservation._resources import spare_resources as spare_resources
+from .reservation._settings import Settings
+from .reservation._signatures import (
     FORMS,
     Form,
     Report,
@@ -139,36 +163,30 @@ from ._signatures import (
     verify,
     verify_result,
 )
-from ._signed_text import DIFFERS_FROM_JSON as DIFFERS_FROM_JSON
-from ._signed_text import MAX_DEVICE_NAME as MAX_DEVICE_NAME
-from ._signed_text import Extras as Extras
-from ._signed_text import (
-    Heading,
-    check_prices,
-    digest_of,
-    heading_of,
-    is_about_workloads,
-    is_name,
-    options_of,
-    sites_of,
+from .reservation._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
+from .reservation._terms import Sites as Sites
+from .status._addresses import answers_at
+from .status._sites import SiteStatus, site_statuses
+from .status._workloads import WorkloadStatus, outcome_of, statuses_of, summary_of, with_progress
+from .validation._known import (
+    KnownEntries,
+    Lookups,
+    check_other_reservations,
+    continued_networks,
+    farmers_of,
+    needs,
+    owners_of,
 )
-from ._signed_text import check_name as check_name
-from ._signed_text import check_unknown_workloads as check_unknown_workloads
-from ._signed_text import device_labels as device_labels
-from ._signed_text import extras_of as extras_of
-from ._signed_text import read_extras as read_extras
-from ._signed_text import split_extras as split_extras
-from ._signed_text import with_extras as with_extras
-from ._signed_text import with_prices as with_prices
-from ._site_status import SiteStatus, site_statuses
-from ._sites import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, read_sites, routes_in
-from ._sites import SITES_PATH as SITES_PATH
-from ._states import TABLE, Row, Trigger, next_deadline, next_due
-from ._status import WorkloadStatus, outcome_of, statuses_of, summary_of, with_progress
-from ._tasks import SIGNING, Task, ends_soon, tasks_of, waits_for, who_signs, why_invalid
-from ._terms import Acceptance, Answer, Growth, Price, Site, Stamp, Terms
-from ._terms import Sites as Sites
-from ._warnings import Wording, label_of, warnings_of
+from .validation._known import first_terms as first_terms  # for the actors alone
+from .validation._registration import (
+    check_document_size,
+    check_json,
+    check_registration,
+    same_data,
+)
+from .validation._registration import check_nodes_take as check_nodes_take
+from .validation._registration import check_revision as check_revision
+from .validation._warnings import Wording, label_of, warnings_of
 
 # States and events:
 __all__ = ["LIVE", "OPEN", "TABLE", "Answered", "Case", "CustomerSigned", "DeadlinePassed", "DeleteSigned", "Event"]

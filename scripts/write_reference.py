@@ -62,7 +62,7 @@ def first_sentence(text: str) -> str:
 def explained_values(module: ModuleType) -> dict[str, str]:
     """Return the docstrings of plain values in the source files of a public module."""
     folder = Path(inspect.getfile(module))
-    sources = sorted(folder.parent.glob("*.py")) if folder.name == "__init__.py" else [folder]
+    sources = sorted(folder.parent.rglob("*.py")) if folder.name == "__init__.py" else [folder]
     found = {}
     for source in sources:
         body = ast.parse(source.read_text(encoding="utf-8")).body

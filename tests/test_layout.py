@@ -147,7 +147,7 @@ def test_the_wheel_holds_exactly_what_the_repository_ships(wheel):
     shipped |= {f"workloadmanager/server/http/{path.name}" for path in (REPOSITORY / "server/http").glob("rapidoc-*")}
     shipped |= {f"workloadmanager/cli/shop/{name}" for name in ("README.md", "item.toml", "package.toml")}
     shipped |= {f"workloadmanager/{path.relative_to(REPOSITORY)}" for path in (REPOSITORY / "web").glob("[!_]*/*")}
-    shipped |= {f"workloadmanager/cli/{name}" for name in ("demo/demo.toml", "commands/explain.yaml")}
+    shipped |= {f"workloadmanager/cli/{name}" for name in ("demo/demo.toml", "commands/customer/explain.yaml")}
     shipped |= {"workloadmanager/package.toml", "workloadmanager/py.typed"}
     share = f"{wheel.stem.rpartition('-py3')[0]}.data/data/share/workloadmanager/examples"
     shipped |= {f"{share}/{path.name}" for path in (REPOSITORY / "examples").glob("*.*")}  # as the documentation says
@@ -173,10 +173,10 @@ def test_the_manifest_and_the_metadata_require_the_same():
 @pytest.mark.parametrize(
     ("module", "line"),
     [
-        ("rules/_quorum.py", "from ..bcdb import Store"),
-        ("rules/_quorum.py", "from .. import actors"),
-        ("bcdb/_keys.py", "from ..rules import NextAction"),
-        ("actors/_call.py", "from ..schema._registry import Registry"),
+        ("rules/reservation/_quorum.py", "from ...bcdb import Store"),
+        ("rules/reservation/_quorum.py", "from ... import actors"),
+        ("bcdb/tables/_keys.py", "from ...rules import NextAction"),
+        ("actors/runtime/_call.py", "from ...schema._registry import Registry"),
         ("schema/_registry.py", "import workloadmanager.threebot"),
         ("cli/_key.py", "from .. import start"),
     ],

@@ -27,30 +27,30 @@ from ..actors import Role
 from ..errors import Internal, NotFound, WorkloadManagerError
 from ..schema import brief
 from ..words import date, span
-from ._actions import delete_page, retry_page, returned_page
-from ._app_list import apps_page
-from ._app_page import app_page
-from ._change import change_page, rollback_page
-from ._devices import device_page
-from ._farm_accept import accept_page, unaccept_page
-from ._farm_form import edit_page
-from ._farm_page import earnings_file, farm_page, first_farm_page
-from ._front import FrontPage, entrance_of
-from ._health import health_page
-from ._labels import in_page_words
-from ._machines import approve_page, pause_page, remove_page
-from ._menu import menu_of, plain_menu
-from ._nodes import node_page, nodes_page
-from ._notifications import confirm_page, notify_page
-from ._now import now_page
-from ._offer import offer_page
-from ._order import order_page
-from ._order_secrets import after_login
-from ._people import people_page, person_page
-from ._reservation_list import find, reservations_page
-from ._sign import extend_page, remind_page, sign_page
-from ._site import Download, PageData, PageRequest, Redirect, Site, path_of
-from ._state import DONE, ENDED, RUNNING, SILENT
+from .app._actions import delete_page, retry_page, returned_page
+from .app._list import apps_page
+from .app._page import app_page
+from .app._sign import extend_page, remind_page, sign_page
+from .change._devices import device_page
+from .change._page import change_page, rollback_page
+from .farm._accept import accept_page, unaccept_page
+from .farm._form import edit_page
+from .farm._machines import approve_page, pause_page, remove_page
+from .farm._offer import offer_page
+from .farm._page import earnings_file, farm_page, first_farm_page
+from .grid._front import FrontPage, entrance_of
+from .grid._health import health_page
+from .grid._nodes import node_page, nodes_page
+from .grid._notifications import confirm_page, notify_page
+from .grid._now import now_page
+from .grid._people import people_page, person_page
+from .grid._reservation_list import find, reservations_page
+from .order._page import order_page
+from .order._secrets import after_login
+from .page._labels import in_page_words
+from .page._menu import menu_of, plain_menu
+from .page._site import Download, PageData, PageRequest, Redirect, Site, path_of
+from .page._state import DONE, ENDED, RUNNING, SILENT
 
 _SLASH = "\0"
 """Stands for an encoded slash while a path is matched. No name can contain this character."""

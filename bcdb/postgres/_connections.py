@@ -12,7 +12,7 @@ from psycopg.pq import TransactionStatus
 from psycopg_pool import ConnectionPool
 
 from ...errors import InputError, Unavailable
-from .._records import T
+from ..tables._records import T
 
 Row = tuple[Any, ...]
 Parameters = Sequence[Any] | Mapping[str, Any]

@@ -10,10 +10,10 @@ import psycopg
 from psycopg.types.numeric import Int8
 
 from ...errors import Unavailable
-from .. import _keys as keys
-from .._reader import TablesReader, records
-from .._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Record
-from .._tables import COUNTERS, DOCUMENTS, ENDED, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
+from ..tables import _keys as keys
+from ..tables._reader import TablesReader, records
+from ..tables._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Record
+from ..tables._view import COUNTERS, DOCUMENTS, ENDED, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
 from ._connections import SCAN_TIMEOUT, Connection, Parameters, Row, translated
 
 TABLES = {

@@ -9,11 +9,11 @@ from typing import Any, cast
 
 import psycopg
 
-from .. import _keys as keys
-from .._reader import fits
-from .._records import Document, Key, Promise, StoreSize, Vitals, decode
 from .._store import Store
-from .._tables import View
+from ..tables import _keys as keys
+from ..tables._reader import fits
+from ..tables._records import Document, Key, Promise, StoreSize, Vitals, decode
+from ..tables._view import View
 from ._connections import SCAN_TIMEOUT, Connection, Connections, Row, translated
 from ._layout import LAYOUT, WRITER, find_layout, prepare
 from ._reader import PostgresReader, PostgresView, has_work

@@ -14,12 +14,12 @@ from uuid import uuid4
 import psycopg
 from psycopg import errors
 
-from .. import _keys as keys
-from .._recent import note_commit
-from .._records import Document, Record, encode
-from .._tables import COUNTERS, HISTORY, INDEX, RESERVATIONS, SIGNATURES, WritableView
-from .._transaction import TablesTransaction
-from .._writer import Batch, Committer
+from ..tables import _keys as keys
+from ..tables._recent import note_commit
+from ..tables._records import Document, Record, encode
+from ..tables._transaction import TablesTransaction
+from ..tables._view import COUNTERS, HISTORY, INDEX, RESERVATIONS, SIGNATURES, WritableView
+from ..tables._writer import Batch, Committer
 from ._connections import Backoff, Connection, Connections, LostError, Parameters, Row, translated
 from ._layout import LOCK_LAYOUT, WRITER
 from ._reader import TABLES, PostgresReader, PostgresView, array, to_column

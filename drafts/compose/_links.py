@@ -5,7 +5,7 @@ from graphlib import CycleError, TopologicalSorter
 
 from ...rules import MAX_ALIAS, MAX_NAME, name_problem
 from ...schema import brief, near_miss
-from .._options import CONDITIONS
+from ..inputs._options import CONDITIONS
 from . import _keys as keys
 from ._project import Service
 from ._reader import Reader

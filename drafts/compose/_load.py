@@ -11,7 +11,7 @@ from ...amounts import millicores_in, size_in
 from ...errors import InputError, Problem
 from ...rules import Settings
 from ...schema import brief, near_miss
-from .._requirements import image_address
+from ..inputs._requirements import image_address
 from . import _keys as keys
 from ._checks import check_project
 from ._environment import read_environment

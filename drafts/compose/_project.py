@@ -9,8 +9,8 @@ from typing import Any, Literal
 
 from ...errors import Problem
 from ...rules import File
-from .._options import WrittenOptions
-from .._site_syntax import Publication
+from ..inputs._options import WrittenOptions
+from ..inputs._site_syntax import Publication
 from ._tree import Part
 
 MILLICORES, MEMORY, VOLUME_SIZE = 250, 1024, 5

@@ -6,7 +6,7 @@ from dataclasses import replace
 from ...errors import InputError
 from ...rules import MAX_SITES
 from ...schema import brief, near_miss
-from .._site_syntax import TOO_MANY, Publication, port_in, truth_of, web_name
+from ..inputs._site_syntax import TOO_MANY, Publication, port_in, truth_of, web_name
 from ._project import Service
 from ._reader import LimitExceeded, Reader
 from ._service_keys import tcp_ports

@@ -10,8 +10,8 @@ from typing import Any
 from ...amounts import bytes_in, seconds_in
 from ...errors import InputError
 from ...schema import brief
-from .._options import whole_number
-from .._site_syntax import MAX_PORT, tcp_ports_in
+from ..inputs._options import whole_number
+from ..inputs._site_syntax import MAX_PORT, tcp_ports_in
 from . import _keys as keys
 from ._interpolation import Value, together
 from ._project import Sealed, Service

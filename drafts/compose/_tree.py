@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 from ...errors import InputError, Problem
-from .._syntax import OrderText, read_yaml
+from ..inputs._syntax import OrderText, read_yaml
 
 MAX_FILE_SIZE = 256 * 1024  # characters of a Compose file, and bytes of a file of variables
 _MAX_DEPTH = 32

@@ -8,15 +8,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ...errors import Conflict
-from .._container_arguments import normal_path
-from .._container_lifecycle import ContainerLifecycle
-from .._logs import Logs
-from .._networks import NetworkManager
-from .._podman import Podman
-from .._tasks import Task, Tasks
-from .._trust_store import Origin
-from .._volume_anonymous import is_populated, path_of
-from .._workload import LocalWorkload, Record
+from ..containers._arguments import normal_path
+from ..containers._lifecycle import ContainerLifecycle
+from ..containers._volume_anonymous import is_populated, path_of
+from ..network._networks import NetworkManager
+from ..system._logs import Logs
+from ..system._podman import Podman
+from ..system._tasks import Task, Tasks
+from ..system._workload import LocalWorkload, Record
+from ..trust._store import Origin
 
 
 @dataclass(slots=True)

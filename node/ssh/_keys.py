@@ -10,8 +10,8 @@ from typing import Any
 
 from ... import rules
 from ...errors import WorkloadManagerError, in_words
-from .._trust import data_in, latest_key
-from .._trust_store import Customer, Origin, TrustStore
+from ..trust._store import Customer, Origin, TrustStore
+from ..trust._verify import data_in, latest_key
 
 logger = logging.getLogger(__name__)
 

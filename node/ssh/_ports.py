@@ -7,9 +7,9 @@ import threading
 
 from ...client import ssh_protocol
 from ...host import Check, State
-from .._firewall import SSH_MARK
-from .._networks import Namespace
-from .._process import enter_netns, run
+from ..network._firewall import SSH_MARK
+from ..network._networks import Namespace
+from ..system._process import enter_netns, run
 
 _BACKLOG = 128
 _ADVICE = "name a free port with node run --ssh-port PORT"

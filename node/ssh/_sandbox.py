@@ -7,8 +7,8 @@ import signal
 from pathlib import Path
 from tempfile import mkdtemp
 
-from .._process import LIBC
-from .._workload import FIRST_UID
+from ..system._process import LIBC
+from ..system._workload import FIRST_UID
 
 USER = FIRST_UID - 1
 """A UID for the listener alone. `nobody` would be shared with other services."""

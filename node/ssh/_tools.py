@@ -12,13 +12,13 @@ import msgspec
 from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ...rules import node_address
-from .._container_arguments import normal_path
-from .._logs import FOLLOW_INTERVAL, follow
-from .._process import enter_netns
-from .._tasks import Task
-from .._trust_store import Origin
-from .._volume_populate import open_folder
-from .._workload import UIDS_PER_CUSTOMER, Record
+from ..containers._arguments import normal_path
+from ..containers._volume_populate import open_folder
+from ..system._logs import FOLLOW_INTERVAL, follow
+from ..system._process import enter_netns
+from ..system._tasks import Task
+from ..system._workload import UIDS_PER_CUSTOMER, Record
+from ..trust._store import Origin
 from ._inside import Inside, process_of, require_running, runs
 from ._keeper import NOT_FROZEN, Job
 from ._keys import Keys

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ...client import ssh_protocol as protocol
 from ...rules import container_resources
-from .._tasks import Task
+from ..system._tasks import Task
 from ._inside import runs
 
 _CGROUPS = Path("/sys/fs/cgroup")

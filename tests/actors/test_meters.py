@@ -4,7 +4,7 @@ import pytest
 from support.world import HOST, OPERATOR, user
 
 from workloadmanager.actors import CALLS, RateLimit, Request
-from workloadmanager.actors._metrics import Polls
+from workloadmanager.actors.runtime._metrics import Polls
 from workloadmanager.errors import NotFound
 
 

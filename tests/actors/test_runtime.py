@@ -13,7 +13,7 @@ import pytest
 from workloadmanager.actors import Actor, ActorStopped, Request, ask_async, ask_into
 from workloadmanager.errors import Conflict, Internal, NotFound, Overloaded, Unavailable
 
-LOGGER = "workloadmanager.actors._runtime"
+LOGGER = "workloadmanager.actors.runtime._actor"
 
 
 class Plain(Actor):
@@ -207,7 +207,7 @@ def test_an_unexpected_error_is_logged_and_answered_without_details(ref, caplog,
 
 def test_a_call_that_takes_long_is_warned_of_with_its_stages(ref, caplog, monkeypatch):
     """How long it waited, was handled, and was stored; others in the same second are counted."""
-    monkeypatch.setattr("workloadmanager.actors._runtime.perf_counter", itertools.count(10.0, 2.0).__next__)
+    monkeypatch.setattr("workloadmanager.actors.runtime._actor.perf_counter", itertools.count(10.0, 2.0).__next__)
     assert [ref.ask(Request({"do": number}, since=9.0)) for number in (1, 2)] == [1, 2]
     (record,) = caplog.records
     assert (record.levelname, record.waited, record.handled) == ("WARNING", 1.0, 2.0)

@@ -8,7 +8,7 @@ import msgpack
 import pytest
 
 from workloadmanager.bcdb import SignatureUse, open_store
-from workloadmanager.bcdb._archive import read_archive
+from workloadmanager.bcdb.tables._archive import read_archive
 from workloadmanager.errors import Conflict, InputError, Unavailable
 
 from .stores import count, insert, record

@@ -20,7 +20,7 @@ from workloadmanager.bcdb import (
     store_exists,
     upgrade_store,
 )
-from workloadmanager.bcdb._tables import INDEX
+from workloadmanager.bcdb.tables._view import INDEX
 from workloadmanager.errors import Conflict, InputError, Internal, NotFound, Unavailable
 
 from .stores import count, insert, interrupt_at, record

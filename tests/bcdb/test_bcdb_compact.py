@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from workloadmanager.bcdb import Compacted, compact_store, open_store
-from workloadmanager.bcdb._tables import INDEX
+from workloadmanager.bcdb.tables._view import INDEX
 from workloadmanager.errors import Conflict, InputError, NotFound
 
 from .stores import count, insert, interrupt_at

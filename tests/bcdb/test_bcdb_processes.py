@@ -181,7 +181,7 @@ def test_a_lock_that_is_never_given_back_does_not_keep_a_process_alive(tmp_path,
     """Closed at the exit of the process, a store waits for a while at most; ten seconds, shortened here."""
     program = """
 import atexit
-from workloadmanager.bcdb import _writer
+from workloadmanager.bcdb.tables import _writer
 
 _writer._EXIT_TIMEOUT = 0.1
 store = open_store(sys.argv[1])

@@ -10,7 +10,7 @@ from support.world import key_of
 
 from workloadmanager.cli import main
 from workloadmanager.errors import PermissionDenied
-from workloadmanager.node._trust import Trust
+from workloadmanager.node.trust._verify import Trust
 
 OLD, NEW = key_of("alice").public_key, key_of("after the loss")
 

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 import workloadmanager
-from workloadmanager.cli.commands._reservation import Purpose, State  # no doorway: the values of options
+from workloadmanager.cli.commands.customer._reservation import Purpose, State  # no doorway: the values of options
 from workloadmanager.rules import NextAction
 from workloadmanager.rules import Purpose as RulesPurpose
 from workloadmanager.schema import to_json

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from workloadmanager.cli._app import application  # no doorway: the tree is the command line's own
-from workloadmanager.cli.commands._node_options import NodeOptions
+from workloadmanager.cli.commands.farmer._node_options import NodeOptions
 
 from .conftest import NODE
 

@@ -135,7 +135,7 @@ def test_no_page_names_a_file_that_is_gone():
     path = re.compile(rf"(?<![\w./-])(?:{folders})/[\w/-]+\.(?:py|toml|html|js|yml|md)\b")
     texts = [page.read_text(encoding="utf-8") for page in PAGES if page.name != "packages.md"]
     named = {found for text in texts for found in path.findall(text)}
-    assert "rules/_prices.py" in named
+    assert "rules/money/_prices.py" in named
     assert sorted(each for each in named if not (REPOSITORY / each).exists()) == []
 
 

@@ -3,12 +3,12 @@
 import pytest
 
 # No command or call lets such names through, and none shows the ports, so these tests look behind the doorways.
-from workloadmanager.cli.commands._node_gateway import gateway_options
+from workloadmanager.cli.commands.farmer._node_gateway import gateway_options
 from workloadmanager.errors import InputError
 from workloadmanager.node import GatewayOptions
-from workloadmanager.node._gateway import Gateway
-from workloadmanager.node._gateway_claims import Claims
-from workloadmanager.node._workload import LocalWorkload
+from workloadmanager.node.gateway._claims import Claims
+from workloadmanager.node.gateway._gateway import Gateway
+from workloadmanager.node.system._workload import LocalWorkload
 from workloadmanager.rules import Route
 
 CHOIR = Route("choir.gw.example", "10.1.1.2", 80)

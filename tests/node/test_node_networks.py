@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from support.hosts import FAR, NEAR, until
 
-from workloadmanager.node._process import enter_netns
+from workloadmanager.node.system._process import enter_netns
 
 pytestmark = pytest.mark.slow
 

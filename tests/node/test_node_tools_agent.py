@@ -6,11 +6,11 @@ from contextlib import closing
 import pytest
 from support.world import key_of
 
-from workloadmanager.node._trust_store import Origin, TrustStore
 from workloadmanager.node.ssh._inside import Inside
 from workloadmanager.node.ssh._keys import Keys
 from workloadmanager.node.ssh._logins import Logins
 from workloadmanager.node.ssh._messages import Connect, LogIn, Run, Sign
+from workloadmanager.node.trust._store import Origin, TrustStore
 
 NODE, ALICE, BOB = map(key_of, ("node", "alice", "bob"))
 

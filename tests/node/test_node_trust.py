@@ -10,7 +10,7 @@ from support.revisions import App, container
 from support.world import key_of, node
 
 from workloadmanager.errors import NotFound, PermissionDenied, Unavailable
-from workloadmanager.node._trust import Trust, known_customer, trust_key
+from workloadmanager.node.trust._verify import Trust, known_customer, trust_key
 from workloadmanager.rules import with_fields
 from workloadmanager.schema import to_dict
 from workloadmanager.signing import seal, sign, sign_user

@@ -13,7 +13,7 @@ from support.world import NOW, key_of
 
 from workloadmanager.schema import to_dict
 from workloadmanager.signing import unseal
-from workloadmanager.web._draft_manager import calls_of
+from workloadmanager.web.page._draft_manager import calls_of
 
 DAY = 86400
 ONE = {"image": "https://hub.example/shop.flist", "cpu": "2", "memory": "4", "disk": "10"}

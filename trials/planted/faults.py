@@ -41,7 +41,7 @@ FAULTS = {
             "test_a_signed_registration_is_made_once_whatever_breaks",
         ),
         "a node saves a deployment only after its report": Fault(
-            "client/_agent_reports.py",
+            "client/agent/_reports.py",
             "[gwid] = entry\n        self.journal.save()",
             "[gwid] = entry",
             "test_a_crash_at_any_step_loses_nothing",
@@ -53,16 +53,16 @@ FAULTS = {
             "test_a_change_that_raises_leaves_nothing_behind",
         ),
         "a change that cannot be stored fails all others of its commit": Fault(
-            "bcdb/_writer.py",
+            "bcdb/tables/_writer.py",
             "                for job in jobs:\n                    self._perform(Batch(job))\n",
             "                for job in jobs:\n                    job.fail(error), job.answer()\n",
             "test_what_the_disk_refuses_leaves_its_batch_alone",
         ),
         "a reservation is still listed under its old state": Fault(
-            "bcdb/_transaction.py", "self._view.delete(INDEX, row)\n", "pass\n", IN_ORDER
+            "bcdb/tables/_transaction.py", "self._view.delete(INDEX, row)\n", "pass\n", IN_ORDER
         ),
         "epochs fall with the clock": Fault(
-            "actors/_changes.py",
+            "actors/transactions/_changes.py",
             'max(transaction.number("epoch"), cause.now)',
             "cause.now",
             "test_ids_rise_and_epochs_never_fall",
@@ -74,7 +74,7 @@ FAULTS = {
             "test_pages_follow_each_other",
         ),
         "an event does not see earlier changes of its commit": Fault(
-            "actors/_changes.py",
+            "actors/transactions/_changes.py",
             "before = current_case(context, transaction, record_of(transaction, reservation_id), "
             "cause.deadline_time)\n",
             "with context.store.read() as reader:\n"
@@ -85,103 +85,103 @@ FAULTS = {
     },
     "Rules and rights": {
         "one signer less than needed is enough": Fault(
-            "rules/_quorum.py",
+            "rules/reservation/_quorum.py",
             "len(self.signed) >= self.needed",
             "len(self.signed) >= self.needed - 1",
             "test_every_state_with_every_event",
         ),
         "a reservation is deployed before its farmers have signed": Fault(
-            "rules/_states.py",
+            "rules/lifecycle/_states.py",
             "return quorum(case, Purpose.farmer).reached",
             "return True",
             "test_every_farmer_signs_once",
         ),
         "the room of a reservation that is over stays reserved": Fault(
-            "actors/_capacity.py",
+            "actors/claims/_capacity.py",
             "_add(transaction, more)",
             "_add(transaction, {})",
             "test_a_deletion_frees_room_that_was_counted",
         ),
         "a reported workload stays in the queue of its node": Fault(
-            "rules/_states.py",
+            "rules/lifecycle/_states.py",
             "Step(after, dequeue=(row,))",
             "Step(after)",
             "test_a_result_is_kept_and_leaves_the_queue",
         ),
         "a signature without a purpose counts for another reservation": Fault(
-            "actors/_changes.py",
+            "actors/transactions/_changes.py",
             "    elif used != use and (",
             "    elif used.purpose != use.purpose and (",
             "test_a_signature_that_does_not_say_what_it_is_for_counts_once",
         ),
         "a result counts without a valid signature": Fault(
-            "rules/_signatures.py",
+            "rules/reservation/_signatures.py",
             "if key and report.signature and verify_result(key, **msgspec.structs.asdict(report)):",
             "if key:",
             "test_only_a_node_of_the_workload_reports_on_it",
         ),
         "every client that is logged in can make the operator's calls": Fault(
-            "actors/_access.py",
+            "actors/runtime/_access.py",
             "    Access.operator: _OPERATORS,",
             "    Access.operator: frozenset(Role) - {Role.stranger},",
             "test_a_call_that_declares_nothing_is_for_the_operator",
         ),
         "all nodes of a farm have the same share of a payment": Fault(
-            "rules/_bills.py",
+            "rules/money/_bills.py",
             "Bill(period, price, rates) for",
             "Bill(period, price, dict.fromkeys(rates, Decimal(1))) for",
             "test_a_lost_node_costs_the_farmer_its_own_share_of_the_rest",
         ),
         "what the operator deletes counts as given up by its customer": Fault(
-            "rules/_refunds.py", 'return stopped, "the operator deleted it"', 'return stopped, ""', A_YEAR
+            "rules/money/_refunds.py", 'return stopped, "the operator deleted it"', 'return stopped, ""', A_YEAR
         ),
         "money that is back is owed again": Fault(
-            "rules/_refunds.py", "owed=refund - settled", "owed=refund - waived", A_YEAR
+            "rules/money/_refunds.py", "owed=refund - settled", "owed=refund - waived", A_YEAR
         ),
         "the days for which an order waits are paid and do not run": Fault(
-            "rules/_paying.py", "case.agreed_on(delay=waited)", "case.agreed_on(delay=0)", A_YEAR
+            "rules/lifecycle/_paying.py", "case.agreed_on(delay=waited)", "case.agreed_on(delay=0)", A_YEAR
         ),
         "the limits for free orders count each order by itself": Fault(
-            "rules/_accept_rules.py",
+            "rules/lifecycle/_accept_rules.py",
             "for other in others():",
             "for other in ():",
             "test_the_limits_count_all_free_orders_of_one_customer",
         ),
         "a rule for everybody starts orders beyond its limits": Fault(
-            "rules/_accept_rules.py", "not limit or each <= limit", "True", A_YEAR
+            "rules/lifecycle/_accept_rules.py", "not limit or each <= limit", "True", A_YEAR
         ),
         "an order whose hold is released keeps its room": Fault(
-            "rules/_case.py",
+            "rules/reservation/_case.py",
             "not (self.terms.is_released and self.state < NextAction.deploy)",
             "True",
             "test_an_unpaid_order_holds_its_room_for_seven_days",
         ),
         "a revision counts without those who decide on deletion": Fault(
-            "rules/_quorum.py",
+            "rules/reservation/_quorum.py",
             "(_request(case, Purpose.provision), _request(case, Purpose.delete))",
             "(_request(case, Purpose.provision),)",
             A_YEAR,
         ),
         "a late result of an earlier version counts": Fault(
-            "rules/_states.py",
+            "rules/lifecycle/_states.py",
             "if stamp.since and since_of(event.result) != stamp.since:",
             "if False:",
             "test_a_late_result_of_an_earlier_version_does_not_count",
         ),
         "a revision deletes a volume that it does not name": Fault(
-            "rules/_plan.py",
+            "rules/hosting/_plan.py",
             "old.kind is WorkloadKind.volume or report_of(results[0]).image_volumes",
             "report_of(results[0]).image_volumes",
             "test_a_volume_goes_only_if_the_revision_names_it",
         ),
         "a volume goes while an earlier version runs that mounts it": Fault(
-            "rules/_plan.py",
+            "rules/hosting/_plan.py",
             "if mounts or stamp.is_pending or (stamp.since and other in unsettled):",
             "if mounts or stamp.is_pending:",
             "test_a_volume_stays_while_a_version_that_mounts_it_may_run",
         ),
         "added room costs a month, whenever the order ends": Fault(
-            "rules/_shares.py", "tariffs, end - begins,", "tariffs, 30 * 86_400,", A_YEAR
+            "rules/money/_shares.py", "tariffs, end - begins,", "tariffs, 30 * 86_400,", A_YEAR
         ),
         "a guest brings a lost node back": Fault(
             "actors/polling_calls.py",
@@ -192,19 +192,19 @@ FAULTS = {
     },
     "Nodes": {
         "a node runs what the poll says": Fault(
-            "node/_trust.py",
+            "node/trust/_verify.py",
             "signed.workload_id, origin)\n        return signed",
             "signed.workload_id, origin)\n        return workload",
             "test_what_the_poll_says_of_image_command_mounts_and_hosts_does_not_count",
         ),
         "a node takes any text as signed": Fault(
-            "node/_trust.py",
+            "node/trust/_verify.py",
             "        if _is_signed(customer.key, origin, text):",
             "        if customer.key:",
             "test_a_text_with_another_image_is_refused",
         ),
         "a name is free as soon as its reservation is deleted": Fault(
-            "actors/_name_claims.py",
+            "actors/claims/_names.py",
             "return holder.until > now",
             "return False",
             "test_a_name_stays_with_its_customer_for_thirty_days_after_it_ran",
@@ -212,13 +212,13 @@ FAULTS = {
     },
     "Availability": {
         "a full inbox accepts more messages": Fault(
-            "actors/_runtime.py",
+            "actors/runtime/_actor.py",
             "if self.waiting() >= self.limit:",
             "if self.waiting() >= 2 * self.limit:",
             "test_a_full_inbox_refuses_all_but_the_stop",
         ),
         "waiting callers get no answer from an actor that stops": Fault(
-            "actors/_runtime.py",
+            "actors/runtime/_actor.py",
             "_, reply = envelope.message.args",
             "reply = None",
             "test_whoever_waits_when_an_actor_stops_is_answered",
@@ -226,7 +226,7 @@ FAULTS = {
     },
     "Secrets": {
         "everybody sees the private fields of a reservation": Fault(
-            "actors/_access.py",
+            "actors/runtime/_access.py",
             "    return with_fields(case, reservation=without_secrets(case.reservation), options=(), proposal=None)",
             "    return case",
             "test_everybody_sees_what_is_theirs",
@@ -240,13 +240,13 @@ FAULTS = {
     },
     "Store files and protocols": {
         "a modified archive is loaded": Fault(
-            "bcdb/_archive.py",
+            "bcdb/tables/_archive.py",
             "elif entry != _End(dict(counts), digest):",
             "elif entry.counts != dict(counts):",
             "test_an_archive_that_was_changed_anywhere_is_refused",
         ),
         "a missing index row is not reported": Fault(
-            "bcdb/_reader.py",
+            "bcdb/tables/_reader.py",
             "if any(self._view.get(INDEX, row) != mark for row, mark in rows.items()):",
             "if not rows:",
             "test_damage_to_an_index_is_named_and_healed",
@@ -258,7 +258,7 @@ FAULTS = {
             "test_a_page_is_no_longer_than_the_limit",
         ),
         "nodes of 2019 do not delete workloads": Fault(
-            "rules/_handout.py",
+            "rules/lifecycle/_handout.py",
             "duration=1 if to_delete else max(1, duration)",
             "duration=max(1, duration)",
             "test_a_whole_day",

@@ -1,0 +1,3 @@
+"""Who holds capacity, names and ports."""
+
+__all__: list[str] = []

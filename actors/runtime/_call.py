@@ -1,0 +1,140 @@
+"""A documented call: one actor, one public method, and the schemas that its docstring declares."""
+
+import copy
+import inspect
+from collections.abc import Mapping
+from dataclasses import replace
+from types import MappingProxyType, ModuleType
+from typing import Any, ClassVar, Literal
+
+from pykka.messages import ProxyCall
+
+from ...errors import InputError, Problem, WorkloadManagerError
+from ...schema import NOT_SET
+from ._access import HOST, Access, Call, Caller, Request, check_access, read_call, schemas_of
+from ._actor import Actor
+from ._context import Context, id_of
+
+
+class CallActor(Actor):
+    """The base of the documented calls.
+
+    A subclass has one public method with the name of the call. The keyword-only parameters of the method are the
+    arguments; one without a default is required. The docstring of the class has an ``in`` block with the same fields,
+    and an ``out`` block with the reply.
+
+    A message is a mapping of the arguments by name, or a `Request`, which also says who makes the call. The ``in``
+    block converts the arguments before the method runs.
+
+    ``self._context`` is what the host provides, and ``self._output.new(…)`` makes a reply of the ``out`` block.
+
+    While the method runs, ``self._caller`` is the caller. Pass it to code that runs later, as in the store's thread,
+    because the actor may handle another call by then.
+
+    Arguments:
+        context: what the host provides.
+    """
+
+    _call: ClassVar[Call]
+    _aliases: ClassVar[tuple[str, ...]] = ()
+    _access: ClassVar[Access] = Access.operator
+    _subject: ClassVar[str] = ""  # the main argument: the paths of validation errors start inside it
+    _blocks: ClassVar[Mapping[str, str]] = {}
+    """The blocks that several calls have in common, by name. A docstring without one of them gets it."""
+    _unknown: ClassVar[Literal["refuse", "ignore"]] = "refuse"
+    """What to do with arguments and fields that the ``in`` block does not have."""
+
+    def __init_subclass__(cls) -> None:
+        """Read the declaration of the call. A subclass without a public method is a base class."""
+        super().__init_subclass__()
+        public = [name for name in vars(cls) if not name.startswith("_") and not hasattr(Actor, name)]
+        if len(public) > 1:
+            raise TypeError(f"{cls.__name__} has other public attributes than its call: {', '.join(public)}")
+        if public:
+            (name,) = public
+            method, text = getattr(cls, name), inspect.cleandoc(cls.__doc__ or "")
+            shared = [
+                f"```{block}\n{fields}\n```" for block, fields in cls._blocks.items() if f"```{block}" not in text
+            ]
+            cls.__doc__ = "\n\n".join((text, *shared))
+            cls._call = read_call(name, cls.__doc__, method, access=cls._access, aliases=cls._aliases)
+
+    def __init__(self, context: Context) -> None:
+        super().__init__()
+        self._context = context
+        self._meter = self.actor_inbox.meter = context.meters.of(self._call.name)
+        self._caller: Caller = HOST
+        self._input, self._output = schemas_of(self._call, context.registry, namespace=context.namespace)
+
+    def on_receive(self, message: object) -> object:
+        """Answer a call. The message is a mapping of the arguments by name, or a `Request`."""
+        arguments, self._caller = message, HOST
+        if isinstance(message, Request):
+            check_access(self._call, message.caller)
+            arguments, self._caller = message.arguments, message.caller
+            if message.named:
+                message.named.update({name: id_of(self._context, name, each) for name, each in message.named.items()})
+                arguments = {**arguments, **message.named}
+        if not isinstance(arguments, Mapping):
+            raise InputError(f"a message to {self._call.name} must be a mapping of its arguments by name")
+        return getattr(self, self._call.name)(**self._read(self._prepare(dict(arguments))))
+
+    def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the arguments as the schema expects them; calls that accept several forms override this."""
+        return message
+
+    def _read(self, message: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the converted arguments. Raises one `InputError` with all validation errors."""
+        call, given, problems = self._call, message, list[Problem]()
+        try:
+            converted = self._input.convert(message, unknown=self._unknown, now=self._context.clock(), call=call.name)
+            known = (*call.required, *call.optional)
+            given = {name: getattr(converted, name) for name in known if message.get(name) is not None}
+        except InputError as error:
+            problems += error.errors
+        arguments = {name: value for name, value in given.items() if not _is_unset(value)}
+        missing = [name for name in call.required if name not in arguments]
+        problems += [Problem(f"is missing; {call.name} needs it", path=name) for name in missing]
+        if problems:
+            raise InputError.of(map(self._inside_subject, problems))
+        return arguments
+
+    def _inside_subject(self, problem: Problem) -> Problem:
+        """Return a validation error with a path that starts inside the main argument, if the call has one."""
+        return replace(problem, path=problem.path.removeprefix(f"{self._subject}.")) if self._subject else problem
+
+    def _respond_to(self, message: object) -> object:
+        # The arguments of a call through a proxy are checked like all others.
+        if isinstance(message, ProxyCall) and message.attr_path == (self._call.name,):
+            if message.args:
+                raise InputError(f"the arguments of {self._call.name} are given by name")
+            return self.on_receive(message.kwargs)
+        return super()._respond_to(message)
+
+    @property
+    def _label(self) -> str:
+        return self._call.name
+
+    def _error_for_caller(self, error: BaseException, request: Request) -> WorkloadManagerError:
+        refusal = super()._error_for_caller(error, request)
+        if refusal.call and refusal.call != self._call.name:
+            refusal = copy.copy(refusal)  # the store may answer several calls with one error
+        refusal.call = self._call.name
+        return refusal
+
+
+def call_of(actor_class: type[CallActor]) -> Call:
+    """Return the declaration of an actor's call."""
+    return actor_class._call  # noqa: SLF001 - private, so that a proxy has only the call
+
+
+def calls_in(*modules: ModuleType) -> Mapping[str, type[CallActor]]:
+    """Return the actors of the documented calls in some modules, by the names of the calls."""
+    found = [each for module in modules for each in vars(module).values() if "_call" in getattr(each, "__dict__", ())]
+    return MappingProxyType({call_of(each).name: each for each in found})
+
+
+def _is_unset(value: object) -> bool:
+    if isinstance(value, str):  # other values may not allow a comparison
+        return not value
+    return value is None or (isinstance(value, int) and value == NOT_SET)

@@ -1,0 +1,210 @@
+"""Converts reservations to stored records and back, and encodes their history."""
+
+import json
+import logging
+from collections.abc import Iterable
+from typing import Any, cast
+
+import msgspec
+
+from ...bcdb import Record
+from ...errors import InputError, Internal
+from ...rules import (
+    Answer,
+    Case,
+    NextAction,
+    Options,
+    Placement,
+    Progress,
+    Proposal,
+    Reservation,
+    ResultState,
+    Sites,
+    Terms,
+    next_due,
+    with_fields,
+    without_workloads,
+)
+from ...schema import Registry, Schema
+from ._access import add_replies
+
+logger = logging.getLogger(__name__)
+
+
+class History:
+    """Encodes and decodes entries of the history."""
+
+    def __init__(self, registry: Registry) -> None:
+        add_replies(registry)
+        self._schema: Schema = registry.get("tfgrid.workloads.reservation.history.entry.1")
+
+    def encode(self, *, epoch: int, call: str, who: str, from_state: str, to_state: str) -> bytes:
+        """Return the stored form of an entry, whose fields `reservation_get` describes."""
+        entry = self._schema.type(epoch=epoch, call=call, who=who, from_state=from_state, to_state=to_state)
+        return self._schema.encode(entry)
+
+    def decode(self, stored: bytes) -> Any:  # noqa: ANN401 - an object of the schema
+        """Return an entry as an object with the attributes that `encode` takes."""
+        return self._schema.decode(stored)
+
+    def since(self, entries: Iterable[bytes]) -> int:
+        """Return when a reservation with this history entered its state, in Unix time; 0 if it is empty."""
+        moves = [each.epoch for each in map(self.decode, entries) if each.from_state != each.to_state]
+        return int(moves[-1]) if moves else 0
+
+
+class _Proposal(msgspec.Struct, frozen=True, array_like=True):
+    """A `Proposal` with its data encoded."""
+
+    number: int
+    digest: str
+    epoch: int
+    data: msgspec.Raw
+    options: Options
+    delete_data: tuple[int, ...]
+    agreed: tuple[Answer, ...]
+    sites: Sites = ()
+
+
+class _Body(msgspec.Struct, frozen=True, array_like=True):
+    farmers: tuple[int, ...]
+    placements: tuple[Placement, ...]
+    reporters: tuple[str, ...]
+    reservation: msgspec.Raw
+    # These are left out if they are empty:
+    progress: tuple[Progress, ...] = ()
+    terms: Terms = Terms()
+    options: Options = ()
+    proposal: _Proposal | None = None
+
+
+class _NamedBody(_Body, frozen=True, array_like=False, forbid_unknown_fields=True):
+    """The body of a reservation with options or revisions. Earlier versions would drop the end of a list."""
+
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode_list, _decode_map = msgspec.msgpack.Decoder(_Body).decode, msgspec.msgpack.Decoder(_NamedBody).decode
+
+
+def _decode(body: bytes) -> _Body:
+    return _decode_map(body) if body < b"\x90" else _decode_list(body)  # short maps begin with 8x, short lists with 9x
+
+
+def _body_of(case: Case, reservation: msgspec.Raw, proposal: _Proposal | None) -> object:
+    parts = (case.farmers, case.placements, case.reporters, reservation)
+    if case.options or case.terms.changes:
+        return _NamedBody(*parts, case.progress, case.terms, case.options, proposal)
+    if case.terms != Terms():
+        return (*parts, case.progress, case.terms)
+    return (*parts, case.progress) if case.progress else parts
+
+
+class _State(msgspec.Struct):
+    state: int = int(ResultState.error)
+
+
+class _Part(msgspec.Struct):
+    """The fields for `signed_text` and `all_run`. Decoding everything takes ten times as long."""
+
+    json: str
+    results: list[_State]
+
+
+_decode_part = msgspec.msgpack.Decoder(_Part).decode
+
+
+class Documents:
+    """Converts reservations between their objects and the records in the store."""
+
+    def __init__(self, registry: Registry) -> None:
+        self.reservation: Schema = registry.get("tfgrid.workloads.reservation.1")
+        self.data: Schema = registry.get("tfgrid.workloads.reservation.data.1")
+        self.result: Schema = registry.get("tfgrid.workloads.reservation.result.1")
+        self.signature: Schema = registry.get("tfgrid.workloads.reservation.signing.signature.1")
+        self.workload: Schema = registry.get("tfgrid.workloads.reservation.workload.1")
+        self.history = History(registry)
+
+    def record(self, case: Case) -> Record:
+        """Return the record of a case for the store."""
+        reservation = case.reservation
+        stored = msgspec.Raw(self.reservation.encode(cast("msgspec.Struct", reservation)))
+        proposal = None
+        if case.proposal:
+            data: Any = msgspec.Raw(self.data.encode(cast("msgspec.Struct", case.proposal.data)))
+            proposal = _Proposal(**msgspec.structs.asdict(case.proposal) | {"data": data})
+        return Record(
+            id=reservation.id,
+            state=int(reservation.next_action),
+            epoch=reservation.epoch,
+            customer_tid=reservation.customer_tid,
+            deadline=next_due(case),
+            node_ids=tuple(dict.fromkeys(placement.node_id for placement in case.placements)),
+            body=_encode(_body_of(case, stored, proposal)),
+        )
+
+    def case(self, record: Record) -> Case:
+        """Return the case of a record. Raises `Internal` if it is damaged."""
+        try:
+            body = _decode(record.body)
+            reservation = cast("Reservation", self.reservation.decode(bytes(body.reservation)))
+            proposal = None
+            if body.proposal:
+                data = self.data.decode(bytes(body.proposal.data))
+                proposal = Proposal(**msgspec.structs.asdict(body.proposal) | {"data": data})
+        except (msgspec.MsgspecError, InputError, UnicodeDecodeError, RecursionError) as error:
+            raise _unreadable(record.id) from error
+        if len(body.reporters) != len(reservation.results):
+            raise _unreadable(record.id)
+        parts = body.farmers, body.placements, body.reporters, body.progress, body.terms, body.options
+        return Case(reservation, *parts, proposal)
+
+    def for_reply(self, case: Case, *, current: bool = False) -> Case:
+        """Return a case for a reply, with the data of the first text, which its signatures cover.
+
+        With ``current``, it has the data of the current revision instead. Do not apply rules to the result.
+        """
+        if case.revision == 1 or current:
+            return without_workloads(case, case.removed) if case.removed else case
+        signed = json.loads(case.reservation.json)
+        first = self.data.convert(signed, unknown="ignore", relative_dates=False, parsed=True)
+        return case.holding(with_fields(case.reservation, data_reservation=first))
+
+    def signed_text(self, record: Record) -> str:
+        """Return the json text of a reservation, which signatures cover. Raises `Internal` if it is damaged."""
+        try:
+            return _decode_part(_decode(record.body).reservation).json
+        except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+            raise _unreadable(record.id) from error
+
+    def all_run(self, record: Record) -> bool:
+        """Return whether a reservation is in deploy with all workloads ok and nothing pending. It decodes only a part.
+
+        It is False if the record is damaged.
+        """
+        if record.state != NextAction.deploy:
+            return False
+        try:
+            body = _decode(record.body)
+            results = _decode_part(body.reservation).results
+        except (msgspec.MsgspecError, UnicodeDecodeError):
+            return False
+        terms = body.terms
+        is_quiet = not (
+            terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped or terms.changes
+        )
+        does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
+        return is_quiet and does_run
+
+    def readable(self, record: Record) -> Case | None:
+        """Return the case of a record for a list; None if it is damaged, which is logged."""
+        try:
+            return self.case(record)
+        except Internal:
+            logger.exception("a list leaves out reservation %d, which cannot be read", record.id)
+            return None
+
+
+def _unreadable(reservation_id: int) -> Internal:
+    return Internal(
+        f"reservation {reservation_id} cannot be read: its stored data is damaged; the operator has to check it"
+    )

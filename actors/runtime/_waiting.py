@@ -1,0 +1,188 @@
+"""Long polls (``docs/lists.md``, "Waiting for work"). One thread answers all of them."""
+
+import heapq
+import logging
+import math
+import threading
+from collections.abc import Callable, Collection, Mapping
+from concurrent.futures import Future
+from itertools import count
+from time import monotonic
+
+import msgspec
+
+from ...errors import WorkloadManagerError
+from ._access import Request
+from ._actor import Postponed
+from ._context import Context
+from ._metrics import RateLimit
+
+logger = logging.getLogger(__name__)
+
+MAX_WAIT = 60
+"""The seconds that a poll can wait. Proxies give up on a request after that time."""
+_LONG_WAIT = 10  # seconds
+_INTERVAL = 0.1  # seconds between two checks for changes by other processes, and for polls whose time is over
+
+
+class WaitingRequest(Request, frozen=True):
+    """A long poll. The server completes ``ended`` to get the answer at once, for example if the client has gone."""
+
+    ended: Future[None] = msgspec.field(default_factory=Future)
+
+    def end(self) -> None:
+        """Wait no longer. Only one thread may call this."""
+        if not self.ended.done():
+            self.ended.set_result(None)
+
+
+def seconds_to_wait(call: str, message: object) -> float:
+    """Return for how long a call can wait on purpose, given its arguments or its request. Timeouts add this time."""
+    if call != "workloads_list":
+        return 0.0
+    arguments = message.arguments if isinstance(message, Request) else message
+    try:
+        seconds = float(arguments.get("wait") or 0) if isinstance(arguments, Mapping) else 0.0
+    except (TypeError, ValueError, OverflowError):
+        return 0.0  # the call refuses it
+    return seconds if 0 < seconds <= MAX_WAIT else 0.0
+
+
+def _end_of(seconds: float) -> float:
+    """Return when a wait is over. Long ones end on a full second, as answering many at once halves the cost."""
+    end = monotonic() + seconds
+    return math.ceil(end) if _LONG_WAIT <= seconds < MAX_WAIT - 1 else end
+
+
+class _Poll(msgspec.Struct, frozen=True):
+    node_id: str
+    look: Callable[[], object | None]  # returns the reply, or None while there is no work
+    empty: object  # the reply without work
+    answer: Postponed
+
+
+class WaitingPolls:
+    """The polls that wait, and their thread, which starts with the first of them.
+
+    Attributes:
+        round: rises whenever the thread has read new changes. Read it before looking for work, and pass it to `add`.
+    """
+
+    def __init__(self, context: Context) -> None:
+        self.round = 0
+        self._context = context
+        self._lock = threading.Lock()
+        self._polls: dict[int, _Poll] = {}  # by number
+        self._by_node: dict[str, set[int]] = {}
+        self._ends: list[tuple[float, int]] = []  # a heap: when the time of each is over, also of answered ones
+        self._missed: set[str] = set()  # nodes whose poll came in while the thread read the changes
+        self._numbers = count()
+        self._commit: int | None = None  # changes are read up to this one
+        self._is_stopping = False
+        self._woken = threading.Event()
+        self._warnings = RateLimit(60)
+        self._thread = threading.Thread(target=self._run, name="waiting polls", daemon=True)
+
+    def add(
+        self, node_id: str, seconds: float, look: Callable[[], object | None], empty: object, *, since: int
+    ) -> tuple[Postponed, Callable[[], None]]:
+        """Keep a poll that found no work in the round ``since``. Return its answer, and what ends it early."""
+        poll, number = _Poll(node_id, look, empty, Postponed()), next(self._numbers)
+        if self._thread.ident is None:
+            self._context.feed.wake(self._on_change)
+            self._thread.start()
+        with self._lock:
+            if since != self.round:
+                self._missed.add(node_id)
+            if not self._polls or self._missed:
+                self._woken.set()
+            self._polls[number] = poll
+            self._context.meters.polls.waiting = len(self._polls)
+            self._by_node.setdefault(node_id, set()).add(number)
+            heapq.heappush(self._ends, (_end_of(seconds), number))
+        return poll.answer, lambda: self._end(number)
+
+    def stop(self) -> None:
+        """Answer all polls without work, and end the thread. Call it in the thread that calls `add`."""
+        self._is_stopping = True
+        for number in list(self._polls):
+            self._end(number)
+        if self._thread.ident is not None:
+            self._context.feed.forget(self._on_change)
+            self._woken.set()
+            self._thread.join(1)  # it can hang on a database that is away
+
+    def _on_change(self) -> None:
+        if self._polls:
+            self._woken.set()
+
+    def _run(self) -> None:
+        while not self._is_stopping:
+            self._woken.wait(_INTERVAL if self._polls else None)
+            self._woken.clear()
+            try:
+                for node_id in self._nodes_to_check() if self._polls else ():
+                    self._retry(node_id)
+            except Exception as error:
+                if self._warnings.take() is not None:
+                    is_bug = not isinstance(error, WorkloadManagerError)
+                    logger.warning("waiting polls do not hear of changes: %s", error, exc_info=is_bug)
+            self._end_due()
+
+    def _nodes_to_check(self) -> Collection[str]:
+        """Return the nodes that wait, and have a reservation that changed since the last call."""
+        before, changed = self._commit, self._changed_nodes()
+        with self._lock:
+            self.round += self._commit != before
+            missed, self._missed = self._missed, set()
+            return list(self._by_node) if changed is None else [*filter(self._by_node.__contains__, changed | missed)]
+
+    def _changed_nodes(self) -> set[str] | None:
+        """Return the nodes of the changed reservations; None if that is unknown, or more work than asking for each."""
+        # `Store.changes_elsewhere` is no guide: it can rise before readers see a commit, and fall when a process ends.
+        with self._context.store.read() as reader:
+            commit, ids = reader.changed_since(self._commit)
+            nodes = None
+            if ids is not None and len(ids) <= len(self._by_node):
+                records = reader.get_each(sorted(ids)) if ids else ()
+                nodes = {node_id for record in records for node_id in record.node_ids}
+        self._commit = commit
+        return nodes
+
+    def _retry(self, node_id: str) -> None:
+        """Answer the polls of a node that find work now."""
+        with self._lock:
+            polls = [(number, self._polls[number]) for number in self._by_node.get(node_id, ())]
+        for number, poll in polls:
+            try:
+                reply = poll.look()
+            except Exception as error:  # noqa: BLE001 - the caller gets it
+                if self._take(number):
+                    poll.answer.set_exception(error)
+            else:
+                if reply is not None and self._take(number):
+                    poll.answer.set_result(reply)
+
+    def _end_due(self) -> None:
+        now, due = monotonic(), []
+        with self._lock:
+            while self._ends and (self._ends[0][0] <= now or not self._polls):
+                due.append(heapq.heappop(self._ends)[1])
+        for number in due:
+            self._end(number)
+
+    def _end(self, number: int) -> None:
+        """Answer a poll without work, unless it is answered."""
+        if poll := self._take(number):
+            poll.answer.set_result(poll.empty)
+
+    def _take(self, number: int) -> _Poll | None:
+        """Remove a poll. Whoever gets it has to answer it."""
+        with self._lock:
+            poll = self._polls.pop(number, None)
+            if poll is not None:
+                self._context.meters.polls.waiting = len(self._polls)
+                self._by_node[poll.node_id].remove(number)
+                if not self._by_node[poll.node_id]:
+                    del self._by_node[poll.node_id]
+        return poll

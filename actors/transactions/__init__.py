@@ -1,0 +1,3 @@
+"""Reads and changes reservations in the store."""
+
+__all__: list[str] = []

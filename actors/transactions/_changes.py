@@ -1,0 +1,244 @@
+"""Reads reservations, and applies events to them.
+
+Each event is checked and applied in one transaction, against the stored reservation. The document, the queues of the
+nodes, the history and the use of a signature are written in the same transaction, so a refused event changes nothing. A
+deadline that has passed is an event too, and is applied before any read.
+"""
+
+import logging
+from collections.abc import Callable
+from concurrent.futures import Future
+from functools import partial
+from typing import TypeVar
+
+import msgspec
+
+from ... import rules
+from ...bcdb import Expected, Reader, Record, SignatureUse, Transaction
+from ...errors import Conflict, InputError, Internal, NotFound
+from ...rules import Case, DeadlinePassed, Event, Gwid, Purpose, Step
+from ..claims._capacity import update_reserved
+from ..claims._checks import claim
+from ..claims._names import update_names
+from ..runtime._call import CallActor
+from ..runtime._context import Context, no_hook
+from ..runtime._tasks import REFUNDS
+from ._revisions import note_outcomes
+
+logger = logging.getLogger(__name__)
+
+METADATA = "reservation_metadata"
+"""The collection with the customers' own notes, by reservation id."""
+HOLD_RELEASED = "hold_released"
+"""The call in the history when an unpaid reservation stops holding its capacity, names and ports."""
+TERMS_COUNTER, TERMS_VERSION = "reservation_terms", 1
+"""The store's counter that says which `Terms` all reservations have (see `_upgrade`), and its current value."""
+_BATCH_SIZE = 64
+
+T = TypeVar("T")
+
+
+class SingleUse(msgspec.Struct, frozen=True):
+    """A signature that does not name its purpose, so it counts only once (``docs/signatures.md``).
+
+    ``digest`` is the SHA-256 of the signature, ``purpose`` its use in this call.
+    """
+
+    tid: int
+    digest: bytes
+    purpose: Purpose
+
+
+class Cause(msgspec.Struct, frozen=True):
+    """The cause of a change, for the history."""
+
+    call: str  # the name of the call, or ``deadline``
+    who: str  # the threebot id or node id of the caller; empty for a deadline
+    now: int  # the time, in Unix time
+    deadline_time: int = 0  # the time that deadlines follow
+    single_use: SingleUse | None = None  # the signature of the call, if it counts only once
+
+
+class ChangingCall(CallActor):
+    """The base of the calls that change a reservation: apply an event, and answer."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.actor_inbox.idle = context.store.wake
+
+    def _record(self, reservation_id: int) -> Record:
+        """Return the record of a reservation; `NotFound` if there is none."""
+        with self._context.store.read() as reader:
+            return record_of(reader, reservation_id)
+
+    def _by(self, who: object, single_use: SingleUse | None = None) -> Cause:
+        """Return this call as the cause of a change by a signer, a node or the operator."""
+        context = self._context
+        return Cause(self._call.name, str(who), context.clock(), context.deadline_time(), single_use)
+
+    def _change(self, reservation_id: int, event: Event, cause: Cause, answer: Callable[[Case], T]) -> Future[T]:
+        """Apply an event to a reservation, as `change_one` does. Answer as `_submit` does."""
+        change = partial(change_one, self._context, reservation_id, event, cause)
+        return self._submit(change, answer, cause, reservation_id)
+
+    def _submit(
+        self, change: Callable[[Transaction], Case], answer: Callable[[Case], T], cause: Cause, reservation_id: int = 0
+    ) -> Future[T]:
+        """Run a change that returns a reservation, and answer with the result of ``answer`` for it."""
+        use = cause.single_use
+        tid, digest = (use.tid, use.digest) if use else (0, b"")
+        hook = self._context.deadline_hook
+
+        def run(transaction: Transaction) -> T:
+            case = change(transaction)
+            if hook is not no_hook and (deadline := rules.next_due(case)):
+                hook(deadline)
+            return answer(case)
+
+        expected = Expected(reservation_id=reservation_id, tid=tid, digest=digest)
+        # ``more`` lets the store batch changes until this actor's inbox is empty.
+        return self._context.store.submit(run, origin=self._request.number, expected=expected, more=True)
+
+
+def change_one(context: Context, reservation_id: int, event: Event, cause: Cause, transaction: Transaction) -> Case:
+    """Apply an event to a reservation as it is stored now."""
+    before = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
+    _use(context, transaction, reservation_id, cause.single_use)
+    step = rules.apply(before, event, cause.deadline_time, context.settings)
+    claim(context, transaction, event, before, step.case, cause.deadline_time)
+    return _write(context, transaction, step, cause, before=before)
+
+
+def current_case(context: Context, transaction: Transaction, record: Record, now: int) -> Case:
+    """Return a stored reservation, after any deadline that has passed at the `Context.deadline_time` ``now``."""
+    case = context.documents.case(record)
+    if not 0 < record.deadline <= now:
+        return case
+    step = rules.apply(case, DeadlinePassed(), now)
+    call = "deadline" if step.case.terms.is_released == case.terms.is_released else HOLD_RELEASED
+    return _write(context, transaction, step, Cause(call, "", context.clock()), before=case)
+
+
+def _use(context: Context, transaction: Transaction, reservation_id: int, single_use: SingleUse | None) -> None:
+    """Store the use of a single-use signature, even if the signer was counted before."""
+    if single_use is None:
+        return
+    use = SignatureUse(reservation_id, str(single_use.purpose))
+    used = transaction.signature_use(single_use.tid, single_use.digest)
+    if used is None:
+        transaction.use_signature(single_use.tid, single_use.digest, use)
+    elif used != use and (context.settings.unbound_signatures != "accept" or used.reservation_id != reservation_id):
+        raise replayed(used)
+
+
+def replayed(used: SignatureUse, *, path: str = "signature") -> Conflict:
+    """Return the error for a single-use signature that was used for something else."""
+    return Conflict(
+        f"this signature was used for {used.purpose} of reservation {used.reservation_id} already, and one that does "
+        "not name its purpose counts only once: make a bound signature, which names purpose and reservation",
+        path=path,
+    )
+
+
+def _write(context: Context, transaction: Transaction, step: Step, cause: Cause, *, before: Case | None) -> Case:
+    """Write the result of an event: the document, the queues, the history. Return the new reservation."""
+    case, reservation_id = step.case, step.case.reservation.id
+    if not step.changed:
+        return case
+    record = context.documents.record(case)
+    if before is None:
+        transaction.insert(record)
+    else:
+        transaction.replace(record)
+    if case.is_over and rules.refunds_of(case):
+        transaction.put_document(REFUNDS, reservation_id, b"")
+    elif case.terms.repaid:
+        transaction.delete_document(REFUNDS, reservation_id)
+    for node_id, workload_id in step.enqueue:
+        transaction.enqueue(node_id, reservation_id, workload_id)
+    for node_id, workload_id in step.dequeue:
+        transaction.dequeue(node_id, reservation_id, workload_id)
+    if before is not None and case.terms.changes:
+        note_outcomes(transaction, before, case)
+    update_reserved(context, transaction, before, case)
+    if case.terms.sites or (before and before.terms.sites):
+        update_names(transaction, before, case, cause.now)
+    entry = context.documents.history.encode(
+        epoch=cause.now,
+        call=cause.call,
+        who=cause.who,
+        from_state="" if before is None else before.state.name,
+        to_state=case.state.name,
+    )
+    transaction.append_history(reservation_id, entry)
+    return case
+
+
+def write_new(context: Context, transaction: Transaction, opened: Step, cause: Cause, metadata: str) -> Case:
+    """Write a new reservation with the next id, and an epoch that never falls. Return it as stored.
+
+    A single-use signature of the cause must not have been used yet.
+    """
+    number, epoch = transaction.number("reservation") + 1, max(transaction.number("epoch"), cause.now)
+    if number == 1:  # not before, as only an empty store takes an archive
+        transaction.raise_number(TERMS_COUNTER, TERMS_VERSION)
+    case = opened.case.holding(rules.with_fields(opened.case.reservation, id=number, epoch=epoch))
+    if (signature := cause.single_use) is not None:
+        use = SignatureUse(case.reservation.id, str(signature.purpose))
+        transaction.use_signature(signature.tid, signature.digest, use)
+    if metadata:
+        transaction.put_document(METADATA, case.reservation.id, metadata.encode())
+    return _write(context, transaction, msgspec.structs.replace(opened, case=case), cause, before=None)
+
+
+def record_of(reader: Reader, reservation_id: int) -> Record:
+    """Return the record of a reservation; `NotFound` if there is none."""
+    if reservation_id < 1:
+        raise InputError(f"must be 1 or more, not {reservation_id}", path="reservation_id")
+    record = reader.get(reservation_id)
+    if record is None:
+        message = f"there is no reservation {reservation_id}"
+        raise NotFound(message, path="reservation_id", next_step="reservation list")
+    return record
+
+
+def case_of(context: Context, reader: Reader, gwid: Gwid, *, path: str) -> Case:
+    """Return the reservation of a workload; `NotFound` if there is none."""
+    record = reader.get(gwid.reservation_id)
+    case = None if record is None else context.documents.case(record)
+    if case is None or all(placement.workload_id != gwid.workload_id for placement in case.placements):
+        raise NotFound(f"there is no workload {rules.format_gwid(*gwid)}", path=path, next_step="workload list")
+    return case
+
+
+def expire_due(context: Context) -> int:
+    """Apply all due deadlines, and return how many reservations changed their state.
+
+    Calls that read do this first, and the host does it regularly.
+    """
+    now = context.deadline_time()
+    with context.store.read() as reader:
+        due = list(reader.due(now))
+    return sum(context.store.write(partial(expire, context, part, now)) for part in in_parts(due))
+
+
+def in_parts(reservation_ids: list[int]) -> list[list[int]]:
+    """Split reservation ids into batches that are small enough for one transaction."""
+    return [reservation_ids[start : start + _BATCH_SIZE] for start in range(0, len(reservation_ids), _BATCH_SIZE)]
+
+
+def expire(context: Context, reservation_ids: list[int], now: int, transaction: Transaction) -> int:
+    """Apply the deadlines of some reservations, and return how many changed their state."""
+    moved = 0
+    for reservation_id in reservation_ids:
+        record = transaction.get(reservation_id)
+        if record is None or not 0 < record.deadline <= now:
+            continue
+        try:
+            current_case(context, transaction, record, now)
+            moved += 1
+        except Internal:
+            # Otherwise it would be due again at every read, and slow down all calls.
+            logger.exception("the deadline of reservation %d is removed: its document cannot be read", reservation_id)
+            transaction.replace(msgspec.structs.replace(record, deadline=0))
+    return moved

@@ -1,0 +1,106 @@
+"""Reads the store with all due deadlines applied, even if it refuses writes. Also limits the size of pages."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from typing import TypeVar
+
+from ...bcdb import Reader
+from ...errors import InputError, Overloaded, Problem, Unavailable
+from ...rules import Resources
+from ..claims._capacity import BATCH, Reserved, add_all, add_new, reserved_in
+from ..runtime._context import Context
+from ..runtime._tasks import Tasks
+from ._changes import expire, expire_due
+
+T = TypeVar("T")
+
+
+def check_numbers(**arguments: int) -> None:
+    """Refuse negative arguments, all at once."""
+    problems = [Problem(f"must be 0 or more, not {value}", path=name) for name, value in arguments.items() if value < 0]
+    InputError.raise_if_any(problems)
+
+
+class Page:
+    """The space left in one reply. The first entry always fits, whatever its size.
+
+    It holds ``limit`` entries, or ``size`` stored bytes; 0 means no limit.
+    """
+
+    def __init__(self, limit: int, size: int) -> None:
+        self._limit = limit
+        self._size = size
+        self._number = 0
+        self._taken = 0
+
+    def has_room(self, number: int = 1) -> bool:
+        """Return whether this many more entries fit."""
+        if not self._number:
+            return True
+        in_number = not self._limit or self._number + number <= self._limit
+        return in_number and (not self._size or self._taken < self._size)
+
+    def take(self, number: int, size: int) -> None:
+        """Add entries, with the number of their stored bytes."""
+        self._number += number
+        self._taken += size
+
+    def filled_from(self, entries: Iterator[T]) -> Iterator[T]:
+        """Yield entries until the page is full. The caller must call `take` for each entry that it uses."""
+        if self.has_room():
+            for entry in entries:
+                yield entry
+                if not self.has_room():
+                    return
+
+
+@contextmanager
+def reading(context: Context, *, sums: bool = False) -> Iterator[Reader]:
+    """Open a reader, after all due deadlines are applied. With ``sums``, the reserved capacity is up to date."""
+    with context.store.read() as reader:
+        if not sums and not 0 < reader.next_deadline() <= context.deadline_time():
+            yield reader
+            return
+    try:
+        expire_due(context)
+        if sums:
+            add_new(context)
+    except (Overloaded, Unavailable):
+        if not context.store.drafts:
+            raise
+        with context.store.draft() as draft:  # the store refuses changes, as with a full disk
+            now = context.deadline_time()
+            expire(context, list(draft.due(now)), now, draft)
+            yield draft
+        return
+    with context.store.read() as reader:
+        yield reader
+
+
+@contextmanager
+def current_tasks(context: Context) -> Iterator[Tasks]:
+    """Update the table of tasks, and keep it unchanged for a ``with`` block."""
+    with context.tasks.lock:
+        with reading(context) as reader:
+            context.tasks.update(reader, context.deadline_time())
+        yield context.tasks
+
+
+def catch_up(context: Context) -> None:
+    """Update the table of tasks and the reserved capacity, so that the next page does not have to."""
+    with current_tasks(context):
+        pass
+    with suppress(Overloaded, Unavailable):
+        add_new(context, leave=BATCH)
+
+
+def reserved_by_node(context: Context) -> Mapping[str, Resources]:
+    """Return the reserved capacity of each node, without the roots of containers. Empty nodes can be absent."""
+    return {node_id: each.resources for node_id, each in reserved_on_nodes(context).items()}
+
+
+def reserved_on_nodes(context: Context) -> Mapping[str, Reserved]:
+    """Return the reserved capacity of each node, and the number of its containers. Empty nodes can be absent."""
+    with reading(context, sums=True) as reader:
+        add_all(context, reader)
+        return reserved_in(reader)

@@ -1,0 +1,152 @@
+"""The status of reservations, which calls add to their reply on request."""
+
+from collections.abc import Iterable, Sequence
+from functools import cache
+from typing import TypeVar
+
+import msgspec
+
+from ... import rules
+from ...bcdb import Filter, Reader, stored_clock
+from ..runtime._context import Context
+from ._lost_nodes import offline_nodes
+
+_PARTS = ("status.workload", "status.task", "status.price", "status.refund", "status.payment", "status")
+_OF_TASK = ("who", "does", "until", "done", "needed")
+
+Priced = TypeVar("Priced", rules.Price, rules.Payment)
+
+
+class _OfReplies(rules.Wording):
+    """The wording of the API, with the names of the phonebook."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def person(self, tid: int) -> str:
+        return f"the farmer {self._context.name_of(tid)}"
+
+
+def warnings_for(context: Context, case: rules.Case, wording: rules.Wording | None = None) -> list[str]:
+    """Return the warnings of a reservation, which need not be stored yet."""
+    if case.state > rules.NextAction.deploy:
+        return []
+    reservation, wording = case.reservation, wording or _OfReplies(context)
+    interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
+    nodes = context.parties((), interactive).availability if interactive else {}
+    with context.store.read() as reader:
+        others, since = _related(context, reader, case), stored_clock(reader).since
+        entries = map(context.documents.history.decode, reader.history(reservation.id) if reservation.id else ())
+        ran_before = any(each.call == "set_workload_result" and each.epoch < since for each in entries)
+    offline = offline_nodes(context, _running_nodes(case))
+    names = context.names_of(offline) if offline else {}
+    offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
+    return rules.warnings_of(case, others, ran_before=ran_before, nodes=nodes, offline=offline, wording=wording)
+
+
+def _running_nodes(case: rules.Case) -> set[str]:
+    """Return the nodes that have to run something of a reservation now."""
+    farmers = case.running_farmers() if case.state is rules.NextAction.deploy else ()
+    return set[str]().union(*map(case.nodes_of, farmers)) - case.lost_nodes()
+
+
+class _Accounts:
+    """Finds the current accounts of farms. Each is looked up once."""
+
+    def __init__(self, context: Context) -> None:
+        self._account_of, self._farm_of = cache(context.account_of), cache(context.farm_of)
+
+    def added_to(self, case: rules.Case, priced: Priced) -> Priced:
+        """Return a price or a payment with the current account. A farm that is gone or sold keeps the earlier one."""
+        farm_id = priced.farm_id or self._farm_of(min(case.nodes_of(priced.farmer_tid), default=""))
+        account = self._account_of(farm_id, priced.farmer_tid) if farm_id else None
+        return priced if account is None else rules.with_fields(priced, account=account)
+
+
+def payments_for(context: Context, case: rules.Case) -> list[rules.Payment]:
+    """Return the payments of a reservation, each with the current account of its farm."""
+    accounts = _Accounts(context)
+    return [accounts.added_to(case, each) for each in rules.payments_of(case, context.deadline_time())]
+
+
+def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
+    """Return the customer's other reservations that may share a volume or a network with one."""
+    reservation = case.reservation
+    data, lenders = reservation.data_reservation, rules.needs(reservation).reservation_ids
+    names = [each.name for each in data.networks] + [each.network_id for each in data.kubernetes]
+    names += [each.network_id for container in data.containers for each in container.network_connection]
+    # A customer can have thousands on a node. Only a few have one of these texts, and decoding the others takes long.
+    texts = [text.encode() for text in (*[f"{number}-" for number in {reservation.id, *lenders} if number], *names)]
+    others = {
+        record.id: record
+        for node_id in {each.node_id for each in case.placements}
+        for record in reader.find(Filter(node_id=node_id, states=rules.LIVE, customer_tid=reservation.customer_tid))
+        if record.id in lenders or any(text in record.body for text in texts)
+    }
+    others.pop(reservation.id, None)
+    return [other for number in sorted(others) if (other := context.documents.readable(others[number]))]
+
+
+class Statuses:
+    """Creates the statuses for one reply. Each name is looked up once."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._now = context.deadline_time()
+        self._new_workload, self._new_task, self._new_price, self._new_refund, self._new_payment, self._new = (
+            context.registry.get(f"tfgrid.workloads.{part}.1").type for part in _PARTS
+        )
+        self._name = cache(context.name_of)
+        self._accounts = _Accounts(context)
+        self._is_offline = cache(lambda node_id: bool(offline_nodes(context, (node_id,))))
+
+    def of(self, case: rules.Case, until: int = 0, warnings: Sequence[str] = (), deleted_by: str = "") -> object:
+        """Return the status of a reservation. ``until`` and ``deleted_by`` are as `reservation_get` takes them."""
+        settled = rules.as_deleted(case, self._now, by_operator=deleted_by == "operator") if deleted_by else case
+        statuses = rules.statuses_of(case)
+        workloads = [msgspec.convert(each, self._new_workload, from_attributes=True) for each in statuses]
+        tasks = [
+            self._new_task(**{name: getattr(each, name) for name in _OF_TASK}, free=each.is_free)
+            for each in rules.tasks_of(case, now=self._now)
+        ]
+        requests, offline = case.terms.requests, sum(map(self._is_offline, _running_nodes(case)))
+        payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
+        return self._new(
+            summary=rules.summary_of(case, statuses, self._now, self._name, offline=offline),
+            workloads=workloads,
+            sites=self._sites(case, statuses) if case.terms.sites else [],
+            tasks=tasks,
+            ends=case.ends,
+            asked=requests[-1].until if requests else 0,
+            asked_ends=[each.until for each in requests],
+            requests=len(requests),
+            prices=self.prices(case, rules.monthly_prices(case)),
+            added=self.prices(case, rules.added_prices(case, until), _number_of_request(case, until)),
+            name=case.terms.name,
+            revision=case.revision,
+            waiting=case.proposal.number if case.proposal else 0,
+            warnings=list(warnings),
+            refunds=[self._new_refund(**msgspec.structs.asdict(each)) for each in rules.refunds_of(settled)],
+            payments=[self._new_payment(**msgspec.to_builtins(each)) for each in payments],
+        )
+
+    def _sites(self, case: rules.Case, statuses: Sequence[rules.WorkloadStatus]) -> list[object]:
+        nodes = self._context.parties((), {each.node_id for each in case.terms.sites}).availability
+        new = self._context.registry.get("tfgrid.workloads.status.site.1").type
+        return [new(**msgspec.structs.asdict(each)) for each in rules.site_statuses(case, statuses, nodes)]
+
+    def prices(
+        self, case: rules.Case, prices: Iterable[rules.Price], number: int = 0, revision: int = 0
+    ) -> list[object]:
+        """Return the prices of a reservation, an extension or of a revision, as replies have them."""
+        present = [self._accounts.added_to(case, each) for each in prices]
+        return [
+            self._new_price(**msgspec.structs.asdict(each), reference=rules.reference_of(case, each, number, revision))
+            for each in present
+        ]
+
+
+def _number_of_request(case: rules.Case, until: int) -> int:
+    """Return the number of the request for an end: that of the latest one, or the next if it asks for another end."""
+    requests = case.terms.requests
+    return len(requests) + (not requests or until not in (0, requests[-1].until))

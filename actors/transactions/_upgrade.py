@@ -1,0 +1,86 @@
+"""Migrates reservations of versions before 0.4.0 by adding the terms that they lack. Runs at the first start."""
+
+import logging
+from contextlib import suppress
+from functools import partial
+from itertools import islice
+
+from ... import rules
+from ...bcdb import Change, Filter, Transaction
+from ...errors import Overloaded, Unavailable
+from ...rules import Case
+from ..runtime._context import Context
+from ..runtime._tasks import REFUNDS
+from ._changes import TERMS_COUNTER, TERMS_VERSION, record_of
+
+logger = logging.getLogger(__name__)
+
+_BATCH = 1000
+
+
+def upgrade_reservations(context: Context) -> None:
+    """Upgrade all reservations, unless that is done. A store that refuses changes is upgraded at a later start.
+
+    An interrupted upgrade begins again, and several servers can run it at once.
+    """
+    with context.store.read() as reader:
+        newest = reader.number("reservation")
+        if not newest or reader.number(TERMS_COUNTER) >= TERMS_VERSION:
+            return
+        if newest > 10 * _BATCH:
+            logger.warning("upgrading %d reservations, which takes a minute or two for a million", newest)
+    with suppress(Overloaded, Unavailable):
+        after = 0
+        while after < newest:
+            with context.store.read() as reader:
+                records = list(islice(reader.find(Filter(from_id=after + 1)), _BATCH))
+            cases = [case for case in map(context.documents.readable, records) if case]
+            if changes := [change for case in cases if (change := _change_for(context, case))]:
+                context.store.write(partial(_run, changes))
+            after = records[-1].id if records else newest
+        context.store.write(lambda transaction: transaction.raise_number(TERMS_COUNTER, TERMS_VERSION))
+
+
+def _run(changes: list[Change[None]], transaction: Transaction) -> None:
+    for change in changes:
+        change(transaction)
+
+
+def _change_for(context: Context, case: Case) -> Change[None] | None:
+    """Return what a reservation needs; None for nothing."""
+    terms, nodes = case.terms, {each.node_id for each in case.placements}
+    added, former = dict[str, object](), list[tuple[int, str]]()
+    if not case.is_over and len(case.farmers) > 1 and not terms.owners:
+        added["owners"] = _owners(context, case, nodes)
+    holds_until = context.deadline_time() + context.settings.unpaid_hold
+    if case.state in rules.SIGNING and not terms.holds_until and rules.next_deadline(case) > holds_until:
+        added["holds_until"] = holds_until
+    if terms.prices and not terms.rates:
+        known = context.parties((), nodes)
+        added["rates"] = rules.recovered_rates(case, known.tariffs)
+        farms = {node_id: tariff.farm_id for node_id, tariff in known.tariffs.items()}
+        for price in terms.prices:
+            if price.farm_id not in farms.values():  # its nodes may have left it, and earnings are found by nodes
+                former += [(price.farm_id, node_id) for node_id in case.nodes_of(price.farmer_tid)]
+    if not added and not (case.is_over and rules.refunds_of(case)):
+        return None
+    return partial(_store, context, case.reservation.id, added, former)
+
+
+def _store(
+    context: Context, number: int, added: dict[str, object], former: list[tuple[int, str]], transaction: Transaction
+) -> None:
+    case = context.documents.case(record_of(transaction, number)).agreed_on(**added)
+    transaction.replace(context.documents.record(case))
+    if case.is_over and rules.refunds_of(case):
+        transaction.put_document(REFUNDS, number, b"")
+    if note_former_node := getattr(context.directory, "note_former_node", None):
+        for farm_id, node_id in former:
+            note_former_node(transaction, farm_id, node_id)
+
+
+def _owners(context: Context, case: Case, nodes: set[str]) -> dict[str, int]:
+    """Return the farmer of each node. One that was sold counts for a farmer of the reservation who has no other."""
+    known = {node_id: tid for node_id, tid in context.farmers_of(nodes).items() if tid in case.farmers}
+    others = [tid for tid in case.farmers if tid not in known.values()] or case.farmers
+    return {node_id: known.get(node_id, others[0]) for node_id in nodes}

@@ -1,0 +1,3 @@
+"""Records, keys and transactions on ordered tables, for all backends."""
+
+__all__: list[str] = []

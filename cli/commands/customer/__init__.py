@@ -1,0 +1,3 @@
+"""The commands of customers."""
+
+__all__: list[str] = []

@@ -1,0 +1,92 @@
+"""``workloadmanager down``: deletes the reservation of a file, after showing what is lost."""
+
+from __future__ import annotations
+
+import typer
+
+from ....errors import InputError, NotFound, PermissionDenied, printable
+from ....words import count
+from ..._command import OTHERS_SIGN, command
+from ..._entries import counted_signatures, sign_reservation, with_current_revision
+from ..._lazy import drafts, rules
+from ..._session import Session
+from ..._text import Record, Style, is_in, paint
+from ...reservations._changing import DryRun, Run, Yes, confirm
+from ...reservations._containers import current_text
+from ...reservations._customer import OwnKey, customer_of
+from ...reservations._money import after_deletion
+from ...reservations._order_file import sources_for
+from ...reservations._preview import workload_lines
+from ...reservations._sites import say_sites
+from ...reservations._waiting import say_warnings
+from ._up_files import FileName, Name, open_file
+
+
+@command("down", "", "compose.yaml --dry-run", "--name shop --yes")
+def down(
+    session: Session,
+    file: FileName = "",
+    *,
+    yes: Yes = False,
+    dry_run: DryRun = False,
+    key: OwnKey = "",
+    name: Name = "",
+) -> None:
+    """It shows what is deleted and what is refunded, and asks. With --name, it needs no file.
+
+    The exit status is 3 if others have to sign the deletion, too.
+    """
+    if name and not file:
+        app = drafts.App(session.manager, drafts.Project(), "", 0, drafts.Sources(), name, "")
+    else:
+        opened = open_file(file)
+        try:
+            project = opened.project(may_keep=True)
+        except InputError as error:
+            error.add_note(f"Without the file: {session.command_line('down --name NAME')}")
+            raise
+        app = opened.app(session, project, sources_for(opened.folder, (), drafts.Requirements()), name)
+    run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, 0, {"remarks": []})
+    found = app.find(run.customer.tid)
+    if found is None:
+        raise NotFound(
+            f"{session.name_of(run.customer.tid)} has no reservation {app.name}", next_step="reservation list"
+        )
+    if found.next_action not in rules.LIVE:
+        session.say({"outcome": "deleting", "reservation_id": found.id}, f"Reservation {found.id} is being deleted.")
+        return
+    reply = with_current_revision(session.manager.reservation_get, reservation_id=found.id, status=True)
+    signers = found.data_reservation.signing_request_delete.signers
+    if signers and run.customer.tid not in signers:
+        message = f"only {', '.join(map(session.name_of, signers))} can sign the deletion of reservation {found.id}"
+        raise PermissionDenied(f"{message}; ask them to")
+    _show(run, app.name, reply)
+    if not run.ends_here(found.id):
+        confirm(session, "Delete it?", yes=yes)
+        _delete(run, found)
+
+
+def _show(run: Run, name: str, reply: Record) -> None:
+    session, data = run.session, reply.reservation.data_reservation
+    if not session.as_json:
+        heading = paint(Style.HEADING, printable(f"Delete reservation {reply.reservation.id} ({name}):"))
+        session.show(f"{heading}\n{workload_lines(data, current_text(session, reply))}")
+    say_sites(session, reply, with_records=False)
+    if (disks := len(data.volumes) + len(data.zdbs)) and str(reply.reservation.next_action) == "deploy":
+        run.remark([f"The data of {count(disks, 'volume')} is deleted for good."])
+    say_warnings(session, reply)
+    run.remark(after_deletion(session, reply, "signers"))
+
+
+def _delete(run: Run, reservation: Record) -> None:
+    session = run.session
+    answer = sign_reservation(session.manager, reservation, "delete", *run.customer)
+    waits = answer.next_action in rules.LIVE
+    document = {"outcome": "waiting" if waits else "deleting", "reservation_id": reservation.id, **run.document}
+    if waits:
+        session.say(
+            document, f"{counted_signatures(session, answer)}; reservation {reservation.id} goes on until then."
+        )
+        session.note(f"Ask its other signers to sign the deletion of reservation {reservation.id}.")
+        raise typer.Exit(OTHERS_SIGN)
+    session.say(document, f"Reservation {reservation.id} {is_in(answer.next_action)}.")

@@ -1,0 +1,380 @@
+"""``workloadmanager reservation``: register, sign, watch, show and delete reservations."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from enum import StrEnum
+from functools import partial
+from types import SimpleNamespace
+from typing import Annotated, Any
+
+from typer import Argument, Option
+
+from ....errors import InputError, WorkloadManagerError, printable
+from ..._command import Cursor, Epoch, Key, Limit, ReservationId, Signer, Timeout, command
+from ..._entries import (
+    counted_signatures,
+    epoch_of,
+    offline_warnings,
+    sign_reservation,
+    signer_of,
+    with_current_revision,
+)
+from ..._lazy import drafts, rules, schema, signing
+from ..._session import Session
+from ..._text import COLUMNS, NOT_SET, Column, Record, Style, is_in, minute, paint, status_of, table
+from ...reservations._access import Access, NoAccess, check_access_file, say_how_to_reach, write_access_file
+from ...reservations._confirming import Amount, Expected, Extension, check_reservation, next_signature
+from ...reservations._containers import current_text, say_containers, say_options
+from ...reservations._ended_access import marked, remove_ended_access
+from ...reservations._money import (
+    after_deletion,
+    end_of,
+    is_initial,
+    payments_in,
+    payments_table,
+    revision_of,
+    say_costs,
+    say_end,
+    say_how_to_pay,
+    summary_of,
+)
+from ...reservations._order_file import read_order
+from ...reservations._preview import preview
+from ...reservations._registries import RegistryLogins
+from ...reservations._revision_signing import Revision, sign_revision
+from ...reservations._sites import Gateway, naming_node_options, say_site_status, say_sites
+from ...reservations._waiting import State, say_warnings, wait_until_running
+from . import (
+    _reservation_history,  # noqa: F401 - they declare commands
+    _reservation_new,  # noqa: F401 - they declare commands
+)
+from ._reservation_running import answer_request, what_happened, who_did
+
+Purpose = StrEnum(
+    "Purpose",
+    ["customer", "provision", "delete", "farmer", "extend", "extend-paid", "decline", "change", "change-paid"],
+)
+"""The purposes of signatures, as in `workloadmanager.rules`, which is slow to load."""
+PURPOSES = "customer, provision, farmer, delete, extend, extend-paid, change, change-paid or decline."
+OF_STATE = "Only those in create, sign, pay, deploy, delete, invalid or deleted; can be repeated."
+NODE = "The node for the workloads that name none; by default a gateway, or the one with the most free capacity."
+WORKLOADS = (
+    Column("workload", lambda each: each.workload_id),
+    Column("name", lambda each: each.name),
+    Column("node", lambda each: each.node_id),
+    Column("status", status_of),
+    Column("revision", lambda each: str(each.revision), right=True),
+    Column("address", lambda each: each.address),
+    Column("message", lambda each: " | ".join(each.message.splitlines()), folds=True),
+)
+History = Annotated[bool, Option("--history", help="Also show what happened to it.")]
+Signs = Annotated[Purpose, Argument(metavar="PURPOSE", show_choices=False, help=PURPOSES)]
+OwnKey = Annotated[str, Option(metavar="KEY", help="Your key, to sign for the deletion.")]
+Yes = Annotated[bool, Option("--yes", help="Confirm that it ends for everybody who uses it.")]
+
+
+@command(
+    "reservation register",
+    "reservation.json --sign-with alice",
+    "make-reservation | workloadmanager reservation register -",
+)
+def register(
+    session: Session,
+    file: Annotated[str, Argument(metavar="FILE", help="A YAML, TOML or JSON file; - is stdin.")],
+    *,
+    sign_with: Annotated[str, Option(metavar="KEY", help="The customer's key, to sign the reservation at once.")] = "",
+    dry_run: Annotated[bool, Option("--dry-run", help="Check it and say what would happen; store nothing.")] = False,
+    once: Annotated[bool, Option("--once", help="Do not order the same again within 30 days.")] = False,
+    wait: Annotated[bool, Option("--wait", help="Wait until everything runs, or something fails.")] = False,
+    timeout: Timeout = 0,
+    node: Annotated[str, Option(metavar="NODE", help=NODE)] = "",
+    gateway: Gateway = "",
+    access: Access = "",
+    no_access: NoAccess = False,
+    registry_login: RegistryLogins = None,
+) -> None:
+    """Register the reservation in a file.
+
+    `workloadmanager explain` describes its fields. You can write names of users and nodes, sizes such as 10 GiB,
+    dates, and durations such as 30 days. If it names no node, one is chosen, and a network is made. ${NAME} in a secret
+    or a command reads your variable, and seals it. Without a signature, the reservation waits for the customer's.
+    """
+    if wait and dry_run:
+        raise InputError("has nothing to wait for with --dry-run", path="--wait")
+    if timeout and not wait:
+        raise InputError("is for --wait; give both", path="--timeout")
+    check_access_file(access, no_access=no_access)
+    key, manager = session.key(sign_with) if sign_with else None, session.manager
+    logins = registry_login or ()
+    order = read_order(session, file, key, node, logins, access=None if no_access else access, gateway=gateway)
+    with naming_node_options():
+        registered, earlier = order.register(once=once, dry_run=dry_run)
+    is_new, reply = earlier != registered.id, None
+    remarks = [*order.remarks] if is_new else []
+    if dry_run and is_new:
+        _show_dry_run(session, order, registered, remarks)
+    else:
+        if is_new and order.access:
+            remove_ended_access(session)
+            network = registered.data_reservation.networks[0].name
+            text = order.access if access else marked(order.access, registered)
+            remarks.append(write_access_file(session, access, network, text))
+        registered, reply = _show_and_sign(session, registered, remarks, None if dry_run else key)
+    if earlier:
+        reason = "--once avoids a second reservation" if is_new else "nothing new is registered"
+        session.note(f"The same was ordered before, as reservation {earlier}: {reason}.")
+    node_ids = {placement.node_id for placement in rules.placements_of(registered.data_reservation)}
+    for remark in () if session.as_json else offline_warnings(manager, node_ids):
+        session.note(remark)
+    if not dry_run:
+        otherwise = "" if wait else f"reservation get {registered.id}"
+        session.next_step(next_signature(session, reply) or otherwise)
+    if wait:
+        wait_until_running(session, registered.id, timeout)
+
+
+def _show_dry_run(session: Session, order: drafts.Order, tried: Record, remarks: list[str]) -> None:
+    session.result(_with_remarks(tried, remarks), lambda: preview(session, tried, order.prices))
+    say_options(session, tried, remarks)
+    with suppress(InputError):  # older servers have no status for a dry run
+        reply = session.manager.reservation_register(reservation=order.reservation, dry_run=True, status=True)
+        say_sites(session, reply)
+        say_costs(session, [] if order.prices else payments_in(reply))
+        say_warnings(session, reply)
+    session.note("Nothing is stored.")
+
+
+def _show_and_sign(
+    session: Session, registered: Record, remarks: list[str], key: signing.Key | None
+) -> tuple[Record, Record]:
+    """Show a new reservation, and then sign it if there is a key. Return it, and the reply with its status."""
+    reply = _read_again(session, registered.id)
+    say_options(session, registered, remarks)
+    say_sites(session, reply)
+    say_warnings(session, reply)
+    say_costs(session, [each for each in payments_in(reply) if is_initial(each)])
+    if key is not None and not registered.customer_signature:
+        sign_reservation(session.manager, registered, Purpose.customer, registered.customer_tid, key)
+        registered = session.manager.reservation_get(reservation_id=registered.id)
+        reply = _read_again(session, registered.id)
+    session.result(_with_remarks(registered, remarks), _state_of(registered, reply))
+    say_how_to_pay(session, reply)
+    return registered, reply
+
+
+def _with_remarks(reservation: Record, remarks: list[str]) -> Record:
+    return {**schema.to_dict(reservation), "remarks": remarks} if remarks else reservation
+
+
+@command("reservation get", "12 --history")
+def get(session: Session, reservation: ReservationId, *, history: History = False) -> None:
+    """Show how a reservation is doing and where it answers, then its parts. Only --json shows its secrets."""
+    reply = with_current_revision(
+        session.manager.reservation_get, reservation_id=reservation, history=history, status=True
+    )
+    if session.as_json:
+        session.result(reply if history else _with_status(reply.reservation, reply.status))
+        return
+    payments = payments_in(reply)
+    session.show(paint(Style.HEADING, _state_of(reply.reservation, reply)))
+    say_how_to_reach(session, reply)
+    say_end(session, reply)
+    say_warnings(session, reply)
+    say_costs(session, [each for each in payments if each.number and each.state == "due"], "The added time")
+    say_costs(session, [each for each in payments if revision_of(each) and each.state == "due"], "The added capacity")
+    say_how_to_pay(session, reply)
+    session.show("")
+    has = {"name": any(each.name for each in reply.status.workloads), "revision": 1 < reply.status.revision < NOT_SET}
+    session.show(table([each for each in WORKLOADS if has.get(each.title, True)], reply.status.workloads))
+    say_site_status(session, reply)
+    if payments:
+        session.show(payments_table(session, payments))
+    say_containers(session, reply.reservation.data_reservation.containers, current_text(session, reply))
+    session.show("")
+    session.result(reply.reservation)
+    if history:
+        texts: dict[str, Callable[[Any], str]] = {"what": what_happened, "who": partial(who_did, session)}
+        columns = COLUMNS["tfgrid.workloads.reservation.history.entry.1"]
+        session.show(table([each._replace(text=texts.get(each.title, each.text)) for each in columns], reply.history))
+    remove_ended_access(session, reply.reservation)
+    session.next_step(next_signature(session, reply))
+
+
+@command("reservation list", "--state sign --state pay", "--node 8jJ4…3Tk --epoch 2026-11-01 --limit 20")
+def list_reservations(
+    session: Session,
+    *,
+    node: Annotated[str, Option(metavar="NODE", help="Only those with a workload on this node.")] = "",
+    farm: Annotated[str, Option(metavar="ID|NAME", help="Only those with a workload on a node of this farm.")] = "",
+    state: Annotated[list[State] | None, Option(metavar="STATE", help=OF_STATE)] = None,
+    epoch: Epoch = "",
+    customer: Annotated[str, Option(metavar="TID|NAME", help="Only those of this customer.")] = "",
+    cursor: Cursor = 0,
+    limit: Limit = 0,
+) -> None:
+    """List reservations in the order of their ids."""
+    manager = session.manager
+    filters: dict[str, Any] = {"epoch": epoch_of(manager, epoch), "cursor": cursor, "limit": limit}
+    if customer:
+        filters["customer_tid"] = drafts.user_of(manager, customer)
+    if node:
+        filters["node_id"] = drafts.node_of(manager, node)
+    if farm:
+        filters["farm_id"] = drafts.farm_of(manager, farm)
+    reply = with_current_revision(
+        manager.reservation_list, state=[str(each) for each in state or ()], status=True, **filters
+    )
+    found = reply.reservations
+    replies = {
+        each.id: SimpleNamespace(reservation=each, status=status)
+        for each, status in zip(found, reply.statuses, strict=True)
+    }
+    columns = _columns(session, replies)
+    document = {"reservations": [_with_status(each, replies[each.id].status) for each in found]}
+    is_filtered = state or any(value for name, value in filters.items() if name != "limit")
+    empty = "There is no such reservation." if is_filtered else "There are no reservations yet."
+    then = "reservation list" if is_filtered else "up"
+    session.rows(document, found, empty=empty, next_step=then, columns=columns)
+    if limit and len(found) == limit:
+        session.note(f"There may be more: --cursor {found[-1].id + 1}")
+    remove_ended_access(session)
+
+
+def _columns(session: Session, replies: Mapping[int, Record]) -> list[Column]:
+    """Return the columns of a list, given each reservation with its status by id. CSV always has the payments."""
+    columns = [
+        each._replace(text=lambda row: minute(end_of(replies[row.id])))
+        if each.title == "expires (UTC)"
+        else each._replace(folds=False)
+        for each in COLUMNS["tfgrid.workloads.reservation.1"]
+    ]
+    status = Column("status", lambda row: replies[row.id].status.summary, folds=True)
+    money = Column("payments", lambda row: summary_of(replies[row.id].status.payments))
+    name = Column("name", lambda row: replies[row.id].status.name)
+    if "as_csv" in session.obj:
+        return [*columns, status, money, name]
+    columns[1:1] = [name] * any(each.status.name for each in replies.values())
+    return [*columns, *[money] * any(money.text(each.reservation) for each in replies.values()), status]
+
+
+@command(
+    "reservation sign",
+    "provision 12 --key alice",
+    "farmer 12 --key bob --amount 12.50",
+    "change 12 --key carol --revision 3",
+)
+def sign(
+    session: Session,
+    purpose: Signs,
+    reservation: ReservationId,
+    *,
+    key: Key,
+    tid: Signer = "",
+    until: Annotated[str, Option(metavar="DATE", help="Sign only if this is the end, as 2027-03-01 (UTC).")] = "",
+    amount: Amount = "",
+    extension: Extension = 0,
+    revision: Revision = 0,
+) -> None:
+    """Sign a reservation, as its customer, a co-signer or a farmer.
+
+    It first shows what the signature confirms. If the customer has replaced an extension request, you are asked,
+    or give --until or --amount, which have to match. For a revision that replaced another, give --revision.
+    """
+    expected, manager = Expected(until, amount, extension), session.manager
+    if any(expected) and purpose in (Purpose.delete, Purpose.decline):
+        raise InputError(f"a signature for {purpose} has no price: leave out --until, --amount and --extension")
+    if revision and not purpose.startswith("change"):
+        raise InputError("is for change and change-paid, and for reservation decline", path="--revision")
+    signer, pair = signer_of(session, key, tid)
+    wanted = manager.reservation_get(reservation_id=reservation)
+    if purpose is Purpose.customer and signer != wanted.customer_tid:
+        message = f"the customer of reservation {reservation} is {session.name_of(wanted.customer_tid)}"
+        raise InputError(f"{message}, not {session.name_of(signer)}; sign with the customer's key", path="--tid")
+    if purpose.startswith("change"):
+        reply = sign_revision(session, reservation, revision, purpose, (signer, pair), expected)
+    elif purpose.startswith("extend"):
+        before = manager.reservation_get(reservation_id=reservation, history=True, status=True)
+        reply = answer_request(session, before, purpose, (signer, pair), expected)
+    else:
+        _show_what_is_signed(session, wanted, purpose, signer, expected)
+        reply = sign_reservation(manager, wanted, purpose, signer, pair)
+    session.say(reply, f"{counted_signatures(session, reply)}; reservation {reservation} {is_in(reply.next_action)}.")
+    after = _read_again(session, reservation)
+    say_end(session, after)
+    say_how_to_pay(session, after)
+    then = f"watch {reservation} --until running" if reply.next_action == "deploy" else f"get {reservation}"
+    session.next_step(next_signature(session, after) or f"reservation {then}")
+
+
+def _show_what_is_signed(session: Session, wanted: Record, purpose: Purpose, signer: int, expected: Expected) -> None:
+    """Show what a signature for the reservation itself means, and refuse it if the signer expects something else."""
+    if any(expected):
+        before = session.manager.reservation_get(reservation_id=wanted.id, status=True)
+    else:
+        before = _read_again(session, wanted.id)
+    is_of_order = purpose in (Purpose.customer, Purpose.provision, Purpose.farmer)
+    if is_of_order:
+        say_options(session, wanted)
+        say_sites(session, before, with_records=purpose is Purpose.customer)
+    say_warnings(session, before)
+    if before and is_of_order:
+        check_reservation(session, before, signer, expected, as_farmer=purpose is Purpose.farmer)
+    for sentence in after_deletion(session, before, "signers") if purpose is Purpose.delete else ():
+        session.note(sentence, Style.WARNING)
+
+
+@command("reservation delete", "12 --key alice", "12 --yes")
+def delete(session: Session, reservation: ReservationId, *, key: OwnKey = "", yes: Yes = False) -> None:
+    """Delete a reservation: with --key as one of its signers, without it as the operator.
+
+    Its nodes then delete the workloads. At a server, the operator has to log in. If the operator deletes it, the
+    farmers owe the price of the rest of its time; if its signers do, the time that has begun is not paid back.
+    """
+    if key:
+        sign(session, Purpose.delete, reservation, key=key)
+        return
+    if not yes:
+        before = session.manager.reservation_get(reservation_id=reservation, status=True)
+        about = "; ".join([before.status.summary, *before.status.warnings])
+        message = f"this ends reservation {reservation} for everybody who uses it ({about}): confirm with --yes"
+        error = InputError(message, path="--yes")
+        for sentence in after_deletion(session, before, "operator"):
+            error.add_note(sentence)
+        raise error
+    for sentence in after_deletion(session, _read_again(session, reservation), "operator"):
+        session.note(sentence, Style.WARNING)
+    reply = session.ask_as_person("sign_delete", reservation_id=reservation)
+    session.say(reply, f"Reservation {reservation} {is_in(reply.next_action)}.")
+
+
+def _with_status(reservation: Record, status: Record) -> dict[str, Any]:
+    return {**schema.to_dict(reservation), "status": status}
+
+
+def _read_again(session: Session, reservation_id: int) -> Record:
+    """Return a reservation with its status after a change; None with ``--json``.
+
+    It is also None if it cannot be read, which does not undo the change: a server may hide it from strangers, and
+    version 0.1.0 has no status.
+    """
+    with suppress(WorkloadManagerError):
+        return None if session.as_json else session.manager.reservation_get(reservation_id=reservation_id, status=True)
+    return None
+
+
+def _state_of(reservation: Record, reply: Record) -> str:
+    """Return a sentence with the state of a reservation, and what it waits for if that is known."""
+    waits = f": {printable(reply.status.summary)}" if reply else ""
+    name = f" ({printable(reply.status.name)})" if reply and reply.status.name else ""
+    revision = f", as revision {reply.status.revision}" if reply and 1 < reply.status.revision < NOT_SET else ""
+    return f"Reservation {reservation.id}{name} {_doing(reservation, reply)}{revision}{waits}."
+
+
+def _doing(reservation: Record, reply: Record) -> str:
+    """Return a verb for how a reservation is doing. Once it is deployed, that depends on its workloads."""
+    if not reply or str(reservation.next_action) != "deploy":
+        return is_in(reservation.next_action)
+    found = {each.status for each in reply.status.workloads}
+    return "has failed" if "error" in found else "runs" if found == {"ok"} else "is starting"

@@ -1,0 +1,78 @@
+"""``workloadmanager reservation history`` and ``rollback``: the revisions of a reservation, and rolling back to one."""
+
+from __future__ import annotations
+
+from time import time
+from typing import Annotated
+
+from typer import Option
+
+from ..._command import ReservationId, Timeout, command
+from ..._lazy import drafts
+from ..._session import Session
+from ..._text import Column, Record, minute
+from ...reservations._changing import DeleteData, DryRun, Run, Yes, confirm
+from ...reservations._confirming import next_signature
+from ...reservations._customer import OwnKey, customer_of
+from ...reservations._money import total_of
+from ...reservations._revision_signing import revisions_of
+
+TO = "The revision whose containers come back; by default the last earlier one that ran completely."
+
+
+@command("reservation history", "7")
+def history(session: Session, reservation: ReservationId) -> None:
+    """List the revisions of a reservation: what each changed, and what became of it. A * marks the current one."""
+    reply = revisions_of(session, reservation)
+
+    def plan(revision: Record) -> str:
+        nothing = "the first version" if revision.number == 1 else "no workload changes"
+        return " | ".join(step.text for step in revision.plan) or nothing
+
+    columns = (
+        Column("revision", lambda each: f"{'* ' * (each.number == reply.current)}{each.number}", right=True),
+        Column("signed (UTC)", lambda each: minute(each.epoch)),
+        Column("outcome", lambda each: each.outcome + f" ({each.reason})" * bool(each.reason)),
+        Column("price", lambda each: total_of(each.prices), right=True),
+        Column("plan", plan, folds=True),
+    )
+    session.rows(
+        reply, reply.revisions, columns=[each for each in columns if any(map(each.text, reply.revisions))], empty=""
+    )
+    if not session.as_json and reply.revisions[-1].outcome == "waiting":
+        status = session.manager.reservation_get(reservation_id=reservation, status=True)
+        session.next_step(next_signature(session, status))
+
+
+@command("reservation rollback", "7", "7 --to 3 --key alice --yes")
+def rollback(
+    session: Session,
+    reservation: ReservationId,
+    *,
+    to: Annotated[int, Option(metavar="N", min=0, help=TO)] = 0,
+    yes: Yes = False,
+    dry_run: DryRun = False,
+    key: OwnKey = "",
+    delete_data: DeleteData = None,
+    timeout: Timeout = 0,
+) -> None:
+    """Run the containers of an earlier revision again, with the images that ran then. Data does not go back.
+
+    This signs a new revision, with the exit statuses of up. Volumes stay as they are. A later up runs its file again.
+    """
+    customer = customer_of(session, key, revisions_of(session, reservation, current=True).customer_tid)
+    present = drafts.read_present(session.manager, reservation, customer)
+    number, change = drafts.rollback(
+        session.manager, present, customer, int(time()), to=to, delete_data=delete_data or ()
+    )
+    run = Run(session, customer, yes, dry_run, timeout)
+    run.show(change, f", with the containers of revision {number}")
+    if change.text:
+        run.remark(["Data does not go back: volumes keep what later versions wrote."])
+    else:
+        run.remark([f"Revision {number} has the same containers; name another one with --to."])
+    if run.ends_here(reservation):
+        return
+    if change.text or run.own_tasks(present.reply):
+        confirm(session, "Sign it?", yes=yes)
+    run.finish(run.wait(run.send(change)))

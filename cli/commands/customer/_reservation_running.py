@@ -1,0 +1,190 @@
+"""``workloadmanager reservation watch``, ``extend``, ``decline`` and ``returned``: the life of a reservation."""
+
+from __future__ import annotations
+
+from time import time
+from typing import Annotated, cast
+
+from typer import Option
+
+from ....amounts import duration_in, moment_in
+from ....errors import InputError, printable
+from ..._command import Interval, Key, ReservationId, Signer, Timeout, command
+from ..._entries import counted_signatures, sign_reservation, signer_of
+from ..._lazy import drafts, rules, signing
+from ..._session import Session
+from ..._text import Record, Style, is_in, paint, time_text
+from ...reservations._confirming import Amount, Expected, Extension, checked_request
+from ...reservations._ended_access import remove_ended_access
+from ...reservations._money import cost_of, is_free, say_how_to_pay
+from ...reservations._revision_signing import Revision, decline_revision, waiting_revision
+from ...reservations._waiting import Goal, State, follow, progress_of, say_that_it_runs, say_warnings
+
+UNTIL = "Stop in this state, or when everything is running; can be repeated. By default: invalid or deleted."
+LATER = "The new end, as 2027-03-01 (UTC). A co-signer or farmer signs only if the request has this end."
+
+
+def who_did(session: Session, entry: Record) -> str:
+    """Return who made a change in the history: a user by name."""
+    is_user = entry.who.isdecimal() and entry.call not in ("set_workload_result", "workload_deleted")
+    return session.name_of(int(entry.who)) if is_user else str(entry.who)
+
+
+def what_happened(entry: Record) -> str:
+    """Return the call of a change in the history, with the reason if a rule made it."""
+    reason = {**rules.ACCEPTED, "hold_released": "unpaid, it holds no capacity, names or ports any more"}.get(
+        entry.call
+    )
+    return f"{entry.call} ({reason})" if reason else str(entry.call)
+
+
+Reason = Annotated[str, Option(metavar="TEXT", help="Why, for the customer.")]
+Farmer = Annotated[str, Option("--from", metavar="TID|NAME", help="The farmer who returned the money.")]
+
+
+@command(
+    "reservation extend",
+    "7 --for 30d --key alice",
+    "7 --until 2027-03-01 --key alice",
+    "7 --key fred --amount 12.50",
+    "7 --key fred --extension 1",
+)
+def extend(
+    session: Session,
+    reservation: ReservationId,
+    *,
+    key: Key,
+    until: Annotated[str, Option(metavar="DATE", help=LATER)] = "",
+    added: Annotated[str, Option("--for", metavar="TIME", help="How much longer it runs, as 30d.")] = "",
+    amount: Amount = "",
+    extension: Extension = 0,
+    tid: Signer = "",
+) -> None:
+    """Ask for an extension of a running reservation, as its customer.
+
+    Co-signers agree to the extension that the customer asks for, and farmers confirm that it is paid. If the customer
+    has replaced the request, they are asked, or give --until or --amount, which have to match.
+    """
+    signer, pair = signer_of(session, key, tid)
+    reply = session.manager.reservation_get(reservation_id=reservation, history=True, status=True)
+    order, status = reply.reservation, reply.status
+    waiting = {(each.does, each.who) for each in status.tasks if each.does.startswith("sign_extend")}
+    if signer == order.customer_tid and (until or added):
+        if amount or extension:
+            raise InputError("use --until or --for to ask for an end, or --amount or --extension to confirm a payment")
+        answer = _ask_for_end(session, reply, pair, _wanted_end(until, added, status), is_waiting=bool(waiting))
+    elif added:
+        message = f"only the customer, {session.name_of(order.customer_tid)}, can ask for another end"
+        raise InputError(f"{message}; name the end that you expect with --until", path="--for")
+    else:
+        own = [each for each in status.payments if each.farmer_tid == signer and each.number]
+        is_on_credit = any(each.state == "credit" for each in own)
+        if not (waiting or is_on_credit or until or amount or extension):
+            raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
+        is_farmer = any(each.farmer_tid == signer for each in status.payments)
+        agrees = ("sign_extend", str(signer)) in waiting or ("sign_extend" in dict(waiting) and not is_farmer)
+        purpose = "extend" if agrees and not extension else "extend-paid"
+        answer = answer_request(session, reply, purpose, (signer, pair), Expected(until, amount, extension))
+    now = session.manager.reservation_get(reservation_id=reservation, status=True)
+    ends, asked = now.status.ends, now.status.asked
+    state = f"runs until {time_text(ends)}" if ends else is_in(now.reservation.next_action)
+    later = f", and its customer asks for {time_text(asked)}" if 0 < ends < asked else ""
+    session.say(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
+    say_how_to_pay(session, now)
+    session.next_step(f"reservation get {reservation}")
+
+
+def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *, is_waiting: bool) -> Record:
+    """Sign a request for an end as the customer, after saying what it costs. The same request again adds nothing."""
+    order, status = reply.reservation, reply.status
+    preview = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
+    if price := cost_of(preview.status.added):
+        session.note(f"The added time costs {price}.")
+    elif end > status.ends and is_free(status.payments):
+        session.note("The added time is free.")
+    say_warnings(session, preview)
+    number = status.requests + (not (is_waiting and end == status.asked))
+    return sign_reservation(session.manager, order, "extend", order.customer_tid, key, number=number, until=end)
+
+
+def answer_request(
+    session: Session, reply: Record, purpose: str, signer: tuple[int, signing.Key], expected: Expected
+) -> Record:
+    """Show an extension request to a co-signer or farmer, and sign that one, even if it is replaced meanwhile."""
+    asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose == "extend-paid")
+    say_warnings(session, reply)
+    order = reply.reservation
+    return sign_reservation(session.manager, order, purpose, *signer, number=asked.number, until=asked.until)
+
+
+def _wanted_end(until: str, added: str, status: Record) -> int:
+    """Return the end that the options ask for, as Unix time."""
+    if until and added:
+        raise InputError("use --until or --for, but not both")
+    end = moment_in(until) if until else duration_in(added)
+    if end is None:
+        option, example = ("--until", "2027-03-01") if until else ("--for", "30d")
+        raise InputError(f'"{printable(until or added)}" is not clear; write it as {example}', path=option)
+    return end + status.ends if added else end
+
+
+@command("reservation decline", '7 --key fred --reason "no disks left"', "7 --revision 3 --key fred")
+def decline(
+    session: Session,
+    reservation: ReservationId,
+    *,
+    key: Key,
+    reason: Reason = "",
+    revision: Revision = 0,
+    tid: Signer = "",
+) -> None:
+    """Decline a reservation, an extension, or a revision that needs more capacity, as one of its farmers."""
+    signer, pair = signer_of(session, key, tid)
+    if number := revision or waiting_revision(session, reservation, signer):
+        decline_revision(session, reservation, number, (signer, pair), reason)
+        return
+    order = session.manager.reservation_get(reservation_id=reservation)
+    reply = sign_reservation(session.manager, order, "decline", signer, pair, reason=reason)
+    session.say(reply, f"Declined; reservation {reservation} {is_in(reply.next_action)}.")
+
+
+@command("reservation returned", "7 --from fred")
+def returned(session: Session, reservation: ReservationId, *, farmer: Farmer) -> None:
+    """Say that a farmer has returned the money for time that did not run, as the customer."""
+    reply = session.manager.payment_returned(reservation_id=reservation, tid=drafts.user_of(session.manager, farmer))
+    session.say(reply, f"The money is back from {farmer}; reservation {reservation} {is_in(reply.next_action)}.")
+
+
+@command("reservation watch", "12 --until running", "12 --until deploy --timeout 600")
+def watch(
+    session: Session,
+    reservation: ReservationId,
+    *,
+    until: Annotated[list[Goal] | None, Option(metavar="STATE", help=UNTIL)] = None,
+    timeout: Timeout = 0,
+    interval: Interval = 1,
+) -> None:
+    """Print a line for each change of a reservation and for what its nodes do, until it reaches a final state."""
+    wanted, seen, reply = frozenset(map(str, until or (State.invalid, State.deleted))), 0, cast("Record", None)
+    before = list[str]()
+    for reply in follow(session, reservation, wanted, timeout=timeout, interval=interval):
+        for entry in () if session.as_json else reply.history[seen:]:
+            session.show(_happened(session, entry))
+        progress = [] if session.as_json else progress_of(reply)
+        for line in (each for each in progress if each not in before):
+            session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(line)}")
+        seen, before = len(reply.history), progress
+    if session.as_json:
+        session.result(reply.reservation)
+    elif str(reply.reservation.next_action) not in wanted:
+        say_that_it_runs(session, reply)
+    elif hasattr(reply, "status"):
+        say_how_to_pay(session, reply)
+    remove_ended_access(session, reply.reservation)
+
+
+def _happened(session: Session, entry: Record) -> str:
+    before = f"{entry.from_state} → " if entry.from_state and entry.from_state != entry.to_state else ""
+    who = f" by {printable(who_did(session, entry))}" if entry.who else ""
+    state = paint(Style.NAME, f"{before}{entry.to_state}")
+    return f"{paint(Style.DIM, time_text(entry.epoch))}  {state}  {printable(what_happened(entry))}{who}"

@@ -1,0 +1,243 @@
+"""``workloadmanager up``: orders a Compose file or an order file, and later changes what runs to what the file says."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import partial
+from time import monotonic, sleep
+from typing import Annotated
+
+from typer import Option
+
+from ....amounts import duration_in
+from ....errors import Conflict, InputError, Unavailable, printable
+from ....words import date
+from ..._command import Timeout, command, naming_option
+from ..._entries import offline_warnings
+from ..._lazy import drafts, rules
+from ..._session import Session
+from ..._text import Record, Style, paint
+from ...reservations._access import (
+    Access,
+    NoAccess,
+    access_file_of,
+    access_folder_problem,
+    check_access_file,
+    write_access_file,
+)
+from ...reservations._changing import DeleteData, DryRun, Run, Yes, confirm
+from ...reservations._customer import OwnKey, customer_of
+from ...reservations._ended_access import marked, remove_ended_access
+from ...reservations._money import payments_in, say_costs, status_list
+from ...reservations._order_file import sources_for
+from ...reservations._preview import workload_lines
+from ...reservations._registries import RegistryLogins
+from ...reservations._sites import Gateway, naming_node_options, say_sites
+from ...reservations._waiting import POLL_INTERVAL, say_warnings
+from ._up_files import FileName, Name, by_name, check_file, note_text, open_file
+
+DELETION_TIMEOUT = 120  # seconds to wait for the capacity of a reservation that is being deleted
+
+Several = list[str] | None
+PULL = "Pull all images again, and recreate their containers."
+PUBLISH = "Serve a service over HTTPS, by default under the name of the reservation; can be repeated."
+UNPUBLISH = "Remove a name; can be repeated."
+
+
+@command(
+    "up",
+    "",
+    "--publish web=choir",
+    "compose.yaml --for 90d --memory db=2GiB --volume-size data=20GiB",
+    "--image web=ghcr.io/alice/shop:2 --yes",
+    "order.yaml --dry-run",
+)
+def up(
+    session: Session,
+    file: FileName = "",
+    *,
+    yes: Yes = False,
+    dry_run: DryRun = False,
+    check: Annotated[bool, Option("--check", help="Only read the file; this needs no server and no key.")] = False,
+    key: OwnKey = "",
+    name: Name = "",
+    duration: Annotated[str, Option("--for", metavar="TIME", help="How long a new one runs; by default 30d.")] = "",
+    farm: Annotated[str, Option(metavar="ID|NAME", help="The farm of a new reservation.")] = "",
+    node: Annotated[str, Option(metavar="NODE", help="Its node; by default a gateway, or any with capacity.")] = "",
+    publish: Annotated[Several, Option(metavar="SERVICE[:PORT][=NAME]", help=PUBLISH)] = None,
+    unpublish: Annotated[Several, Option(metavar="NAME", help=UNPUBLISH)] = None,
+    gateway: Gateway = "",
+    image: Annotated[Several, Option(metavar="SERVICE=IMAGE", help="The image of a service; can be repeated.")] = None,
+    cpu: Annotated[Several, Option(metavar="SERVICE=N", help="Its cores; at first 0.25.")] = None,
+    memory: Annotated[Several, Option(metavar="SERVICE=SIZE", help="Its memory; at first 1GiB.")] = None,
+    volume_size: Annotated[Several, Option(metavar="VOLUME=SIZE", help="The size of a volume; at first 5GiB.")] = None,
+    pull: Annotated[bool, Option("--pull", help=PULL)] = False,
+    delete_data: DeleteData = None,
+    timeout: Timeout = 0,
+    access: Access = "",
+    no_access: NoAccess = False,
+    registry_login: RegistryLogins = None,
+) -> None:
+    """It shows the plan and the price, asks, signs, and waits. What the file and the options leave out stays.
+
+    The exit status is 0 if it runs, 1 if it is refused, fails or is reverted, and 3 if others have to sign first.
+    """
+    sizes = {"cpus": by_name("--cpu", cpu, "web=0.5"), "memory": by_name("--memory", memory, "web=512MiB")}
+    sizes["volume_sizes"] = by_name("--volume-size", volume_size, "data=10GiB")
+    choices = drafts.Choices(images=by_name("--image", image, "web=nginx:1.27"), publish=publish or (), **sizes)
+    opened = open_file(file)
+    if check:
+        check_file(session, opened, choices)
+        return
+    check_access_file(access, no_access=no_access)
+    project = opened.project(choices, may_keep=True)
+    given = {"for": duration, "farm": farm, "node": node, "gateway": gateway}
+    options = {**(project.defaults if project else {}), **{option: text for option, text in given.items() if text}}
+    seconds, requirements = _seconds(options.get("for", "")), _requirements(session, options, no_access=no_access)
+    app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
+    run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, timeout)
+    found, connect = app.find(run.customer.tid), None if no_access else partial(_keep_access, run, access)
+    run.remark(map(note_text, app.notes))
+    with naming_node_options(), naming_option("unpublish", "--unpublish"):
+        if found is not None and found.next_action in rules.LIVE:
+            _check_placement(run, found, requirements, is_for=bool(duration))
+            revise = partial(app.revise, run.customer, found.id, delete_data=delete_data or ())
+            _change(run, revise, connect, unpublish=unpublish or (), pull=pull)
+        elif delete_data or unpublish:
+            what, option = ("data", "--delete-data") if delete_data else ("names", "--unpublish")
+            raise InputError(f"you have no reservation {app.name}, so it has no {what}", path=option)
+        else:
+            _order(run, app.name, _first(run, app, seconds, found), connect)
+
+
+def _seconds(text: str) -> int:
+    seconds = duration_in(text) if text else 0
+    if text and not seconds:
+        raise InputError(f'"{printable(text)}" is not a duration; examples: 30d, "6 months"', path="--for")
+    return seconds or 0
+
+
+def _requirements(session: Session, options: Mapping[str, str], *, no_access: bool) -> drafts.Requirements:
+    farm_id = drafts.farm_of(session.manager, options["farm"]) if "farm" in options else 0
+    nodes = [options["node"]] if "node" in options else []
+    if farm_id and nodes and _farm_of(session, drafts.node_of(session.manager, nodes[0])) != farm_id:
+        raise InputError(f"{printable(nodes[0])} is not in the farm {printable(options['farm'])}", path="--node")
+    return drafts.Requirements(
+        nodes=nodes, farm_id=farm_id, gateway=options.get("gateway", ""), with_access=not no_access
+    )
+
+
+def _farm_of(session: Session, node_id: str) -> int:
+    return int(session.manager.directory.get_node(node_id).farm_id)
+
+
+def _hosts_in(data: Record) -> list[str]:
+    """Return the nodes of a reservation, without a gateway that has only its network."""
+    placements, networks = rules.placements_of(data), {each.workload_id for each in data.networks}
+    own = [each for each in placements if each.workload_id not in networks]
+    return list(dict.fromkeys(each.node_id for each in own or placements))
+
+
+def _check_placement(run: Run, reservation: Record, requirements: drafts.Requirements, *, is_for: bool) -> None:
+    """Refuse another node or farm for a reservation that exists, and say that its end stays."""
+    session, nodes = run.session, _hosts_in(reservation.data_reservation)
+    is_elsewhere = requirements.nodes and drafts.node_of(session.manager, requirements.nodes[0]) not in nodes
+    if is_elsewhere or (
+        requirements.farm_id and requirements.farm_id not in {_farm_of(session, each) for each in nodes}
+    ):
+        message = f"reservation {reservation.id} stays on its node; another node needs another reservation, with --name"
+        raise InputError(message, path="--node" if is_elsewhere else "--farm")
+    if is_for:
+        run.remark([f"--for counts only the first time. To move the end: reservation extend {reservation.id}"])
+
+
+def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.NewOrder:
+    """Make a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
+    try:
+        return app.first(run.customer, seconds)
+    except (InputError, Unavailable):
+        if ending is None or app.has_errors or run.dry_run:
+            raise
+    run.session.note(f"Waiting until reservation {ending.id}, which had this name, is deleted.")
+    deadline, manager = monotonic() + (run.timeout or DELETION_TIMEOUT), run.session.manager
+    while monotonic() < deadline and manager.reservation_get(reservation_id=ending.id).next_action in rules.OPEN:
+        sleep(POLL_INTERVAL)
+    return app.first(run.customer, seconds)
+
+
+def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Record], None] | None) -> None:
+    """Show a new reservation, and sign it if the customer agrees."""
+    session, reservation = run.session, order.dry_run.reservation
+    data, reply = reservation.data_reservation, order.dry_run if order.dry_run.status else None
+    node_ids = list(dict.fromkeys(each.node_id for each in rules.placements_of(data)))
+    nodes = ", ".join(session.manager.directory.names_of(node_ids).get(each, each) for each in _hosts_in(data))
+    run.document |= {
+        "order": data,
+        "prices": reply.status.prices if reply else [],
+        "sites": status_list(reply, "sites"),
+    }
+    if not session.as_json:
+        heading = f"New reservation {name}, on node {nodes}, until {date(data.expiration_reservation)}:"
+        session.show(f"{paint(Style.HEADING, printable(heading))}\n{workload_lines(data, reservation.json)}")
+    say_sites(session, reply)
+    run.remark([*order.remarks, *offline_warnings(session.manager, node_ids)])
+    say_warnings(session, reply)
+    say_costs(session, payments_in(reply))
+    run.say_who_signs(
+        [each.farmer_tid for each in payments_in(reply) if each.state == "due"], data.signing_request_provision.signers
+    )
+    if run.ends_here():
+        return
+    confirm(session, "Order it?", yes=run.yes)
+    reply = run.sign_the_rest(order.sign(session.manager, run.customer))
+    if connect:
+        connect(reply.reservation)
+    run.finish(run.wait(reply))
+
+
+def _change(
+    run: Run, revise: Callable[..., drafts.Change], connect: Callable[[Record], None] | None, **once: object
+) -> None:
+    """Show what differs, and sign it if the customer agrees. A volume that is still mounted goes in a second step.
+
+    ``once`` are the arguments of ``revise`` for the first step alone.
+    """
+    change = revise(**once)
+    run.show(change)
+    if run.ends_here(change.present.id):
+        return
+    if change.text or change.postponed or run.own_tasks(change.present.reply):
+        confirm(run.session, "Sign it?", yes=run.yes)
+    reply = run.send(change)
+    if connect:
+        connect(reply.reservation)
+    if change.postponed and reply.status.waiting:
+        run.remark(["Once this revision runs, give the same command again, to delete the data."])
+    reply = run.wait(reply)
+    if change.postponed:
+        second = revise()
+        if second.postponed or (second.text and any(step.action != "remove" for step in second.dry_run.plan)):
+            message = f"reservation {second.present.id} was changed meanwhile, so no data is deleted; run up again"
+            raise Conflict(message, next_step=f"reservation history {second.present.id}")
+        run.show(replace(second, remarks=[]))
+        reply = run.wait(run.send(second))
+    run.finish(reply)
+
+
+def _keep_access(run: Run, file: str, reservation: Record) -> None:
+    """Write the file for wg-quick, unless this computer has it. Its key is derived from the customer's."""
+    session, data = run.session, reservation.data_reservation
+    if file or not access_file_of(session, data):
+        text = drafts.access_of(data, run.customer.seed, session.manager.directory.get_node)
+        if not text:
+            run.remark(["--access writes no file: up did not put your computer into this network."] * bool(file))
+        elif file:
+            run.remark([write_access_file(session, file, "", text)])
+        elif problem := access_folder_problem(session):
+            run.remark([f"The file that connects this computer cannot be kept: {problem}; name one with --access."])
+        else:
+            remove_ended_access(session)
+            write_access_file(session, "", data.networks[0].name, marked(text, reservation))
+    if path := file or access_file_of(session, data):
+        run.document["access"] = str(path)

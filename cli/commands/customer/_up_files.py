@@ -1,0 +1,122 @@
+"""The file of ``up`` and ``down``: finds it as Docker does, and reads a Compose file with its local inputs."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from time import time
+from typing import Annotated, NamedTuple
+
+from typer import Argument, Option
+
+from ....errors import InputError, NotFound, Problem, printable
+from ....words import count
+from ..._files import STANDARD, read_text
+from ..._lazy import drafts
+from ..._session import Session
+from ..._text import Column, Style, table
+from ...reservations._order_file import sources_for
+
+FILE = "A Compose file or an order file; - is stdin. By default compose.yaml, here or in a folder above."
+FileName = Annotated[str, Argument(metavar="[FILE]", help=FILE)]
+NAME = "The name of the reservation, if the file has none; by default that of the folder."
+Name = Annotated[str, Option("--name", metavar="NAME", help=NAME)]
+
+
+class File(NamedTuple):
+    """A Compose file or an order file."""
+
+    source: str  # its name in messages
+    text: str
+    path: Path | None  # None for stdin
+    is_found: bool = False  # whether nobody named it
+
+    def project(self, choices: drafts.Choices | None = None, *, may_keep: bool) -> drafts.Project | None:
+        """Return what a Compose file says; None for an order file."""
+        if not drafts.is_compose(self.text, self.source):
+            if choices and any(vars(choices).values()):
+                options = "--publish is" if choices.publish else "--image, --cpu, --memory and --volume-size are"
+                raise InputError(f"{options} for Compose files: edit {self.source}")
+            return None
+        folder = drafts.folder_at(self.path.parent) if self.path else None
+        return drafts.read_compose(
+            self.text, self.source, folder, os.environ, choices, merges_override=self.is_found, may_keep=may_keep
+        )
+
+    @property
+    def folder(self) -> Path:
+        """Where its local files are."""
+        return self.path.parent if self.path else Path()
+
+    def app(self, session: Session, project: drafts.Project | None, sources: drafts.Sources, name: str) -> drafts.App:
+        """Return the app that the file describes. By default it is named after a Compose file's folder, or the file."""
+        guess = self.folder.resolve().name if project else self.path.stem if self.path else ""
+        return drafts.App(session.manager, project or self.text, self.source, int(time()), sources, name, guess)
+
+
+def open_file(typed: str) -> File:
+    """Read a file, or the Compose file of a folder. By default it is that of this folder, or of the nearest above."""
+    if typed == STANDARD:
+        return File("stdin", read_text(typed), None)
+    if typed and not Path(typed).is_dir():
+        if not os.path.lexists(typed):
+            raise NotFound(f"there is no file {printable(typed)}")
+        return File(typed, read_text(typed), Path(typed))
+    folders = [Path(typed)] if typed else [Path(), *Path.cwd().parents]
+    path = next(filter(None, map(drafts.compose_file_in, folders)), None)
+    if path is None:
+        where = f"in {printable(typed)}" if typed else "in this folder or above it"
+        error = NotFound(f"there is no compose.yaml {where}; write one, or name a Compose file or an order file")
+        error.add_note("This one runs a web server: services: {web: {image: nginx}}")
+        raise error
+    return File(str(path), read_text(str(path)), path, is_found=True)
+
+
+def by_name(option: str, texts: Iterable[str] | None, example: str) -> Mapping[str, str]:
+    """Return the values of an option that is repeated as ``NAME=VALUE``."""
+    values = {}
+    for text in texts or ():
+        name, _, value = (part.strip() for part in text.partition("="))
+        if not (name and value):
+            raise InputError(f'"{printable(text)}" needs a name and a value, as in {example}', path=option)
+        if name in values:
+            raise InputError(f"names {printable(name)} twice", path=option)
+        values[name] = value
+    return values
+
+
+def note_text(note: Problem) -> str:
+    """Return a note on a Compose file, with the command of its workaround."""
+    return f"{note}; if it is a website, use {note.next_step}" if note.next_step else str(note)
+
+
+def check_file(session: Session, file: File, choices: drafts.Choices) -> None:
+    """Show what a file would order, or refuse it. This asks no server."""
+    if project := file.project(choices, may_keep=False):
+        _say_project(session, file, project)
+        return
+    data = drafts.check_order_file(
+        file.text, file.source, int(time()), sources_for(file.folder, (), drafts.Requirements())
+    )
+    numbers = {kind: len(data.get(kind, ())) for kind in ("containers", "volumes", "zdbs", "networks", "kubernetes")}
+    session.say(numbers, f"{file.source} is a well-formed order file; --dry-run also checks its names and limits.")
+
+
+def _say_project(session: Session, file: File, project: drafts.Project) -> None:
+    columns = (
+        Column("service", lambda each: each.name),
+        Column("image", lambda each: each.image.removeprefix("docker://")),
+        Column("cores", lambda each: f"{each.millicores / 1000:g}", right=True),
+        Column("memory", lambda each: f"{each.memory} MiB", right=True),
+        Column("volumes", lambda each: ", ".join(f"{name}:{mountpoint}" for mountpoint, name in each.volumes.items())),
+    )
+    names = Column("publishes", lambda each: ", ".join(name.name or "its default name" for name in each.publish))
+    services = list(project.services.values())
+    session.result(project.as_dict(), table([*columns, *[names] * any(each.publish for each in services)], services))
+    for note in project.notes:
+        session.note(note_text(note), Style.WARNING)
+    if project.shell_variables:
+        session.note(f"It reads these variables of your shell: {', '.join(project.shell_variables)}.")
+    parts = f"{count(len(project.services), 'service')} and {count(len(project.volumes), 'volume')}"
+    session.note(f"{file.source} can be ordered: {parts}.")

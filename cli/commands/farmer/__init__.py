@@ -1,0 +1,3 @@
+"""The commands of farmers."""
+
+__all__: list[str] = []

@@ -1,0 +1,139 @@
+"""A farm's acceptance rule, by which reservations start without confirmation: its options and its description."""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Annotated, Any, TypeAlias
+
+from typer import Option
+
+from ....amounts import duration_in, millicores_in, size_in
+from ....errors import InputError, NotFound, printable
+from ....words import EVERYBODY, NOBODY, duration, size
+from ..._lazy import drafts, rules
+from ..._session import Session
+from ..._text import NOT_SET, Record
+from ._farm_prices import costs_something
+
+ACCEPT = "A customer whose reservations start on credit, without your confirmation; can be repeated. Or the word \
+everybody, for all reservations that cost nothing; or nobody, to remove the accept rule."
+NO_ACCEPT = "Undo --accept for a customer, or for everybody; can be repeated."
+_LIMIT = "With --accept everybody: {}; none removes the limit."
+Accept: TypeAlias = Annotated[list[str] | None, Option(metavar="TID|NAME", help=ACCEPT)]
+NoAccept: TypeAlias = Annotated[list[str] | None, Option("--no-accept", metavar="TID|NAME", help=NO_ACCEPT)]
+MaxCpu = Annotated[str, Option(metavar="CORES", help=_LIMIT.format("the cores of one customer, as 2 or 0.5"))]
+MaxMemory = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the memory of one customer, as 4GiB"))]
+MaxDisk = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the disk space of one customer, as 50GiB"))]
+MaxTime = Annotated[str, Option(metavar="DURATION", help=_LIMIT.format("how far ahead a reservation can end, as 7d"))]
+
+_NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
+
+
+def limit_arguments(cpu: str, memory: str, disk: str, time: str) -> dict[str, int]:
+    """Return the arguments of `farms_accept` for the limits that are given."""
+    given: Sequence[tuple[str, str, str, Callable[..., int]]] = (
+        ("millicores", "--max-cpu", cpu, millicores_in),
+        ("memory", "--max-memory", memory, partial(size_in, unit="MiB")),
+        ("disk", "--max-disk", disk, partial(size_in, unit="GiB")),
+        ("seconds", "--max-time", time, _seconds_in),
+    )
+    limits = {}
+    for name, option, text, read in given:
+        if text:
+            limits[name] = 0 if text.strip().lower() in _NO_LIMIT else read(text, path=option)
+            if limits[name] >= NOT_SET:
+                raise InputError(f'"{printable(text)}" is too much; for no limit, write none', path=option)
+    return limits
+
+
+def _seconds_in(text: str, *, path: str) -> int:
+    try:
+        seconds = duration_in(text)
+    except InputError as error:
+        raise InputError(error.message, path=path) from error
+    if seconds is None:
+        raise InputError(f'"{printable(text)}" is not a duration; examples: 12h, 7d, "3 months"', path=path)
+    return seconds
+
+
+def customer_arguments(
+    session: Session, accept: Sequence[str], no_accept: Sequence[str] = (), farm_id: int = 0
+) -> dict[str, Any]:
+    """Return the arguments of `farms_accept` for ``--accept`` and ``--no-accept``, at a farm or a new one."""
+    wanted, unwanted = ({text.strip().lower() for text in texts} for texts in (accept, no_accept))
+    trusted = session.manager.farms_terms(farm_id=farm_id).customers if farm_id and (accept or no_accept) else []
+    add = [_customer(session, text, "--accept") for text in _names(accept)]
+    gone = {str(tid): tid for tid in trusted}  # a user who was removed has only her id
+    remove = [gone.get(text) or _customer(session, text, "--no-accept") for text in _names(no_accept)]
+    if set(add) & set(remove) or (wanted & EVERYBODY and unwanted & EVERYBODY):
+        raise InputError("names somebody whom --accept names, too; give only one of them", path="--no-accept")
+    if unwanted & NOBODY:
+        raise InputError("needs a customer, or everybody; --accept nobody takes all of it back", path="--no-accept")
+    if wanted & NOBODY:
+        remove += [tid for tid in trusted if tid not in add]
+    arguments: dict[str, Any] = {name: tids for name, tids in (("add", add), ("remove", remove)) if tids}
+    if wanted & (EVERYBODY | NOBODY) or unwanted & EVERYBODY:
+        arguments["everybody"] = bool(wanted & EVERYBODY)
+    return arguments
+
+
+def _names(texts: Sequence[str]) -> list[str]:
+    return [text.strip() for text in texts if text.strip().lower() not in EVERYBODY | NOBODY]
+
+
+def _customer(session: Session, text: str, option: str) -> int:
+    try:
+        return drafts.user_of(session.manager, text)
+    except NotFound as error:
+        advice = "; repeat the option for each customer" if "," in text else ""
+        raise NotFound(f"{error.message}{advice}", path=option, next_step="user list") from error
+
+
+def describe_rule(session: Session, terms: Record) -> dict[str, str] | str:
+    """Describe whose reservations a farm accepts automatically."""
+    parts = {}
+    if terms.customers:
+        parts["on credit"] = ", ".join(_name_of(session, tid) for tid in terms.customers)
+    if terms.everybody:
+        limits = ", ".join(filter(None, _limits(terms).values()))
+        parts["if they cost nothing"] = f"everybody, up to {limits}" if limits else "everybody, without limits"
+    return parts or "none"
+
+
+def rule_notes(terms: Record, given: dict[str, Any]) -> Iterator[str]:
+    """Yield notes on an acceptance rule that was just changed with the ``given`` arguments."""
+    limits = _limits(terms)
+    if given.get("add"):
+        yield "Reservations of trusted customers start whatever they cost; you confirm their payments when they arrive."
+    if given.get("remove") or given.get("everybody") is False:
+        yield "What has started goes on until its end."
+    if not terms.everybody:
+        if any(given.get(name) for name in ("millicores", "memory", "disk", "seconds")):
+            yield "The limits count only with --accept everybody; trusted customers have none."
+        return
+    if not terms.currency:
+        yield "The farm has no prices, so anybody's reservation starts for free, while the node has capacity."
+    elif costs_something(terms):
+        yield "Everybody's reservations start only if they cost nothing, as on a node with --free-to-use."
+    missing = [option for option, limit in limits.items() if not limit]
+    if len(missing) == len(limits):
+        yield f"Without limits, one customer can take the whole farm; set them with {', '.join(missing)}."
+    elif missing:
+        yield f"Without {', '.join(missing)}, one customer can take as much of that as she likes."
+
+
+def _limits(terms: Record) -> dict[str, str]:
+    """Return the limits for everybody in words, by their options; empty for none."""
+    cores = rules.cores_of(terms.millicores)
+    return {
+        "--max-cpu": f"{cores:g} core{'s' * (cores != 1)}" if cores else "",
+        "--max-memory": f"{size(terms.memory, 'MiB')} of memory" if terms.memory else "",
+        "--max-disk": f"{size(terms.disk, 'GiB')} of disk" if terms.disk else "",
+        "--max-time": duration(terms.seconds) if terms.seconds else "",
+    }
+
+
+def _name_of(session: Session, tid: int) -> str:
+    with suppress(NotFound):
+        return str(session.manager.phonebook.get(tid).name)
+    return f"{tid} (removed)"

@@ -1,0 +1,88 @@
+"""The prices of a farm: as farmers type them, and as people read them."""
+
+import re
+from collections.abc import Iterator, Sequence
+from decimal import Decimal
+from typing import Any
+
+from ....errors import InputError, printable
+from ..._text import Record
+
+UNITS = {"cru": "core", "mru": "GiB of memory", "hru": "GiB of hard disk", "sru": "GiB of SSD"}
+"""The fields of a price, and what each is the price of."""
+
+_RESOURCES = {
+    "cru": ("cru", "cpu", "core", "cores"),
+    "mru": ("mru", "memory", "ram"),
+    "hru": ("hru", "hdd"),
+    "sru": ("sru", "ssd"),
+}
+"""The fields of a price, with the names that people use."""
+_TITLES = {"cru": "cores", "mru": "memory", "hru": "hard disk", "sru": "SSD"}
+_PRICE = re.compile(r"\s*([a-z]+)\s*[:,;\s]\s*(.+)", re.IGNORECASE | re.DOTALL)
+_PART = re.compile(r"([a-z]+)\s*[=:]\s*([0-9]+)(?:[.,]([0-9]+))?(?:\s*[,;]\s*|\s+|$)", re.IGNORECASE)
+
+
+def price_arguments(texts: Sequence[str] | None) -> dict[str, Any]:
+    """Return the arguments of `farms_edit` for the values of ``--price``. Prices have only the typed fields."""
+    from ....directory import MODEL_CURRENCIES, digits_of  # slow to load
+
+    if texts is None:
+        return {}
+    prices = [dict(_price(text)) for text in texts if text]
+    currencies = [str(price["currency"]) for price in prices]
+    for currency in currencies:
+        digits_of(currency, "--price")
+        if currencies.count(currency) > 1:
+            raise InputError(f"is given twice for {currency}; write one, as {currency}:cru=3,mru=2", path="--price")
+        if currency not in MODEL_CURRENCIES and len(prices) > 1:
+            message = f"a price in {currency} has to be the only one; reservations cost only the first price anyway"
+            raise InputError(message, path="--price")
+    if set(currencies) <= set(MODEL_CURRENCIES):  # older servers take these, too
+        return {"resource_prices": prices}
+    return {"currency": prices[0].pop("currency"), "resource_prices": prices}
+
+
+def left_out(price: dict[str, object]) -> str:
+    """Return a warning about the resources that a typed price does not name; empty if it names all."""
+    missing = [name for name in UNITS if name not in price]
+    titles, zeros = ", ".join(_TITLES[name] for name in missing), ",".join(f"{name}=0" for name in missing)
+    return f"Left out of the price, and so free: {titles}. If you mean that, add {zeros}." if missing else ""
+
+
+def costs_something(price: Record) -> bool:
+    """Return whether any resource has a price above 0."""
+    return any(getattr(price, name) for name in UNITS)
+
+
+def describe_price(price: Record, digits: int = 2) -> dict[str, str] | str:
+    """Return what each unit costs, with at least some digits after the decimal point; or only ``free``."""
+
+    def amount_text(number: float) -> str:
+        amount = Decimal(str(number)).normalize()
+        return f"{amount:.{max(digits, -int(amount.as_tuple().exponent))}f} {price.currency!s}" if amount else "free"
+
+    return (
+        {unit: amount_text(getattr(price, name)) for name, unit in UNITS.items()} if costs_something(price) else "free"
+    )
+
+
+def _price(text: str) -> Iterator[tuple[str, object]]:
+    """Yield the fields of a price that somebody typed: ``EUR:cru=3,mru=2``, also as ``eur cpu=3 memory=2,50``."""
+    whole, seen = _PRICE.fullmatch(text), set[str]()
+    if whole is None:
+        raise InputError(f'"{printable(text)}" is not clear; write it as EUR:cru=3,mru=2,hru=0.05', path="--price")
+    yield "currency", whole[1].upper()
+    position = 0
+    while position < len(whole[2]):
+        part = _PART.match(whole[2], position)
+        name = next((name for name, names in _RESOURCES.items() if part and part[1].lower() in names), "")
+        if part is None or not name or name in seen:
+            rest = printable(whole[2][position:])
+            raise InputError(f'"{rest}" is not clear; write it as cru=3,mru=2,hru=0.05,sru=0.1', path="--price")
+        if part[2] != "0" and len(part[3] or "") == 3:
+            wanted = f"{part[2]}{part[3]} or {part[2]}.{part[3]}0"
+            raise InputError(f'"{part[0]}" is ambiguous: write {wanted}', path="--price")
+        yield name, float(f"{part[2]}.{part[3] or 0}")
+        seen.add(name)
+        position = part.end()

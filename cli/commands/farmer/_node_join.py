@@ -1,0 +1,121 @@
+"""``workloadmanager node join``: from a token to an approved node that runs as a service."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from shlex import join
+from typing import TYPE_CHECKING, Annotated, cast
+
+from typer import Argument
+
+from ....errors import Unavailable, WorkloadManagerError, printable
+from ..._command import command
+from ..._lazy import address, client, host
+from ..._session import Session
+from ..._text import Record
+from ._node_gateway import gateway_warnings
+from ._node_options import NodeOptions, with_node_options
+from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
+from ._node_unit import LOG, NAME, has_systemd, last_lines, refuse_another_node, start_unit, unit_runs
+
+if TYPE_CHECKING:
+    from ....node import Options
+
+START_TIMEOUT = 180  # seconds until the node has to poll; it first makes a file system and starts a container
+POLL_INTERVAL = 0.5  # seconds between two checks
+
+
+@command(
+    "node join",
+    "https://grid.example TOKEN",
+    "https://grid.example TOKEN --gateway-domain gw.example --memory 16GiB",
+    shared=("as_json",),
+)
+@with_node_options
+def join_farm(
+    session: Session,
+    url: Annotated[str, Argument(metavar="URL", help="The address of the dashboard, or that of the server.")],
+    token: Annotated[str, Argument(metavar="TOKEN", help="From the dashboard, under Offer a machine.")],
+    *,
+    typed: NodeOptions,
+) -> None:
+    """Add this machine to your farm with a token, and start its node as a systemd service.
+
+    It needs root. It checks the machine first, and uses the token only if nothing is wrong. The options are those of
+    `node run`. After a failure, or to change them, run it again.
+    """
+    from ....directory import token_in
+    from ....node import problems
+
+    token, argv = token_in(token), typed.argv()
+    server = str(address.parse_address(address.server_beside(url.strip()), path="URL"))
+    typed.gateway()  # invalid options are reported before problems of the machine
+    _refuse(problems(as_root=as_root()))
+    options, _ = typed.checked()
+    key = key_in(options.folder)
+    if has_systemd():
+        refuse_another_node(server, key.node_id)
+    remote = session.with_resource(client.connect(server, role=f"node:{key.node_id}", key=key))
+    manager = cast("host.WorkloadManager", remote)
+    _examine(session, remote, server, options)
+    warn_of_nat(session, typed)
+    joined = manager.nodes_join(node_id=key.node_id, token=token)
+    run = [*own_program(), "node", "run", f"--connect={server}", f"--farm={joined.farm_id}", *argv]
+    result = {"node_id": key.node_id, "farm_id": joined.farm_id, "command": run, "polls": has_systemd()}
+    said = f'This machine is node {key.node_id} of the farm "{joined.farm_name}"'
+    if not has_systemd():
+        session.say(result, f"{said}. There is no systemd here, so it does not run yet.")
+        session.note("Let your init system run this command as root, or run it now.")
+        session.note(f"Next: sudo {join(run)}")
+        return
+    session.note("The server has taken the token. Starting the node…")
+    begun = int(time.monotonic())
+    start_unit(server, key.node_id, options.folder, run)
+    found = _wait(manager, key.node_id, begun)
+    session.say(result, f"{said}, and polls for workloads.")
+    if options.gateway:
+        for warning in gateway_warnings(manager, str(joined.farm_id), key.node_id, typed.name_price):
+            session.note(f"Warning: {warning}")
+    if found.paused or not found.approved:
+        session.note(f"Warning: it gets no reservations until you {'resume' if found.approved else 'approve'} it.")
+    session.note(f"The service {NAME} starts with the machine. Its log: sudo {LOG} --follow")
+    session.note("Next: open Farm in the dashboard, where you see the machine, and confirm payments.")
+
+
+def _examine(session: Session, remote: client.Client, server: str, options: Options) -> None:
+    """Refuse what ``node doctor`` finds wrong, and print its warnings."""
+    from ....node import check_containers_once, examine, examine_gateway
+    from ..operator._doctor import check_server
+
+    session.note("Checking this machine…")
+    found = [check for check in check_server(remote, server) if check.name in CONNECTION]
+    found += examine(options.folder, as_root=as_root(), ssh_port=options.ssh_port)
+    found += examine_gateway(options.folder, options.gateway) if options.gateway else ()
+    _refuse(check for check in found if check.state is host.State.wrong)
+    _refuse(check_containers_once(options.folder))  # as the node would at its start
+    for check in found:
+        if check.state is host.State.warning:
+            session.note(f"Warning: {check.sentence}; {check.next}")
+
+
+def _refuse(wrong: Iterable[host.Check]) -> None:
+    refuse_machine(list(wrong), "cannot join yet", "This has not used the token up.")
+
+
+def _wait(manager: host.WorkloadManager, node_id: str, begun: int) -> Record:
+    """Wait until the node has reported to the server, and return its offer. ``begun`` is the uptime at its start."""
+    while (runs := unit_runs()) and time.monotonic() < begun + START_TIMEOUT:
+        with suppress(WorkloadManagerError):  # the server may be unreachable for a moment
+            if begun <= manager.nodes_get(node_id=node_id).uptime <= time.monotonic():
+                for found in manager.nodes_find(node_id=node_id).nodes:
+                    if found.kinds:
+                        return found
+        time.sleep(POLL_INTERVAL)
+    what = f"has not reached the server in {START_TIMEOUT} seconds" if runs else "does not start"
+    error = Unavailable(f"this machine has joined, but its node {what}; systemd keeps trying")
+    for line in last_lines():
+        error.add_note(f"  {printable(line)}")
+    error.add_note(f"Next: read the log with sudo {LOG}; then run this command again, with the same token")
+    raise error

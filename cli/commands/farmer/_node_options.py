@@ -1,0 +1,154 @@
+"""The options of a real node, which ``node run`` uses and ``node join`` passes on (``docs/nodes.md``)."""
+
+import os
+from collections.abc import Callable
+from dataclasses import dataclass, fields
+from functools import partial
+from inspect import signature
+from ipaddress import IPv4Address, IPv6Network
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any
+
+from typer import Option
+
+from ....amounts import address_in, size_in
+from ....errors import InputError, printable
+from ..._command import Interval
+from ..._lazy import rules
+from ._node_gateway import Acme, Domain, Listen, NamePrice, gateway_options
+
+if TYPE_CHECKING:
+    from ....node import GatewayOptions, Options
+
+NodeFolder = Annotated[
+    Path, Option("--data-dir", "--folder", metavar="DIR", help="The node's key, volumes and images.")
+]
+NODE_FOLDER = Path("/var/lib/workloadmanager-node")
+"""Not in /var/lib/workloadmanager: systemd gives all files there to the user of the server when that starts."""
+
+MAX_PREFIX = 96  # so that containers hardly ever get the same address, which is made of their names
+
+LIMIT = "Offer at most this; by default all that the machine has, except for a reserve."
+ADDRESS = "Where other nodes and customers reach this machine; by default the source address of its default route."
+PUBLIC = "Give containers that ask for it a public address of this IPv6 CIDR range, as 2001:db8:1::/64."
+ROOT = "The root file system of each container; by default 2GiB."
+IMAGES = "The disk for images, which is not offered; by default a fifth, up to 20 GiB."
+REGISTRY = "Let customers pull from this registry on this machine or in its LAN. It can be repeated."
+TRIAL = "How long a changed container has to run before its earlier version is removed."
+ZDB = "Offer 0-db, with this image."
+SSH = "The TCP port at which customers get logs, a shell and their data; 0 turns that off."
+SshPort = Annotated[int, Option(metavar="PORT", min=0, max=65_535, help=SSH)]
+SSH_PORT = 2222
+
+
+@dataclass(frozen=True, kw_only=True)
+class NodeOptions:
+    """The options as they were typed."""
+
+    cpu: Annotated[int, Option(metavar="N", min=0, help="Offer at most this many cores; 0 for all.")] = 0
+    memory: Annotated[str, Option(metavar="SIZE", help=f"Memory. {LIMIT}")] = ""
+    ssd: Annotated[str, Option(metavar="SIZE", help=f"Solid-state disk. {LIMIT}")] = ""
+    hdd: Annotated[str, Option(metavar="SIZE", help=f"Hard disk. {LIMIT}")] = ""
+    address: Annotated[str, Option(metavar="ADDRESS", help=ADDRESS)] = ""
+    public_ip6: Annotated[str, Option("--public-ip6", metavar="RANGE", help=PUBLIC)] = ""
+    root_size: Annotated[str, Option(metavar="SIZE", help=ROOT)] = ""
+    image_space: Annotated[str, Option(metavar="SIZE", help=IMAGES)] = ""
+    allow_registry: Annotated[list[str] | None, Option(metavar="HOST[:PORT]", help=REGISTRY)] = None
+    zdb_image: Annotated[str, Option(metavar="IMAGE", help=ZDB)] = ""
+    nameserver: Annotated[str, Option(metavar="ADDRESS", help="The DNS server of containers.")] = ""
+    trial_time: Annotated[int, Option(metavar="SECONDS", min=1, max=3600, help=TRIAL)] = 10
+    gateway_domain: Domain = ""
+    gateway_listen: Listen = ""
+    acme: Acme = ""
+    name_price: NamePrice = ""
+    ssh_port: SshPort = SSH_PORT
+    data_dir: NodeFolder = NODE_FOLDER
+    interval: Interval = 5
+
+    def gateway(self) -> "GatewayOptions | None":
+        """Return the checked options of the gateway; None for a node that is none."""
+        return gateway_options(self.gateway_domain, self.gateway_listen, self.acme, self.name_price)
+
+    def checked(self) -> "tuple[Options, dict[str, int]]":
+        """Return the options of the node, and the capacity that it offers. This makes its folder."""
+        from ....node import Options, default_root_size
+
+        root, images = _gibibytes(self.root_size, "--root-size"), _gibibytes(self.image_space, "--image-space")
+        registries, folder = tuple(map(_registry, self.allow_registry or ())), _folder(self.data_dir)
+        root, resolver, public = root or default_root_size(folder), _resolver(self.nameserver), _range(self.public_ip6)
+        more = self.trial_time, self.gateway(), self.ssh_port
+        options = Options(folder, root, self.zdb_image, resolver, public, images, registries, *more)
+        return options, _offered(options, cpu=self.cpu, memory=self.memory, hdd=self.hdd, ssd=self.ssd)
+
+    def argv(self) -> list[str]:
+        """Return the options that differ from their defaults, as ``--cpu=2``. Paths are absolute."""
+        argv = []
+        for field in fields(self):
+            given, option = getattr(self, field.name), f"--{field.name.replace('_', '-')}"
+            for value in given if isinstance(given, list) else [given] * (given != field.default):
+                text = str(value.absolute()) if isinstance(value, Path) else " ".join(str(value).split())
+                if not text.isprintable():
+                    raise InputError(f'"{printable(text)}" has a control character', path=option)
+                argv.append(f"{option}={text}")
+        return argv
+
+
+def with_node_options(function: Callable[..., None]) -> Callable[..., None]:
+    """Let a command take each field of `NodeOptions` as an option, and get them together as its argument ``typed``."""
+    own, together = signature(function, eval_str=True), signature(NodeOptions).parameters
+
+    def flat(**given: Any) -> None:  # noqa: ANN401 - typer has converted them
+        typed = NodeOptions(**{name: given.pop(name) for name in together})
+        function(**given, typed=typed)
+
+    groups = (together.values() if name == "typed" else [each] for name, each in own.parameters.items())
+    parameters = [each for group in groups for each in group]
+    flat.__doc__, flat.__annotations__ = function.__doc__, {each.name: each.annotation for each in parameters}
+    vars(flat)["__signature__"] = own.replace(parameters=parameters)
+    return flat
+
+
+def _folder(folder: Path) -> Path:
+    os.umask(0o022)  # the users of containers have to pass through
+    folder.mkdir(parents=True, exist_ok=True, mode=0o711)
+    return folder.absolute()
+
+
+def _offered(options: "Options", *, cpu: int, memory: str, hdd: str, ssd: str) -> dict[str, int]:
+    """Return the capacity of this machine, but no more than the options allow."""
+    from ....node import capacity_of
+
+    capacity = capacity_of(options.folder, options.image_space)
+    sizes = (("mru", "--memory", memory), ("hru", "--hdd", hdd), ("sru", "--ssd", ssd))
+    limits = {name: size_in(text, "GiB", path=option) for name, option, text in sizes if text}
+    limits |= {"cru": cpu} if cpu else {}
+    if len(named := [kind for kind in ("hru", "sru") if limits.get(kind)]) == 1:  # virtual disks misreport their type
+        capacity |= {"hru": 0, "sru": 0, named[0]: capacity["hru"] + capacity["sru"]}
+    return {name: min(amount, limits.get(name, amount)) for name, amount in capacity.items()}
+
+
+def _gibibytes(text: str, option: str) -> str:
+    if text and not (size := size_in(text, "GiB", path=option)):
+        raise InputError("must be at least 1 GiB", path=option)
+    return f"{size}G" if text else ""
+
+
+def _registry(text: str) -> str:
+    registry = text.strip().lower().rpartition("://")[2].removesuffix("/")
+    if not rules.is_registry(registry):
+        raise InputError(f'"{printable(text)}" is not a registry; example: 10.0.0.5:5000', path="--allow-registry")
+    return registry
+
+
+def _resolver(text: str) -> str:
+    return text and str(address_in(text, IPv4Address, "an IPv4 address; example: 192.0.2.53", path="--nameserver"))
+
+
+def _range(text: str) -> IPv6Network | None:
+    if not text:
+        return None
+    wanted = "a range of IPv6 addresses; example: 2001:db8:1::/64"
+    found = address_in(text, partial(IPv6Network, strict=False), wanted, path="--public-ip6")
+    if found.prefixlen > MAX_PREFIX:
+        raise InputError(f"{found} is too small; at least a /{MAX_PREFIX} is needed", path="--public-ip6")
+    return found

@@ -1,0 +1,332 @@
+"""``workloadmanager node run`` makes this machine a node, and ``node doctor`` says what it lacks for that."""
+
+from __future__ import annotations
+
+import os
+import pwd
+import re
+import signal
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from ipaddress import ip_address, ip_network
+from pathlib import Path
+from shlex import join, quote
+from shutil import which
+from typing import TYPE_CHECKING, Annotated, cast
+
+from typer import Argument, Exit, Option, confirm
+
+from ....errors import InputError, PermissionDenied, Unavailable, WorkloadManagerError, printable
+from ..._command import NO_SETTINGS, InFarm, command
+from ..._lazy import client, drafts, host, server, signing
+from ..._session import Session
+from ..._text import is_journal
+from ...reservations._access import source_address
+from ._node_gateway import Domain, Listen, gateway_options, gateway_warnings
+from ._node_options import NODE_FOLDER, SSH_PORT, NodeFolder, NodeOptions, SshPort, with_node_options
+
+if TYPE_CHECKING:
+    from ....node import Node
+
+CONNECTION = ("server", "login", "version", "clock", "folder", "rights", "owner", "opening", "layout")
+"""The checks of a server or a store that are about reaching it, not about its content."""
+KEY = "node"
+"""The name of the node's key, in its folder."""
+INTERNET = ("203.0.113.1", "2001:db8::1")  # nothing is sent there; it only chooses an address of this machine
+BEHIND_NAT = ("10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
+ONCE_INTERVAL = 0.2  # seconds between two rounds of --once
+
+PRIVATE = (
+    "Warning: {} is a private address, so customers outside this LAN reach their containers only through a gateway. "
+    "For a direct way, forward UDP 2000 to 8999 to this machine, and give the router's public address with --address."
+)
+PRIVATE_GATEWAY = (
+    "Warning: {} is a private address, so only nodes in this LAN reach this gateway. For others, forward TCP 80 and "
+    "443 and UDP 2000 to 8999 to this machine, and give the router's public address with --address."
+)
+NEW_KEY = "The new key, as the customer told it; then nothing is asked. By default the one that the node has refused."
+
+
+@command(
+    "node doctor", "", "--gateway-domain gw.example", "--connect tcp://grid.example.org:8901 --json", shared=NO_SETTINGS
+)
+def diagnose(
+    session: Session,
+    *,
+    folder: NodeFolder = NODE_FOLDER,
+    gateway_domain: Domain = "",
+    gateway_listen: Listen = "",
+    ssh_port: SshPort = SSH_PORT,
+) -> None:
+    """Find what this machine lacks to be a node, and how to get it.
+
+    This starts a small container and removes it, and changes nothing else. The exit status is 1 if something is wrong.
+    For a node that runs as a gateway, or with --gateway-domain, it also checks Caddy, the ports and DNS.
+    """
+    from ....node import examine, examine_gateway
+    from ..operator._doctor import check_manager, report
+
+    gateway = gateway_options(gateway_domain, gateway_listen)
+    has_named_store = session.option("store") is not None
+    use_files_of_caller(session)
+    if session.server is None and not has_named_store and not os.path.lexists(session.location()):
+        advice = (
+            "workloadmanager node join URL TOKEN, with the token from https://HOST/offer; --connect checks a server"
+        )
+        manager = [host.Check("server", host.State.ok, "no server is named, so only this machine is checked", advice)]
+    else:
+        manager = [check for check in check_manager(session) if check.name in CONNECTION]
+    report(
+        session, [*examine(folder, as_root=as_root(), ssh_port=ssh_port), *examine_gateway(folder, gateway), *manager]
+    )
+
+
+def own_program() -> list[str]:
+    """Return the argv that starts this program, whatever the PATH is."""
+    program = which(sys.argv[0])
+    return [str(Path(program).absolute())] if program else [sys.executable, "-m", "workloadmanager.cli"]
+
+
+def as_root() -> str:
+    """Return the command line of this process with sudo, which changes the PATH and the environment."""
+    argv = own_program()
+    if kept := sorted(name for name in os.environ if name.startswith("WORKLOADMANAGER_")):
+        argv.insert(0, f"--preserve-env={','.join(kept)}")
+    return join(("sudo", *argv, *sys.argv[1:]))
+
+
+def use_files_of_caller(session: Session) -> None:
+    """Use the login, the store and the keys of the person who typed sudo, unless others are chosen."""
+    try:
+        home = Path(pwd.getpwnam(os.environ["SUDO_USER"]).pw_dir)
+    except KeyError:  # it was not sudo, or this user is gone
+        return
+    if session.logins.is_relative_to(Path.home()):
+        session.obj["logins"] = home / session.logins.relative_to(Path.home())
+    paths = {"keys": session.keyring().folder} | ({"store": session.location()} if session.server is None else {})
+    for name, path in paths.items():
+        if session.option(name) is None and isinstance(path, Path) and path.is_relative_to(Path.home()):
+            session.obj[name] = str(home / path.relative_to(Path.home()))
+
+
+@command(
+    "node run",
+    "--farm green-valley",
+    "--farm green-valley --connect tls://grid.example:8901 --address 192.0.2.7",
+    "--farm green-valley --memory 16GiB --ssd 500GiB",
+    "--farm green-valley --gateway-domain gw.example --name-price 0.50",
+)
+@with_node_options
+def run(
+    session: Session,
+    *,
+    farm: InFarm,
+    typed: NodeOptions,
+    once: Annotated[bool, Option("--once", help="Poll once, wait until all is done, and exit.")] = False,
+) -> None:
+    """Make this machine a node, until Ctrl-C: run containers, volumes and networks that customers order.
+
+    It needs root, podman and WireGuard; `node doctor` says what is missing. Containers go on running when it stops.
+    When it starts again, also after a restart of the machine, it makes what is missing.
+    """
+    from ....node import Node, problems
+
+    gateway = typed.gateway()
+    _refuse(problems(as_root=as_root()), farm)
+    following = session.command_line("up")  # without the options that sudo needs
+    use_files_of_caller(session)
+    options, offered = typed.checked()
+    options = replace(options, ssh_port=0) if once else options
+    key = key_in(options.folder)
+    session.with_resource(server.logging_to())
+    _test_containers(session, options.folder, farm)  # before the node is added to its farm
+    manager = manager_for_node(session, key, farm)
+    here = _address(typed)
+    with Node(manager, key, lambda: drafts.farm_of(manager, farm), here, offered, options, typed.interval) as node:
+        warn_of_nat(session, typed)
+        try:
+            node.report()
+        except Unavailable:  # with a journal, the node can start while the server is unreachable
+            if not (options.folder / "journal").exists():
+                raise
+        for warning in gateway_warnings(manager, farm, node.node_id, typed.name_price) if gateway else ():
+            session.note(f"Warning: {warning}")
+        say_that_it_polls(session, manager, node.node_id, farm, once=once, following=following)
+        _poll(session, node, once=once)
+
+
+def _poll(session: Session, node: Node, *, once: bool) -> None:
+    if not once:
+        node.run(_stopped_by_signals())
+        session.note("The containers go on running.")
+        return
+    was_busy = True
+    while node.run_once().in_progress and (was_busy or node.is_busy):  # else all that is left waits for a failure
+        was_busy = node.is_busy
+        time.sleep(ONCE_INTERVAL)
+
+
+@command("node podman", "-- ps", "--data-dir /srv/node -- images", shared=())
+def podman(
+    session: Session,  # noqa: ARG001 - every command gets it
+    arguments: Annotated[list[str], Argument(metavar="-- ARGS", help="The arguments for podman.")],
+    *,
+    folder: NodeFolder = NODE_FOLDER,
+) -> None:
+    """Run podman on the containers and images of this node, which `podman` alone does not see."""
+    from ....node import run_podman
+
+    if os.geteuid():
+        error = PermissionDenied("only root can see the containers of a node")
+        error.add_note(f"Next: {as_root()}")
+        raise error
+    raise Exit(run_podman(folder, arguments))
+
+
+@command("node trust", "7", "alice --public-key 3b6a27bc…", shared=("as_json",))
+def trust(
+    session: Session,
+    customer: Annotated[str, Argument(metavar="CUSTOMER", help="The customer's threebot id or name.")],
+    *,
+    public_key: Annotated[str, Option(metavar="HEX", help=NEW_KEY)] = "",
+    folder: NodeFolder = NODE_FOLDER,
+) -> None:
+    """Give a customer's volumes and secrets on this node to a new key, as the old one is lost.
+
+    It shows both keys, and asks. Compare the new one with what the customer tells you, and not by way of the server.
+    The node can go on running: it starts what it has refused by itself.
+    """
+    from ....node import known_customer, trust_key
+
+    try:
+        known = known_customer(folder, customer)
+    except (PermissionError, Unavailable) as error:
+        if not os.geteuid():
+            raise
+        refusal = PermissionDenied("only root can change the keys that a node trusts")
+        refusal.add_note(f"Next: {as_root()}")
+        raise refusal from error
+    who, new = f"{printable(known.name)} ({known.tid})", "".join(public_key.split()).lower() or known.offered
+    if not new:
+        raise InputError(f"the node has refused no key of {who}; name the new one with --public-key")
+    if not re.fullmatch("[0-9a-f]{64}", new):
+        raise InputError("must be hex text of 64 digits, as `workloadmanager key list` shows it", path="--public-key")
+    session.note(f"Customer:  {who}")
+    session.note(f"Known key: {known.key or 'none could be verified'}")
+    session.note(f"New key:   {new}")
+    if known.offered not in ("", new):
+        session.note(f"Warning: the server has offered another one: {known.offered}")
+    if not public_key:
+        if session.as_json or not sys.stdin.isatty():
+            raise InputError(
+                "there is no terminal to ask at: name the key that the customer told you with --public-key"
+            )
+        if not confirm("Has the customer told you this key? It gets all their data on this node."):
+            session.note("Nothing is changed.")
+            raise Exit(1)
+    trust_key(folder, known.tid, new)
+    session.say({"tid": known.tid, "public_key": new}, f"This node trusts the new key of {who}.")
+
+
+def _refuse(found: Sequence[host.Check], farm: str) -> None:
+    otherwise = f"For a node that only simulates: workloadmanager node simulate --farm {quote(farm)}"
+    refuse_machine(found, "cannot be a node yet", otherwise)
+
+
+def refuse_machine(failed: Sequence[host.Check], consequence: str, last_note: str) -> None:
+    """Raise `Unavailable` with the advice of each failed check, if there is any."""
+    if failed:
+        error = Unavailable(f"this machine {consequence}: {'; '.join(check.sentence for check in failed)}")
+        for check in failed:
+            error.add_note(f"Next: {check.next}")  # a note is not shortened, so a long command can be copied
+        error.add_note(last_note)
+        raise error
+
+
+def _test_containers(session: Session, folder: Path, farm: str) -> None:
+    """Refuse to offer a machine that cannot start containers. If it has workloads, only warn: they need the node."""
+    from ....node import check_containers_once
+
+    found = check_containers_once(folder)
+    if not any(folder.glob("workloads/*/")):
+        _refuse(found, farm)
+    for check in found:
+        session.note(f"Warning: {check.sentence}; {check.next}")
+
+
+def _address(typed: NodeOptions) -> str:
+    return typed.address or next(filter(None, map(source_address, INTERNET)), "127.0.0.1")
+
+
+def warn_of_nat(session: Session, typed: NodeOptions) -> None:
+    """Warn if the node found its address by itself, and that is a private one."""
+    here = _address(typed)
+    if not typed.address and any(ip_address(here) in ip_network(cidr) for cidr in BEHIND_NAT):
+        session.note((PRIVATE_GATEWAY if typed.gateway() else PRIVATE).format(here))
+
+
+def key_in(folder: Path) -> signing.Key:
+    """Return the key of the node in a folder. The first call makes it."""
+    from ..._key_files import Keyring
+
+    keyring = Keyring(folder)
+    keyring.ensure(KEY, no_passphrase=True)
+    return keyring.get(KEY).open(KEY)
+
+
+def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.WorkloadManager:
+    """Return the local manager, or a client that is logged in as the node: only its own polls count as heartbeats.
+
+    If the session has another login, or is a guest at an open server, it adds the node first, to spare the approval.
+    """
+    manager, role = session.manager, "host" if session.server is None else "stranger"
+    with suppress(Unavailable):  # a server that does not answer may want a login
+        role = getattr(manager, "role", role)
+    if role == "host" or role.startswith("node:"):
+        return manager
+    if role != "stranger":
+        with suppress(PermissionDenied):  # only its farmer can add and approve it; otherwise it adds itself, and waits
+            manager.directory.add_node(node_id=key.node_id, farm_id=drafts.farm_of(manager, farm))
+            if role.startswith("user:"):
+                manager.directory.approve_node(key.node_id)
+    session.client.close()
+    own = client.connect(str(session.server), role=f"node:{key.node_id}", key=key)
+    return cast("host.WorkloadManager", session.with_resource(own))
+
+
+def say_that_it_polls(
+    session: Session, manager: host.WorkloadManager, node_id: str, farm: str, *, once: bool, following: str
+) -> None:
+    """Print the id of a running node and the next command: its approval if it needs one, or else ``following``."""
+    how = "once" if once else "until Ctrl-C; continue in another terminal"
+    if is_journal():
+        how, following = "once" if once else "until it is stopped", ""
+    session.say({"node_id": node_id}, f"Node {node_id} polls {how}.")
+    with suppress(WorkloadManagerError):  # the server is unreachable, or older
+        nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes
+        own = [node for node in nodes if node.node_id == node_id]
+        if any(node.kinds and not node.features for node in own):
+            session.note("Warning: the server is older: customers cannot use options, and roots are not counted.")
+        if any(not node.approved for node in own):
+            session.note("It gets no reservations until its farmer or the operator approves it.")
+            following = f"workloadmanager node approve {node_id}"
+    if following:
+        session.note(f"Next: {following}")
+
+
+def _stopped_by_signals() -> threading.Event:
+    """Return an event that Ctrl-C and SIGTERM set. A second signal ends the program at once."""
+    stop = threading.Event()
+
+    def handle(_number: int, _frame: object) -> None:
+        if stop.is_set():
+            raise KeyboardInterrupt
+        stop.set()
+
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, handle)
+    return stop

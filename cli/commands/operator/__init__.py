@@ -1,0 +1,3 @@
+"""The commands of operators."""
+
+__all__: list[str] = []

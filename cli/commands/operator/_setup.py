@@ -1,0 +1,115 @@
+"""``workloadmanager setup``: makes this machine the server of a grid (``docs/setup.md``)."""
+
+import os
+import re
+from pathlib import Path
+from typing import Annotated
+from urllib.parse import quote, urlencode
+
+from typer import Argument, Option
+
+from ....errors import InputError, PermissionDenied, printable
+from ..._command import command
+from ..._key_files import ask_secret
+from ..._lazy import address, rules
+from ..._session import Session
+from ..._text import Style
+from ._setup_files import CONFIGURATION, MAIL_PASSWORD, SECRETS, Installation
+
+Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]
+Title = Annotated[str | None, Option(metavar="TEXT", help="The name of the grid; by default HOST.")]
+Operator = Annotated[str | None, Option(metavar="TEXT", help="Who runs the grid, for its front page.")]
+Contact = Annotated[str | None, Option(metavar="TEXT", help="How people reach you, for its front page.")]
+Mail = Annotated[str, Option(metavar="ADDRESS", help="The sender of mails to users; it gets a test mail.")]
+Smtp = Annotated[str, Option(metavar="HOST[:PORT]", help="The server that sends them, by default at port 587.")]
+SmtpUser = Annotated[str, Option(metavar="NAME", help="The login there; by default the sender.")]
+CertificateFile = Annotated[str, Option(metavar="FILE", help="The certificate with its chain; by default certbot's.")]
+KeyFile = Annotated[str, Option(metavar="FILE", help="Its key; by default in the same file.")]
+Root = Annotated[str, Option(metavar="FOLDER", help="Use this folder as /, and start nothing.")]
+
+_SMTP = re.compile(r"(?P<host>[^:/@\s]+)(:(?P<port>[0-9]{1,5}))?")
+_STARTTLS, _TLS = 587, 465  # ports
+
+
+@command(
+    "setup",
+    'grid.example --operator "Example Cooperative" --contact help@grid.example',
+    "grid.example --mail grid@example.org --smtp smtp.example.org",
+    shared=("as_json",),
+)
+def setup(
+    session: Session,
+    host: Host,
+    *,
+    title: Title = None,
+    operator: Operator = None,
+    contact: Contact = None,
+    mail: Mail = "",
+    smtp: Smtp = "",
+    smtp_user: SmtpUser = "",
+    tls_certificate: CertificateFile = "",
+    tls_key: KeyFile = "",
+    root: Root = "",
+) -> None:
+    """Get a certificate first, with `certbot certonly --standalone -d HOST`.
+
+    This writes the configuration, the operator's secret and the units for systemd, and starts the server and its
+    nightly backup. It asks for the password of the mail server, unless MAIL_PASSWORD has it. Run it again to change
+    something: what you leave out stays as it is.
+    """
+    name = _host_name(host)
+    service = _mail_service(mail.strip(), smtp.strip(), smtp_user.strip())
+    if tls_key and not tls_certificate:
+        raise InputError("is for --tls-certificate; give both", path="--tls-key")
+    if not root and os.geteuid():
+        raise PermissionDenied("this writes to /etc and starts a service: run it with sudo")
+    grid = Installation(name, Path(root or "/").expanduser().absolute())
+    grid.describe(title=title, operator=operator, contact=contact)
+    grid.use_certificate(tls_certificate, tls_key)
+    if service:
+        question = f"The password of {printable(smtp_user or mail)} at {printable(smtp)}: "
+        grid.use_mail(service, os.environ.get(MAIL_PASSWORD) or ask_secret(question, MAIL_PASSWORD))
+    grid.check(with_test_mail=bool(service))
+    files = grid.write()
+    grid.enable()
+    problem = grid.start() if grid.is_here else ""
+    document = {"url": grid.url, "files": list(map(str, files)), "started": grid.is_here, "problem": problem}
+    outcome = f"The grid runs. Hand out its address: {grid.url}" if grid.is_here else f"Wrote the files to {grid.root}."
+    session.say(document, f"The server runs, but {grid.url} does not answer: {problem}." if problem else outcome)
+    if problem:
+        session.note(
+            f"Check that {name} leads to this machine, and that the ports 443 and 8901 are open.", Style.WARNING
+        )
+    session.note(
+        f"Your secret for logging in is in {grid.path_of(SECRETS)}, all else in {grid.path_of(CONFIGURATION)}."
+    )
+    if service:
+        session.note(f"A test message went to {mail.strip()}.")
+    elif not grid.notifies:
+        session.note("Nobody gets mail yet: run this again with --mail and --smtp.", Style.WARNING)
+
+
+def _host_name(typed: str) -> str:
+    """Return the name of a host as DNS has it. It may be typed as the address of a page."""
+    name = re.sub(r"^https?://|\.?/?$", "", typed.strip().lower())
+    try:
+        name = name if name.isascii() else name.encode("idna").decode()
+    except UnicodeError:
+        name = ""
+    if not rules.is_host_name(name):
+        raise InputError(f'"{printable(typed)}" is not a name in DNS such as grid.example, without port and path')
+    return name
+
+
+def _mail_service(sender: str, smtp: str, user: str) -> str:
+    """Return the URL of the service for mail, without its password; empty if none is asked for."""
+    if not (sender or smtp or user):
+        return ""
+    if not re.fullmatch(r"[^@\s]+@[^@\s]+", sender):
+        raise InputError("give the address that mails come from, as grid@example.org", path="--mail")
+    if not (found := _SMTP.fullmatch(smtp)):
+        raise InputError("give the server that sends the mails, as smtp.example.org or with a port", path="--smtp")
+    server = address.parse_address(f"tls://{found['host']}:{found['port'] or _STARTTLS}", path="--smtp")
+    query = {"smtp": server.host, "mode": "ssl" if server.port == _TLS else "starttls", "from": sender}
+    login = f"{quote(user or sender, safe='')}:{{{MAIL_PASSWORD}}}"
+    return f"mailtos://{login}@{server.host}:{server.port}/?{urlencode(query, safe='@')}&to={{address}}"

@@ -1,0 +1,222 @@
+"""The files that make a machine the server of a grid, and their start by systemd."""
+
+import socket
+import ssl
+import subprocess
+import sysconfig
+from contextlib import closing
+from dataclasses import replace
+from http.client import HTTPException, HTTPSConnection
+from importlib.metadata import distribution
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import tomlkit
+
+from ....address import DEFAULT_PORT
+from ....errors import Conflict, InputError, NotFound, Unavailable, printable
+from ....private_files import replace_private_file
+from ....text_files import text_of
+from ..._lazy import server
+
+CONFIGURATION, SECRETS = Path("/etc/workloadmanager/serve.toml"), Path("/etc/workloadmanager/secrets.toml")
+MAIL_PASSWORD = "MAIL_PASSWORD"  # noqa: S105 - its name, in the file of secrets and in the environment
+
+_UNITS, _CERTBOT = Path("/etc/systemd/system"), Path("/etc/letsencrypt")
+_SERVICE, _BACKUP, _TIMER = "workloadmanager.service", "workloadmanager-backup.service", "workloadmanager-backup.timer"
+_PROGRAM = "/opt/workloadmanager/bin/workloadmanager"  # as the units among the examples name it
+
+_FIRST = """# The configuration of the grid. After a change: systemctl restart workloadmanager
+
+store = "/var/lib/workloadmanager/bcdb"
+
+[serve]
+listen = {listen}
+http = {http}
+closed = true
+secrets = "secrets.toml"
+
+[web]
+url = "https://{host}"
+title = "{host}"
+"""
+_OF_BOTH = f"""# workloadmanager setup replaces this file. Make your own changes with systemctl edit.
+
+[Service]
+# The configuration names the store.
+UnsetEnvironment=WORKLOADMANAGER_STORE
+Environment=WORKLOADMANAGER_CONFIG={CONFIGURATION}
+"""
+_OF_SERVICE = """# Only root can read the certificate's key. The service gets copies at each start.
+LoadCredential=certificate.pem:{certificate}
+LoadCredential=key.pem:{key}
+Environment=WORKLOADMANAGER_TLS_CERTIFICATE=%d/certificate.pem WORKLOADMANAGER_TLS_KEY=%d/key.pem
+# Port 443 needs this capability, which does not count in a namespace of users.
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+AmbientCapabilities=CAP_NET_BIND_SERVICE
+PrivateUsers=no
+# systemd deletes this folder at each stop, and a node on this machine keeps its state in /run/workloadmanager.
+RuntimeDirectory=
+RuntimeDirectory=workloadmanager-server
+"""
+_HOOK = f"""#!/bin/sh
+# certbot runs this after a renewal. The server gets the new certificate when it starts.
+case " $RENEWED_DOMAINS " in *" {{host}} "*) exec systemctl try-restart {_SERVICE} ;; esac
+"""
+
+
+class Installation:
+    """The server of a grid below a root folder, with what an earlier setup wrote there. Only `write` changes files.
+
+    Raises:
+        InputError: a file of an earlier setup cannot be read.
+        Conflict: it is for another address.
+    """
+
+    def __init__(self, host: str, root: Path) -> None:
+        self.host, self.root, self.url = host, root, f"https://{host}"
+        self.is_here = root == Path("/")
+        anywhere = ["0.0.0.0", *["[::]"] * _has_ipv6()]  # noqa: S104 - it serves the public
+        listen, http = [f"tls://{at}:{DEFAULT_PORT}" for at in anywhere], [f"https://{at}:443" for at in anywhere]
+        first = _FIRST.format(host=host, listen=tomlkit.item(listen).as_string(), http=tomlkit.item(http).as_string())
+        if self.path_of(CONFIGURATION).exists():
+            earlier, problems = server.read_configuration(self.path_of(CONFIGURATION))
+            InputError.raise_if_any(problems)
+            if earlier.url.rstrip("/") != self.url:
+                advice = "move it away to begin anew; the store and the secrets stay"
+                raise Conflict(f"{self.path_of(CONFIGURATION)} is for another address than {self.url}: {advice}")
+        if self.path_of(SECRETS).exists():
+            server.read_secrets(self.path_of(SECRETS))
+        self._options, self._secrets = self._read(CONFIGURATION, first), self._read(SECRETS, "")
+        if "operator" not in self._secrets:
+            self._secrets["operator"] = server.new_secret()
+
+    @property
+    def notifies(self) -> bool:
+        """Whether it has a service for notifications."""
+        return bool(self._options.get("notify"))
+
+    def path_of(self, path: Path | str) -> Path:
+        """Return the path of a file below the root. A relative one is in the folder of the configuration."""
+        return self.root / CONFIGURATION.parent.joinpath(path).relative_to("/")
+
+    def describe(self, **texts: str | None) -> None:
+        """Set the dashboard's title, operator and contact, as far as they are given."""
+        self._options["web"].update({name: text.strip() for name, text in texts.items() if text is not None})
+
+    def use_certificate(self, certificate: str, key: str) -> None:
+        """Use these files; without them the earlier ones, or those of certbot."""
+        serve, live = self._options.setdefault("serve", {}), _CERTBOT / "live" / self.host
+        if certificate:
+            files = (Path(each).expanduser().absolute() for each in (certificate, key or certificate))
+            serve["tls_certificate"], serve["tls_key"] = map(str, files)
+        elif "tls_certificate" not in serve:
+            if not self.path_of(live).exists():
+                advice = f"sudo certbot certonly --standalone -d {self.host}"
+                raise NotFound(f"there is no certificate yet; name yours with --tls-certificate, or get one: {advice}")
+            serve["tls_certificate"], serve["tls_key"] = str(live / "fullchain.pem"), str(live / "privkey.pem")
+
+    def use_mail(self, url: str, password: str) -> None:
+        """Send mail with a service."""
+        self._options.setdefault("notify", {})["mail"] = url
+        self._secrets.setdefault("notify", {})[MAIL_PASSWORD] = password
+
+    def check(self, *, with_test_mail: bool) -> None:
+        """Refuse what the server would refuse at its start, and send a test mail if asked to."""
+        if self.is_here and _program().parts[1] in ("home", "root", "tmp"):
+            raise Conflict(f"the service cannot reach {_program()}: install the package into /opt/workloadmanager")
+        if self.is_here and not Path("/run/systemd/system").is_dir():
+            raise Unavailable("this machine does not run systemd; --root FOLDER only writes the files")
+        certificate, key = map(self.path_of, self._certificate())
+        with TemporaryDirectory() as name:
+            file, secrets = Path(name, CONFIGURATION.name), Path(name, SECRETS.name)
+            replace_private_file(file, tomlkit.dumps(self._options).encode())
+            replace_private_file(secrets, tomlkit.dumps(self._secrets).encode())
+            given = {"store": ":memory:", "secrets": secrets, "tls_certificate": certificate, "tls_key": key}
+            configuration = server.read_configuration(file)[0].with_options(given)
+            checked = server.check(replace(configuration, places={}))
+        if with_test_mail:
+            server.send_test_message(checked.http, "mail")
+
+    def write(self) -> list[Path]:
+        """Write all files, and return them."""
+        certificate, key = (str(each).replace("%", "%%") for each in self._certificate())
+        of_service = _OF_BOTH + _OF_SERVICE.format(certificate=certificate, key=key)
+        files = {
+            CONFIGURATION: (tomlkit.dumps(self._options), 0o644),
+            SECRETS: (tomlkit.dumps(self._secrets), 0o600),
+            **{_UNITS / name: (_unit(name), 0o644) for name in (_SERVICE, _BACKUP, _TIMER)},
+            _UNITS / f"{_SERVICE}.d/setup.conf": (of_service, 0o644),
+            _UNITS / f"{_BACKUP}.d/setup.conf": (_OF_BOTH, 0o644),
+        }
+        if Path(certificate).is_relative_to(_CERTBOT):
+            files[_CERTBOT / "renewal-hooks/deploy/workloadmanager"] = (_HOOK.format(host=self.host), 0o755)
+        for path, (text, mode) in files.items():
+            self.path_of(path).parent.mkdir(parents=True, exist_ok=True)
+            replace_private_file(self.path_of(path), text.encode())
+            self.path_of(path).chmod(mode)
+        folder = self.path_of(CONFIGURATION).parent
+        folder.chmod(folder.stat().st_mode | 0o011)  # the user of the service has to reach the configuration
+        return list(map(self.path_of, files))
+
+    def enable(self) -> None:
+        """Let the server and its backups start with the machine."""
+        if self.is_here:
+            _systemctl("enable", _SERVICE, _TIMER)  # which also lets systemd read the units again
+            return
+        for name, target in ((_SERVICE, "multi-user"), (_TIMER, "timers")):
+            link = self.path_of(_UNITS / f"{target}.target.wants" / name)
+            link.parent.mkdir(exist_ok=True)
+            link.unlink(missing_ok=True)
+            link.symlink_to(Path("..", name))
+
+    def start(self) -> str:
+        """Start the server, or start it again, and make a first backup. Return why its address does not answer."""
+        _systemctl("restart", _SERVICE, _TIMER)
+        _systemctl("start", _BACKUP)
+        try:
+            with closing(HTTPSConnection(self.host, timeout=10)) as connection:
+                connection.request("GET", "/ready")
+                status = connection.getresponse().status
+        except ssl.SSLCertVerificationError as error:
+            return f"its certificate is not trusted: {error.verify_message.rstrip('.')}"
+        except (OSError, HTTPException) as error:
+            return str(getattr(error, "strerror", None) or error).lower()
+        return "" if status == 200 else f"its status is {status}"
+
+    def _read(self, path: Path, otherwise: str) -> Any:  # noqa: ANN401 - tables of any depth
+        file = self.path_of(path)
+        return tomlkit.parse(text_of(file.read_bytes(), str(file)) if file.exists() else otherwise)
+
+    def _certificate(self) -> tuple[Path, Path]:
+        """Return the files of the certificate and of its key."""
+        certificate = self._options["serve"]["tls_certificate"]
+        return CONFIGURATION.parent / certificate, CONFIGURATION.parent / self._options["serve"].get(
+            "tls_key", certificate
+        )
+
+
+def _unit(name: str) -> str:
+    """Return a unit among the installed examples, for the program of this installation."""
+    (file,) = (each for each in distribution("workloadmanager").files or () if each.name == name)
+    return file.read_text(encoding="utf-8").replace(f"ExecStart={_PROGRAM}", f'ExecStart="{_program()}"')
+
+
+def _program() -> Path:
+    return Path(sysconfig.get_path("scripts"), "workloadmanager")
+
+
+def _has_ipv6() -> bool:
+    try:
+        socket.socket(socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True
+
+
+def _systemctl(*argv: str) -> None:
+    done = subprocess.run(["systemctl", *argv], capture_output=True, text=True, check=False)  # noqa: S603, S607
+    if done.returncode:
+        reason = printable(done.stderr.strip().partition("\n")[0].rstrip("."))
+        raise Unavailable(f"systemctl {argv[0]} failed: {reason}; journalctl -u {argv[1]} says why")

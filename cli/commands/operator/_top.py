@@ -1,0 +1,204 @@
+"""``workloadmanager clock``, and the commands without a noun: attention, completion, demo, doctor, metrics, shell."""
+
+import os
+import shlex
+import sys
+from collections.abc import Sequence
+from enum import StrEnum
+from typing import Annotated
+
+import typer
+from typer import Argument, Option
+
+from ....words import duration
+from ..._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
+from ..._session import Session
+from ..._text import Column, Record, time_text
+
+DOES = {
+    "sign_customer": "sign as the customer",
+    "sign_provision": "sign for provision",
+    "sign_farmer": "sign that they were paid",
+    "set_workload_result": "report on workloads",
+    "workload_deleted": "delete workloads",
+    "look": "look at a workload that failed",
+    "sign_extend": "agree to an extension",
+    "sign_extend_paid": "sign that an extension is paid",
+    "sign_change": "agree to a change",
+    "sign_change_paid": "sign that more capacity is paid",
+    "payment_returned": "say that a payment is back",
+    "refund": "return a payment",
+    "end": "extend what ends soon, or copy its data",
+    "nodes_approve": "approve nodes",
+    "node_offline": "bring nodes back online",
+}
+"""The actions by the call that performs them."""
+DOES_FREE = {
+    "sign_farmer": "accept what is free",
+    "sign_extend_paid": "accept a free extension",
+    "sign_change_paid": "accept more capacity, which is free",
+}
+MAX_SHOWN = 5  # how many reservations are listed for each actor
+SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
+
+
+def _who(actor: Record) -> str:
+    offline = f" (offline for {duration(actor.silent)})" if actor.silent >= 60 else ""
+    return f"{actor.name} ({actor.who})" if actor.name else f"{actor.who}{offline}"
+
+
+def _nodes(actor: Record) -> list[str]:
+    """Return the nodes that a farmer has to look after. Older servers name none."""
+    return list(getattr(actor, "nodes", ()))
+
+
+def _first(things: Sequence[object], number: int) -> str:
+    return ", ".join(map(str, things[:MAX_SHOWN])) + (f" and {number - MAX_SHOWN} more" if number > MAX_SHOWN else "")
+
+
+def _does(actor: Record) -> str:
+    action = (DOES | DOES_FREE if getattr(actor, "free", False) else DOES).get(actor.does, actor.does)
+    if nodes := _nodes(actor):
+        return f"{action}: {_first([node_id[:SHORT_ID] for node_id in nodes], actor.number)}"
+    return action
+
+
+def _reservations(actor: Record) -> str:
+    return _first(actor.reservations, len(actor.reservations) if _nodes(actor) else actor.number)
+
+
+COLUMNS = (
+    Column("", lambda actor: "!" if actor.urgent else ""),
+    Column("who", _who, folds=True),
+    Column("has to", _does),
+    Column("reservations", _reservations),
+    Column("until (UTC)", lambda actor: time_text(actor.until)),
+)
+Full = Annotated[bool, Option("--full", help="Check the whole store, even a large one.")]
+Code = Annotated[str, Option("-c", metavar="CODE", help="Run this code, print its value, and exit.")]
+CALL_TIMEOUT = "The timeout of each call."
+CallTimeout = Annotated[float, Option("--timeout", "--patience", metavar="SECONDS", min=1, help=CALL_TIMEOUT)]
+Shell = StrEnum("Shell", ["bash", "zsh", "fish"])
+ShellName = Annotated[Shell, Argument(metavar="SHELL", help="bash, zsh or fish.")]
+
+
+@command("attention", "", "--connect tcp://127.0.0.1:8901")
+def attention(session: Session) -> None:
+    """Show who has to act next, the most urgent first.
+
+    A ! marks what needs attention: a reservation that becomes invalid within three hours, a failed workload, a
+    node that takes more than ten minutes to report, or one that should run something and is offline.
+    """
+    reply = session.manager.reservations_attention()
+    session.rows(reply, reply.actors, columns=COLUMNS, empty="Nobody has to act.")
+    if reply.clock:
+        session.note(reply.clock)
+        session.next_step("clock confirm" * session.may_act_as("operator"))
+    elif waiting := [each for each in reply.actors if each.does == "nodes_approve"]:
+        session.next_step(f"node show {shlex.quote(_nodes(waiting[0])[0])}")
+
+
+@command("clock confirm", "", "--connect tcp://127.0.0.1:8901")
+def confirm(session: Session) -> None:
+    """Confirm that the clock is right after it jumped, or after the server was off.
+
+    From then on, deadlines follow the clock again, so reservations can end at once.
+    """
+    reply = session.manager.clock_confirm()
+    hours = f"{abs(reply.gap) // 3600:,} hours"
+    if reply.gap > 0:
+        session.say(reply, f"Deadlines follow the clock again; they were {hours} behind it.")
+    else:
+        session.say(reply, f"The clock is right{f'; it was set back by {hours}' if reply.gap else ''}.")
+
+
+@command("demo", "", "--simulate", "--web", shared=())
+def demo(
+    session: Session,  # noqa: ARG001 - every command gets one
+    *,
+    gedis: Annotated[bool, Option("--gedis", help="Use a server, which is killed and restarted.")] = False,
+    web: Annotated[bool, Option("--web", help="Run a small grid instead, with the dashboard.")] = False,
+    simulate: Annotated[bool, Option("--simulate", help="Simulate the nodes in any case.")] = False,
+    timeout: CallTimeout = 30,
+) -> None:
+    """Show the whole life of one reservation, in a temporary store.
+
+    For root, its containers really run, if podman and WireGuard are there.
+    """
+    if web:
+        from ...demo._grid import show
+
+        show()
+        return
+    from ...demo._story import run
+
+    raise typer.Exit(run(gedis=gedis, simulate=simulate, timeout=timeout))
+
+
+@command(
+    "doctor",
+    "",
+    "--config /etc/workloadmanager/serve.toml --full",
+    "--store postgresql://grid@db1,db2,db3/grid",
+    "--connect tcp://127.0.0.1:8901 --json",
+    shared=NO_SETTINGS,
+)
+def doctor(session: Session, *, full: Full = False) -> None:
+    """Find the problems of a store or a server, and how to fix them.
+
+    This changes nothing. The exit status is 1 if something is wrong, and 0 if there are only warnings.
+    """
+    from ._doctor import check_manager, report  # not at the top, as the help of all commands does not need the store
+
+    report(session, check_manager(session, full=full))
+
+
+@command(
+    "shell",
+    "",
+    "--store shop -c 'wm.reservation_list()'",
+    "--connect tcp://127.0.0.1:8901",
+    "< script.py",
+    shared=NO_JSON,
+)
+def shell(session: Session, *, code: Code = "") -> None:
+    """Open a Python prompt with package, j, errors, signing and the models.
+
+    With --store, --config or --set, wm is a workload manager that starts here; with --connect, wm is a client of that
+    server. Without a terminal, the code on stdin runs. Leaving the shell stops everything that it started.
+    """
+    from ..._shell import run
+
+    raise typer.Exit(run(session, code))
+
+
+@command(
+    "completion",
+    'eval "$(workloadmanager completion bash)"',
+    'eval "$(workloadmanager completion zsh)"',
+    "workloadmanager completion fish > ~/.config/fish/completions/workloadmanager.fish",
+    shared=(),
+)
+def completion(session: Session, shell: ShellName) -> None:
+    """Print a script that completes commands, options, names and ids in your shell.
+
+    `workloadmanager --install-completion` installs it for your current shell. To install it yourself, add a line to
+    ~/.bashrc or ~/.zshrc as below; fish needs a file.
+    """
+    os.environ[COMPLETE] = f"source_{shell}"
+    session.call_on_close(lambda: os.environ.pop(COMPLETE))
+    session.find_root().command.main(prog_name=PROGRAM, obj={})
+
+
+@command(
+    "metrics",
+    "--connect tcp://127.0.0.1:8901",
+    "--connect unix:///run/workloadmanager/gedis.sock > /var/lib/node_exporter/grid.prom",
+    shared=NO_JSON,
+)
+def metrics(session: Session) -> None:
+    """Print metrics in the text format of Prometheus.
+
+    Without --connect, the workload manager starts on the store, and the metrics describe the store alone.
+    """
+    sys.stdout.write(session.manager.metrics())

@@ -1,0 +1,3 @@
+"""The node agent."""
+
+__all__: list[str] = []

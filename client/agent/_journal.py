@@ -1,0 +1,110 @@
+"""The journal of a node agent, from which it continues after a restart."""
+
+import fcntl
+import os
+import weakref
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Literal
+
+import msgspec
+
+from ...errors import Conflict, InputError, Unavailable
+from ...private_files import replace_private_file
+from ...schema import brief
+
+_VERSION = 1
+_NEVER = 2**40  # a Unix time in the far future
+
+
+class Entry(msgspec.Struct):
+    """A workload that the node has deployed, deleted or failed to deploy."""
+
+    workload: dict[str, Any]  # the last good version, or else the latest one, as plain data
+    state: Literal["runs", "failed", "deleted"]
+    until: int = _NEVER  # not used; earlier versions delete the workload then
+    pending: bool = True  # whether it still has to be reported
+    result: dict[str, Any] | None = None  # the signed result to report; None for a deletion or after the report
+    data_json: str = ""  # of its last result
+    failure: str = ""  # why it failed
+    has_run: bool = False  # whether `workload` has ever run, so that a revision can roll back to it
+    is_verified: bool = True  # False for a workload that was refused at its arrival: it must not be deployed
+    wanted: dict[str, Any] | None = None  # the version to which it is changing
+    step: Literal["", "waits", "changes", "returns"] = ""  # of a change; nothing is reported meanwhile
+    newest: int = 0  # the highest ``since`` that the node has taken
+    asked: int = 0  # the ``since`` that the server has, and that results repeat
+    reverted: str = ""  # why another version runs than that one
+
+    def __repr__(self) -> str:
+        """Leave out the workload, which has secrets."""
+        return f"<workload that {self.state}, {'pending' if self.pending else 'reported'}>"
+
+
+class _Content(msgspec.Struct):
+    node_id: str = ""
+    cursor: int = 0
+    workloads: dict[str, Entry] = {}
+    version: int = 0
+
+
+class Journal:
+    """The journal of a node. `save` writes it atomically. Without a path, it stays in memory."""
+
+    def __init__(self, path: str | Path | None, node_id: str) -> None:
+        self.cursor = 0  # the reservation id from which the node polls
+        self.workloads: dict[str, Entry] = {}  # by global workload id, in the order of deployment
+        self._path = None if path is None else Path(path)
+        self._name = f"the journal {brief(str(path))}"
+        self._node_id = node_id
+        self._saved = b""
+        self._unlock: Callable[[], object] = lambda: None
+        if self._path is not None:
+            try:
+                self._lock(self._path)
+                self._load(self._path)
+            except BaseException as error:
+                self.close()
+                if isinstance(error, OSError):
+                    raise Unavailable(f"{self._name} cannot be opened: {error.strerror}") from error
+                raise
+
+    def save(self) -> None:
+        """Write the file, unless nothing changed."""
+        if self._path is None:
+            return
+        content = _Content(self._node_id, self.cursor, self.workloads, _VERSION)
+        text = msgspec.json.format(msgspec.json.encode(content), indent=1)
+        if text == self._saved:
+            return
+        try:
+            replace_private_file(self._path, text)
+        except OSError as error:
+            raise Unavailable(f"{self._name} cannot be written: {error.strerror}") from error
+        self._saved = text
+
+    def close(self) -> None:
+        """Release the file for another agent. It can be called twice."""
+        self._unlock()
+
+    def _lock(self, path: Path) -> None:
+        """Lock the journal: two agents with one journal would do everything twice. The lock ends with the process."""
+        descriptor = os.open(f"{path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+        self._unlock = weakref.finalize(self, os.close, descriptor)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError as error:
+            raise Conflict(f"{self._name} is in use by another agent") from error
+
+    def _load(self, path: Path) -> None:
+        try:
+            self._saved = path.read_bytes()
+            content = msgspec.json.decode(self._saved, type=_Content)
+        except FileNotFoundError:
+            return
+        except ValueError as error:  # old versions of msgspec raise built-in errors
+            raise InputError(f"{brief(str(path))} is not a journal, or is from a newer version: {error}") from error
+        if content.version > _VERSION:
+            raise InputError(f"{self._name} is from a newer version of this package")
+        if content.node_id != self._node_id:
+            raise Conflict(f"{self._name} belongs to node {content.node_id}")
+        self.cursor, self.workloads = content.cursor, content.workloads

@@ -1,0 +1,215 @@
+"""Reconciles a node's workloads with each poll: verifies them, applies revisions in dependency order, and deletes."""
+
+import json
+from collections.abc import Callable, Collection, Mapping
+from typing import Any
+
+from ...errors import Overloaded, Unavailable, in_words
+from ...rules import parse_gwid
+from ...schema import to_dict
+from ._journal import Entry
+from ._reports import Reports, logger
+from ._types import Callbacks, InProgress, Workload, error_message, revision_of
+from ._workload import Phase, TrackedWorkload
+
+_OLDER_VERSION = "the node has had a later version than the server has now, and takes no older one; sign a new revision"
+
+
+class Reconciler:
+    """The workloads that a node has, or has been asked for."""
+
+    def __init__(self, callbacks: Callbacks, reports: Reports) -> None:
+        self._callbacks, self._reports, self._journal = callbacks, reports, reports.journal
+        self._tracked = {gwid: self._track(entry) for gwid, entry in self._journal.workloads.items()}
+        self._leaving: set[str] = set()  # the workloads that the server wants to be deleted or replaced
+        self._verified: dict[str, tuple[Workload, Workload]] = {}  # as last polled, and as its customer signed it
+        self._refused: set[str] = set()  # the workloads whose latest version did not verify
+
+    @property
+    def has_refusals(self) -> bool:
+        """Whether a workload failed verification. The farmer can fix that, as with ``node trust``."""
+        return bool(self._refused)
+
+    def advance_all(self) -> None:
+        """Continue revisions, and restart the workloads that are down."""
+        for gwid, tracked in list(self._tracked.items()):
+            if gwid not in self._leaving and gwid in self._journal.workloads:
+                tracked.advance()
+
+    def reconcile(self, workloads: list[Workload], queued: Collection[str]) -> None:
+        """Run one round with the workloads of a poll. The server still lacks a result for the ids in ``queued``."""
+        listed = {each.workload_id for each in workloads}
+        self._leaving = {each.workload_id for each in workloads if each.to_delete or self._reuses_id(each)}
+        for gwid in [gwid for gwid in self._tracked if gwid not in self._journal.workloads and gwid not in listed]:
+            self._forget(gwid)
+        staying = [each for each in workloads if self._free_id(each) and not each.to_delete]
+        self._apply_poll(staying, queued)
+        self.advance_all()
+        for gwid in [gwid for gwid in self._journal.workloads if gwid not in listed]:
+            self._reports.send(gwid)
+        for workload in sorted(workloads, key=_processing_rank):
+            gwid = workload.workload_id
+            if self._reuses_id(workload):
+                continue
+            if workload.to_delete:
+                self._delete(workload)
+            elif gwid in self._tracked and gwid not in self._journal.workloads:
+                self._tracked[gwid].advance()
+            self._reports.send(gwid)
+
+    def _track(self, entry: Entry) -> TrackedWorkload:
+        return TrackedWorkload(entry, self._callbacks, self._reports, self._gate)
+
+    def _forget(self, gwid: str) -> None:
+        self._tracked.pop(gwid, None)
+        self._verified.pop(gwid, None)
+        self._refused.discard(gwid)
+
+    def _reuses_id(self, workload: Workload) -> bool:
+        """Return whether a workload has the id of an earlier one, as after a server was restored from a backup."""
+        entry, origin = self._journal.workloads.get(workload.workload_id), (workload.user, workload.created)
+        return entry is not None and (entry.workload["user"], entry.workload["created"]) != origin
+
+    def _free_id(self, workload: Workload) -> bool:
+        """Call ``replace`` for an earlier workload with the same id, if any. Return whether the id is free."""
+        gwid = workload.workload_id
+        if self._reuses_id(workload):
+            if not self._try("replaced", self._callbacks.replace, self._tracked[gwid].workload):
+                return False
+            logger.warning("workload %s belongs to another reservation now; the earlier one is replaced", gwid)
+            del self._journal.workloads[gwid]
+            self._forget(gwid)
+        return True
+
+    def _apply_poll(self, workloads: list[Workload], queued: Collection[str]) -> None:
+        """Verify and record the workloads of a poll. Those of one revision enter the journal atomically."""
+        verdicts: list[tuple[Workload, Workload | str]] = []
+        postponed = set()
+        for workload in workloads:
+            try:
+                verdicts.append((workload, self._verify(workload)))
+            except (Unavailable, Overloaded) as error:
+                self._reports.error = error
+                postponed.add(reservation_of(workload.workload_id))
+        verdicts = [each for each in verdicts if reservation_of(each[0].workload_id) not in postponed]
+        for _, verdict in verdicts:
+            if not isinstance(verdict, str):
+                self._take(verdict)
+        for polled, verdict in verdicts:
+            self._answer(polled, verdict if isinstance(verdict, str) else "", is_queued=polled.workload_id in queued)
+        if verdicts:
+            self._journal.save()
+
+    def _verify(self, workload: Workload) -> Workload | str:
+        """Return a workload as its customer signed it, or why it is refused."""
+        gwid = workload.workload_id
+        if gwid in self._verified and self._verified[gwid][0] == workload:
+            return self._verified[gwid][1]
+        if isinstance(self._reports.error, Unavailable):
+            raise self._reports.error
+        try:
+            self._verified[gwid] = workload, self._callbacks.verify(workload)
+        except (Unavailable, Overloaded):
+            raise
+        except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
+            return error_message(error)
+        self._refused.discard(gwid)
+        return self._verified[gwid][1]
+
+    def _take(self, workload: Workload) -> None:
+        """Record a verified workload that is new or has a new version. Otherwise only update its host names."""
+        gwid, since = workload.workload_id, revision_of(workload.content)
+        entry = self._journal.workloads.get(gwid)
+        if entry is None:
+            if gwid not in self._tracked or self._tracked[gwid].entry.workload != to_dict(workload):
+                self._tracked[gwid] = self._track(Entry(to_dict(workload), "failed", newest=since, asked=since))
+                self._reports.settled.discard(gwid)
+        elif entry.state == "deleted":
+            return
+        elif not entry.is_verified or (self._callbacks.change and since > entry.newest):
+            self._tracked[gwid].take(workload)
+            self._tracked[gwid].update_hosts(workload.content.get("hosts"))
+        elif self._callbacks.change and since == entry.newest:
+            self._tracked[gwid].update_hosts(workload.content.get("hosts"))
+
+    def _answer(self, polled: Workload, refusal: str, *, is_queued: bool) -> None:
+        """Report a version that is refused, and resend a result that the server has lost."""
+        gwid, since = polled.workload_id, revision_of(polled.content)
+        entry = self._journal.workloads.get(gwid)
+        if entry is None and refusal:
+            self._tracked[gwid] = self._track(Entry(to_dict(polled), "failed"))
+        elif entry is None or entry.state == "deleted" or (entry.is_verified and self._callbacks.change is None):
+            return
+        tracked = self._tracked[gwid]
+        if refusal and (entry is None or not entry.is_verified or since > entry.newest):
+            self._refused.add(gwid)
+            tracked.refuse(since, refusal)
+        elif tracked.entry.step:
+            return
+        elif since != tracked.entry.asked:
+            tracked.answer(since, "" if since == revision_of(tracked.entry.workload["content"]) else _OLDER_VERSION)
+        elif is_queued and not tracked.entry.pending and gwid not in self._reports.settled:
+            self._reports.settled.add(gwid)
+            self._reports.repeat(tracked.entry)
+
+    def _delete(self, workload: Workload) -> None:
+        gwid = workload.workload_id
+        entry = self._journal.workloads.get(gwid)
+        if entry is not None and entry.state == "deleted":  # the report was refused before
+            entry.pending = True
+        elif self._try("deleted", self._callbacks.delete, workload):
+            logger.info("workload %s is deleted", gwid)
+            self._forget(gwid)
+            self._tracked[gwid] = tracked = self._track(Entry(to_dict(workload), "deleted"))
+            self._reports.round.deleted.append(gwid)
+            self._reports.record(tracked.entry, "deleted")
+
+    def _try(self, what: str, function: Callable[[Workload], object], workload: Workload) -> bool:
+        """Call a callback, and return whether it finished. Otherwise it is retried in the next round."""
+        try:
+            function(workload)
+        except InProgress as progress:
+            self._reports.send_progress(workload.workload_id, str(progress))
+        except Exception as error:  # noqa: BLE001 - as above
+            gwid = workload.workload_id
+            logger.warning("workload %s could not be %s, and is retried: %s", gwid, what, in_words(error))
+        else:
+            return True
+        return False
+
+    def _gate(self, workload: Workload, has_run: bool) -> None:  # noqa: FBT001 - see `Gate`
+        """Hold a new version back until the containers of its ``depends_on`` have finished their own changes."""
+        needs, reservation_id = _options(workload.content).get("depends_on", {}), reservation_of(workload.workload_id)
+        for other in self._tracked.values() if needs else ():
+            name = _options(other.latest["content"]).get("name")
+            if name not in needs or reservation_of(other.gwid) != reservation_id or other.gwid in self._leaving:
+                continue
+            entry, is_job = other.entry, needs[name] == "service_completed_successfully"
+            if entry.step or (has_run and not other.is_settled):
+                raise InProgress(f"waiting for {name}")
+            is_together = entry.asked == revision_of(workload.content) and needs[name] == "service_healthy"
+            if entry.reverted and (is_job or is_together):
+                raise RuntimeError(f"it depends on {name}, whose new version failed")
+            if has_run and other.phase is not Phase.RUNNING:
+                raise RuntimeError(f"it depends on {name}, which does not run")
+            if has_run and is_job and not _is_done(entry):
+                raise InProgress(f"waiting for {name} to complete")
+
+
+def reservation_of(gwid: str) -> int:
+    """Return the reservation id in a global workload id."""
+    return parse_gwid(gwid).reservation_id
+
+
+def _options(content: Mapping[str, Any]) -> Mapping[str, Any]:
+    return content.get("options") or {}
+
+
+def _is_done(entry: Entry) -> bool:
+    data = json.loads(entry.data_json or "null")
+    return isinstance(data, dict) and bool(data.get("done"))
+
+
+def _processing_rank(workload: Workload) -> int:
+    """Return a workload's rank in a round: deployments, then deletions, with networks and volumes last."""
+    return 0 if not workload.to_delete else 2 if str(workload.type) in ("network", "volume") else 1

@@ -1,0 +1,112 @@
+"""Sends a node agent's results and progress to the server. Results are written to the journal first."""
+
+import json
+import logging
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from ... import signing
+from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
+from ...rules import ResultState, WorkloadKind, embedded_text
+from ._journal import Entry, Journal
+from ._types import MAX_MESSAGE_LENGTH, Round, one_line
+
+logger = logging.getLogger("workloadmanager.client._node_agent")
+
+_FINAL = (Conflict, InputError, NotFound, PermissionDenied)  # errors after which a report is not repeated
+
+
+@dataclass(slots=True)
+class Reports:
+    """The reports of one node."""
+
+    client: Any
+    key: signing.Key | None
+    node_id: str
+    journal: Journal
+    clock: Callable[[], float]
+    round: Round = field(default_factory=Round)
+    error: WorkloadManagerError | None = None  # of a call in this round
+    settled: set[str] = field(default_factory=set)  # the workloads whose result is not worth sending again
+    _last_progress: dict[str, str] = field(default_factory=dict)  # the last progress of each workload
+
+    def record(
+        self, entry: Entry, state: Literal["runs", "failed", "deleted"], data: object = None, failure: str = ""
+    ) -> None:
+        """Save the new state of a workload, with its result. That ends a change, unless the change has not begun."""
+        gwid = entry.workload["workload_id"]
+        entry.data_json = "" if state == "deleted" else data_json_of(entry, data)
+        entry.state, entry.failure, entry.pending = state, failure, True
+        entry.has_run = entry.has_run or state == "runs"
+        entry.step = "waits" if entry.wanted else ""
+        entry.result = None if state == "deleted" else self._result(entry)
+        self._last_progress.pop(gwid, None)
+        self.journal.workloads[gwid] = entry
+        self.journal.save()
+
+    def repeat(self, entry: Entry) -> None:
+        """Save the last result again, as an answer to what the server asks now."""
+        data = json.loads(entry.data_json or "null")
+        if isinstance(data, dict) and ("since" in data or "reverted" in data):
+            data = {name: value for name, value in data.items() if name not in ("since", "reverted")}
+        self.record(entry, entry.state, data, entry.failure or "it does not run" * (entry.state == "failed"))
+
+    def send_progress(self, gwid: str, text: str) -> None:
+        """Send what a workload waits for, once for each message. Older servers lack this call."""
+        if gwid not in self.round.in_progress:
+            self.round.in_progress.append(gwid)
+        if text and self._last_progress.get(gwid) != text:
+            self._last_progress[gwid] = text
+            with suppress(WorkloadManagerError, AttributeError):
+                self.client.workload_progress(gwid=gwid, message=text, node_id=self.node_id)
+
+    def send(self, gwid: str) -> None:
+        """Report the state of a workload, unless that is done or the server was unavailable in this round."""
+        entry = self.journal.workloads.get(gwid)
+        if entry is None or not entry.pending or entry.step or isinstance(self.error, Unavailable):
+            return
+        is_final = True
+        try:
+            if entry.state == "deleted":
+                self.client.workload_deleted(workload_id=gwid, node_id=self.node_id)
+            else:
+                self.client.set_workload_result(global_workload_id=gwid, result=entry.result, node_id=self.node_id)
+            self.round.reported += 1
+        except _FINAL as error:
+            logger.warning("the report on workload %s was refused: %s", gwid, error)
+            self.settled.add(gwid)
+            is_final = isinstance(error, NotFound)  # otherwise the server can still ask for the deletion
+        except WorkloadManagerError as error:
+            self.error = error
+            return
+        entry.pending, entry.result = False, None
+        if entry.state == "deleted" and is_final:
+            del self.journal.workloads[gwid]
+
+    def _result(self, entry: Entry) -> dict[str, Any]:
+        """Return the report of a deployment, signed in the form of 2020 (``docs/signatures.md``, "Results")."""
+        state, message = int(ResultState.error if entry.failure else ResultState.ok), entry.failure or entry.reverted
+        if entry.failure and entry.reverted:
+            new, old = (one_line(each, MAX_MESSAGE_LENGTH // 2 - 25) for each in (entry.reverted, entry.failure))
+            message = f"{new}; the version that the node keeps fails too: {old}"
+        result = {
+            "category": WorkloadKind(entry.workload["type"]).name,
+            "workload_id": entry.workload["workload_id"],
+            "data_json": entry.data_json,
+            "state": state,
+            "message": message,
+            "epoch": int(self.clock()),
+        }
+        if self.key is not None:
+            result["signature"] = signing.sign_result(self.key, state=state, message=message, data_json=entry.data_json)
+        return result
+
+
+def data_json_of(entry: Entry, data: object) -> str:
+    """Return the data of a result as JSON. For a changed workload, add the version that it refers to."""
+    marks = {name: value for name, value in (("since", entry.asked), ("reverted", bool(entry.reverted))) if value}
+    if marks:
+        data = {**(data if isinstance(data, Mapping) else {} if data is None else {"data": data}), **marks}
+    return embedded_text(data)

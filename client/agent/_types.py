@@ -1,0 +1,80 @@
+"""The types that a node agent shares with its callbacks, and helpers for them."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Protocol, cast
+
+from ...schema import brief
+
+MAX_MESSAGE_LENGTH = 1000  # characters in the message of a result
+
+
+class Workload(Protocol):
+    """A workload as a node gets it: an object of ``tfgrid.workloads.reservation.workload.1``."""
+
+    workload_id: str
+    user: str
+    type: Any
+    content: Any
+    created: int
+    duration: int
+    to_delete: bool
+
+
+class InProgress(Exception):
+    """Raised by `deploy`, `change` or `delete` to be called again in the next round. The customer sees the text."""
+
+
+@dataclass(slots=True)
+class Round:
+    """What a node agent did in one round."""
+
+    deployed: list[str] = field(default_factory=list)  # the global ids of the workloads that were deployed
+    failed: list[str] = field(default_factory=list)  # those that could not be deployed
+    deleted: list[str] = field(default_factory=list)
+    reported: int = 0  # how many reports the server accepted
+    waiting: int = 0  # how many reports wait for the next round
+    in_progress: list[str] = field(default_factory=list)  # those that need more time
+    changed: list[str] = field(default_factory=list)  # those that run a new version
+    reverted: list[str] = field(default_factory=list)  # those whose new version failed, or was refused
+
+
+@dataclass(frozen=True, slots=True)
+class Callbacks:
+    """The callbacks that an agent was given (``docs/client.md``)."""
+
+    deploy: Callable[[Workload], object]
+    delete: Callable[[Workload], object]
+    check: Callable[[Workload], str] | None
+    replace: Callable[[Workload], object]
+    describe: Callable[[Workload], object]
+    change: Callable[[Workload, Workload], object] | None
+    refresh: Callable[[Workload], object]
+    verify: Callable[[Workload], Workload]
+
+
+def revision_of(content: Mapping[str, Any], name: str = "since") -> int:
+    """Return ``since``, ``number`` or ``current`` of the revision in the content of a workload; 0 if it has none."""
+    revision = content.get("revision")
+    value = revision.get(name) if isinstance(revision, Mapping) else 0
+    return value if type(value) is int else 0
+
+
+def workload_from(data: Mapping[str, Any]) -> Workload:
+    """Return a workload of the journal as an object."""
+    from .._calls import REGISTRY  # slow to load
+
+    return cast("Workload", REGISTRY.get("tfgrid.workloads.reservation.workload.1").convert(data))
+
+
+def one_line(text: str, max_length: int = MAX_MESSAGE_LENGTH) -> str:
+    return brief(" ".join(text.split()), max_length)
+
+
+def error_message(error: Exception) -> str:
+    """Return the message of an error on one line, or its type if it has none."""
+    try:
+        text = one_line(str(error))
+    except Exception:  # noqa: BLE001 - the __str__ of a foreign error can fail
+        text = ""
+    return text or type(error).__name__

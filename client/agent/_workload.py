@@ -1,0 +1,300 @@
+"""The agent's state machine for one workload: first deployment, restarts with backoff, revisions and rollbacks."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Any
+
+from ...errors import in_words
+from ...rules import embedded_text
+from ...schema import to_dict
+from ._journal import Entry
+from ._reports import Reports, data_json_of, logger
+from ._types import Callbacks, InProgress, Workload, error_message, one_line, revision_of, workload_from
+
+_RESTORE_TIMEOUT = 120.0  # seconds for which a workload that ran before counts as running while it starts again
+_FIRST_BACKOFF, _MAX_BACKOFF = 10.0, 300.0
+"""Seconds between restarts, doubled by each failure. A restarted workload counts as running only after this time."""
+_BACKOFF_RESET = 3600.0  # seconds after which earlier failures no longer count
+
+Gate = Callable[[Workload, bool], None]
+"""Raises if a new version must wait for its dependencies, or cannot start. The flag is true if an earlier one runs."""
+
+
+class Phase(Enum):
+    """The in-memory state of a workload. The steps of a revision are in its `Entry`, to survive the agent."""
+
+    NEW = auto()  # the first attempt of its version has no outcome yet
+    RESTORING = auto()  # it ran before an agent restart or a revision, so being down is not yet a failure
+    RUNNING = auto()
+    DOWN = auto()  # it failed, and waits for the next attempt
+    STARTING = auto()  # it failed, and an attempt is in progress
+    RECOVERING = auto()  # it exited and runs again, but not yet for a whole backoff
+
+
+@dataclass(slots=True)
+class RestartBackoff:
+    """The exponential backoff between attempts to start a workload."""
+
+    has_ended: bool = False  # whether the attempts follow an exit, rather than a failed start
+    _since: float = 0.0  # the Unix time of the last attempt
+    _delay: float = 0.0  # the seconds until the next one
+
+    def record_attempt(self, now: float) -> None:
+        """Double the delay, and start waiting."""
+        self._since, self._delay = now, min(max(2 * self._delay, _FIRST_BACKOFF), _MAX_BACKOFF)
+
+    def is_waiting(self, now: float) -> bool:
+        """Return whether it is too early for the next attempt. A clock that jumps back ends the wait."""
+        return 0 <= now - self._since < self._delay
+
+    def is_at_maximum(self) -> bool:
+        """Return whether the delay has reached its maximum. Further failures are then not reported."""
+        return self._delay == _MAX_BACKOFF
+
+    def reset_if_stable(self, now: float) -> None:
+        """Reset the backoff of a workload that has run for an hour."""
+        if now - self._since > _BACKOFF_RESET:
+            self._delay = 0.0
+
+
+class TrackedWorkload:
+    """One workload. `take`, `refuse` and `answer` apply what the server asks for; `advance` does the work."""
+
+    phase: Phase
+
+    def __init__(self, entry: Entry, callbacks: Callbacks, reports: Reports, gate: Gate) -> None:
+        self.entry, self.gwid = entry, entry.workload["workload_id"]
+        self._callbacks, self._reports, self._gate = callbacks, reports, gate
+        self._objects: dict[str, tuple[dict[str, Any], Workload]] = {}
+        self._data: object = None  # what the last attempt returned
+        entry.has_run = entry.has_run or entry.state == "runs"
+        if self.gwid not in reports.journal.workloads or (entry.step and not entry.has_run):
+            self._begin(Phase.NEW)
+        else:
+            self._begin(Phase.RESTORING if entry.state == "runs" or entry.step == "returns" else Phase.DOWN)
+
+    @property
+    def workload(self) -> Workload:
+        """The last good version, or else the latest one."""
+        return self._object("workload", self.entry.workload)
+
+    @property
+    def latest(self) -> dict[str, Any]:
+        """The version that it has or is changing to, as plain data."""
+        return self.entry.wanted or self.entry.workload
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether the outcome of its latest version is known."""
+        return not self.entry.step and self.phase not in (Phase.NEW, Phase.RESTORING)
+
+    def take(self, workload: Workload) -> None:
+        """Make a verified version the wanted one. The caller saves the journal."""
+        entry, since = self.entry, revision_of(workload.content)
+        entry.newest = entry.asked = since
+        if entry.step == "changes":  # the machine can already run the superseded version
+            self._begin(Phase.RESTORING)
+        entry.step, entry.reverted, entry.is_verified = "waits", "", True
+        if entry.has_run:
+            entry.wanted = to_dict(workload)
+        else:
+            entry.workload = to_dict(workload)
+            self._begin(Phase.NEW)
+
+    def refuse(self, since: int, reason: str) -> None:
+        """Report that a version is refused. The running version, if any, stays."""
+        entry = self.entry
+        if self.phase is Phase.NEW or not entry.is_verified:
+            if (entry.asked, entry.failure) != (since, reason):
+                logger.warning("workload %s is refused: %s", self.gwid, reason)
+                entry.asked, entry.is_verified, self.phase = since, False, Phase.DOWN
+                self._reports.record(entry, "failed", failure=reason)
+                self._reports.round.failed.append(self.gwid)
+        elif not entry.step and (entry.asked, entry.reverted) != (since, reason):
+            logger.warning("workload %s keeps its version: %s", self.gwid, reason)
+            self._reports.round.reverted.append(self.gwid)
+            self.answer(since, reason)
+
+    def answer(self, since: int, reason: str = "") -> None:
+        """Repeat the last result for the server's version ``since``. ``reason`` says why another version runs."""
+        self.entry.asked, self.entry.reverted = since, reason
+        self._reports.repeat(self.entry)
+
+    def update_hosts(self, hosts: object) -> None:
+        """Apply the current host names of the containers in its networks. The caller saves the journal."""
+        entry = self.entry
+        if hosts is None or self.latest["content"].get("hosts") == hosts == entry.workload["content"].get("hosts"):
+            return
+        workload, wanted = (
+            each and {**each, "content": {**each["content"], "hosts": hosts}} for each in (entry.workload, entry.wanted)
+        )
+        try:
+            self._callbacks.refresh(workload_from(workload or {}))
+        except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
+            logger.warning("workload %s could not get the new names: %s", self.gwid, in_words(error))
+        else:
+            entry.workload, entry.wanted = workload or {}, wanted
+
+    def advance(self) -> None:
+        """Do what is due: deploy it, change it, or check that it runs."""
+        entry = self.entry
+        if entry.state == "deleted" or not entry.is_verified:
+            return
+        if entry.wanted and self._change(self._object("wanted", entry.wanted)):
+            return
+        if self.phase is Phase.NEW or entry.step == "returns":
+            self._deploy()
+        elif self._callbacks.check is not None:
+            try:
+                problem = self._callbacks.check(self.workload)
+            except InProgress:  # nobody knows yet
+                self._reports.send_progress(self.gwid, "")
+                return
+            except Exception as error:  # noqa: BLE001 - as above
+                problem = error_message(error)
+            self._handle_check(one_line(problem))
+        elif self.phase is Phase.RESTORING:
+            self.phase = Phase.RUNNING
+
+    def _begin(self, phase: Phase) -> None:
+        self.phase, self._backoff, self._started = phase, RestartBackoff(), self._reports.clock()
+
+    def _object(self, name: str, data: dict[str, Any]) -> Workload:
+        if name not in self._objects or self._objects[name][0] is not data:
+            self._objects[name] = data, workload_from(data)
+        return self._objects[name][1]
+
+    def _change(self, wanted: Workload) -> bool:
+        """Continue a revision. Return False if the earlier version still has to be supervised or restored."""
+        entry, change = self.entry, self._callbacks.change
+        try:
+            if entry.step == "waits":
+                self._gate(wanted, True)  # noqa: FBT003 - see `Gate`
+        except InProgress as progress:
+            self._reports.send_progress(self.gwid, str(progress))
+            return False
+        except RuntimeError as error:
+            return self._abort_change(error)
+        entry.step = "changes"
+        self._reports.journal.save()
+        try:
+            data = _checked(change(self.workload, wanted) if change else self._callbacks.deploy(wanted))
+        except InProgress as progress:
+            self._reports.send_progress(self.gwid, str(progress))
+            return True
+        except Exception as error:  # noqa: BLE001 - as above
+            return self._abort_change(error)
+        logger.info("workload %s runs revision %s", self.gwid, revision_of(wanted.content, "number"))
+        entry.workload, entry.wanted = self.latest, None
+        self._begin(Phase.RUNNING)
+        self._reports.record(entry, "runs", data)
+        self._reports.round.changed.append(self.gwid)
+        return True
+
+    def _abort_change(self, error: Exception) -> bool:
+        """End a failed revision. A container is rolled back. Volumes and networks cannot be, and are retried."""
+        entry = self.entry
+        logger.warning("workload %s could not be changed: %s", self.gwid, in_words(error))
+        if str(self.workload.type) != "container":
+            entry.workload, entry.wanted = self.latest, None
+            self._begin(Phase.DOWN)
+            self._backoff.record_attempt(self._reports.clock())
+            self._fail(error_message(error))
+            self._reports.round.failed.append(self.gwid)
+            return True
+        entry.wanted, entry.step, entry.reverted = None, "returns", error_message(error)
+        self._begin(Phase.RESTORING)
+        self._reports.journal.save()
+        self._reports.round.reverted.append(self.gwid)
+        return False
+
+    def _deploy(self) -> None:
+        """Make an attempt to deploy it, or go on with one."""
+        workload, now, is_first = self.workload, self._reports.clock(), self.phase is Phase.NEW
+        try:
+            if not self.entry.has_run and self.entry.asked:
+                self._gate(workload, False)  # noqa: FBT003 - see `Gate`
+            self._data = _checked(self._callbacks.deploy(workload))
+        except InProgress as progress:
+            self._is_starting(str(progress))
+            return
+        except Exception as error:  # noqa: BLE001 - as above
+            if not self._backoff.is_at_maximum():
+                logger.warning("workload %s could not be deployed: %s", self.gwid, in_words(error))
+                self._fail(error_message(error))
+            self.phase = Phase.DOWN
+            self._reports.round.failed.append(self.gwid)
+        else:
+            if self.phase is Phase.RESTORING and self.entry.step != "returns" and self.entry.state == "runs":
+                self.phase = Phase.RUNNING
+            elif self._backoff.has_ended:
+                self.phase = Phase.RECOVERING
+            else:
+                self._runs(self._data)
+            if is_first:
+                return
+        self._backoff.record_attempt(now)
+
+    def _is_starting(self, progress: str) -> None:
+        self._reports.send_progress(self.gwid, progress)
+        if self.phase is Phase.RESTORING and progress and self._reports.clock() - self._started > _RESTORE_TIMEOUT:
+            after = "its change" if self.entry.step else "a restart of its node"
+            self._fail(one_line(f"it is not back after {after}: {progress}"))
+        if self.phase in (Phase.DOWN, Phase.RECOVERING):
+            self.phase = Phase.STARTING
+
+    def _handle_check(self, problem: str) -> None:
+        """Handle the result of the ``check`` callback: report a change, and restart the workload if that is due."""
+        now = self._reports.clock()
+        if problem and self.phase is Phase.RUNNING:
+            logger.warning("workload %s does not run: %s", self.gwid, problem)
+            self._fail(problem)
+            self._backoff.has_ended = True
+        elif problem and self.phase is Phase.DOWN and str(self.workload.type) == "network":
+            self._report_other_failure(problem)
+        if not problem and self.phase is Phase.RESTORING:
+            self.phase = Phase.RUNNING if self.entry.state == "runs" else Phase.DOWN
+        if (not problem and self._report_update()) or self._backoff.is_waiting(now):
+            return
+        if problem or self.phase in (Phase.DOWN, Phase.STARTING):
+            self._deploy()
+        elif self.phase is Phase.RECOVERING:
+            self._runs(self._data)
+        else:
+            self._backoff.reset_if_stable(now)
+
+    def _report_update(self) -> bool:
+        """Report new result data, or a recovery without a restart. Return whether there was either."""
+        data = self._callbacks.describe(self.workload)
+        if data is not None and self.phase is Phase.DOWN:
+            self._runs(data)
+        elif (
+            data is not None and self.phase is Phase.RUNNING and data_json_of(self.entry, data) != self.entry.data_json
+        ):
+            self._reports.record(self.entry, "runs", data)
+        else:
+            return False
+        return True
+
+    def _report_other_failure(self, problem: str) -> None:
+        """Keep a failed network's error up to date: its published names fail and recover one by one."""
+        entry, data = self.entry, self._callbacks.describe(self.workload)
+        if data is not None and (problem, data_json_of(entry, data)) != (entry.failure, entry.data_json):
+            self._fail(problem)
+
+    def _runs(self, data: object) -> None:
+        logger.info("workload %s runs", self.gwid)
+        self.phase, self._backoff.has_ended = Phase.RUNNING, False
+        self._reports.round.deployed.append(self.gwid)
+        self._reports.record(self.entry, "runs", data)
+
+    def _fail(self, reason: str) -> None:
+        self.phase = Phase.DOWN
+        self._reports.record(self.entry, "failed", self._callbacks.describe(self.workload), reason)
+
+
+def _checked(data: object) -> object:
+    """Return the data of a result; raise if JSON cannot hold it."""
+    embedded_text(data)
+    return data

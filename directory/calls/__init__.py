@@ -1,0 +1,3 @@
+"""The calls about users, farms and nodes."""
+
+__all__: list[str] = []

@@ -1,0 +1,120 @@
+"""The base class of the calls of phonebook and directory, and the checks before a removal.
+
+A registration looks up its users and nodes before it is stored. If one of them is removed in between, the removal does
+not see the new reservation, which then waits until it expires.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future
+from itertools import islice
+from typing import TypeVar, cast
+
+from ...actors import Access, CallActor, Caller, Documents, Role, takes_part
+from ...bcdb import Change, Filter, Reader
+from ...errors import Conflict, PermissionDenied
+from ...models.documents import Location, NodeEntry
+from ...rules import OPEN, Settings
+from .._checks import same_name
+from .._directory import Directory
+from .._phonebook import Phonebook
+
+T = TypeVar("T")
+
+_MAX_LISTED = 3
+
+UPDATED = {
+    "out": """\
+node_id = (S)   # the node
+updated = (T)   # when its entry changed, in Unix time"""
+}
+"""The reply of the calls that change a part of a node."""
+
+
+class Relay(Caller, frozen=True):
+    """A server that forwards a user's request, without a signature that the call can verify.
+
+    It has the rights of its role, but its input gets the strict checks for users.
+    """
+
+
+class EntryCall(CallActor):
+    """The base of the calls. They do not exist if the host has its own phonebook or directory."""
+
+    _access = Access.session
+
+    @property
+    def _directory(self) -> Directory:
+        return cast("Directory", self._context.directory)
+
+    @property
+    def _phonebook(self) -> Phonebook:
+        return cast("Phonebook", self._context.phonebook)
+
+    @property
+    def _is_operator(self) -> bool:
+        return self._caller.role in (Role.host, Role.operator)
+
+    @property
+    def _limits(self) -> Settings | None:
+        """The settings with the limits for one user; None for the operator and this process, who have none."""
+        return None if self._is_operator else self._context.settings
+
+    def _check_owner(self, tid: int, path: str, *, guests: bool = False, who: str = "the farmer") -> None:
+        """Raise `PermissionDenied` unless the caller is the operator, this user or, with ``guests``, a guest.
+
+        ``who`` is what an error calls the user.
+        """
+        caller = self._caller
+        is_owner = caller.role is Role.user and caller.tid == tid
+        if not (is_owner or self._is_operator or (guests and caller.role is Role.guest)):
+            rule = f"only the operator and {who} can do this"
+            typed = f"{rule}: log in with --role user:NAME --login KEY"
+            raise PermissionDenied(f"{rule}; you are {caller}", path=path, next_step=typed, advice=rule)
+
+    def _farmer_of(self, node_id: str) -> int:
+        """Return the threebot id of the farmer of a node; raise `NotFound` if there is no such node."""
+        return self._directory.get_farm(self._directory.get_node(node_id).farm_id).threebot_id
+
+    def _updated(self, node: NodeEntry) -> object:
+        return self._output.type(node_id=node.node_id, updated=node.updated)
+
+    def _write(self, change: Change[T], reply: Callable[[T], object] = lambda result: result) -> Future[object]:
+        """Run a change in the store. ``reply`` turns its result into the reply."""
+        return self._context.store.submit(lambda transaction: reply(change(transaction)), origin=self._request.number)
+
+
+def is_located(location: Location, city: str, country: str) -> bool:
+    """Return whether a location is in a city and a country, ignoring case. Empty strings match all."""
+    return not (city or country) or all(
+        not text or same_name(text) == same_name(known)
+        for text, known in ((city, location.city), (country, location.country))
+    )
+
+
+def first_few(items: Iterable[object]) -> str:
+    """Return the first three items as text, such as ``1, 2, 3 and more``, or an empty string."""
+    found = [str(item) for item in islice(items, _MAX_LISTED + 1)]
+    return ", ".join(found[:_MAX_LISTED]) + " and more" * (len(found) > _MAX_LISTED)
+
+
+def refuse_reserved(what: str, reservation_ids: Iterable[int], path: str, otherwise: str = "") -> None:
+    """Raise `Conflict` if reservations still need ``what``. ``otherwise`` is appended to the message."""
+    if ids := list(islice(reservation_ids, _MAX_LISTED + 1)):
+        message = f"{what} is needed by open reservations: {first_few(ids)}; delete them first: "
+        raise Conflict(f"{message}workloadmanager reservation delete {ids[0]}{otherwise}", path=path)
+
+
+def reservations_of_node(reader: Reader, node_id: str) -> Iterator[int]:
+    """Yield the open reservations on a node."""
+    return reader.find_ids(Filter(node_id=node_id, states=OPEN))
+
+
+def reservations_of_user(reader: Reader, documents: Documents, tid: int, *, after: int = 0) -> Iterator[int]:
+    """Yield the open reservations with ids above ``after`` that have a user as customer, signer or farmer.
+
+    It reads all open reservations, as there is no index of signers. The participants of a reservation never change.
+    """
+    for record in reader.find(Filter(states=OPEN, from_id=after + 1)):
+        case = documents.readable(record)
+        if record.customer_tid == tid or (case is not None and takes_part(case, tid)):
+            yield record.id

@@ -1,0 +1,271 @@
+"""The calls that nodes make about themselves."""
+
+import hashlib
+import json
+from collections.abc import Mapping
+from concurrent.futures import Future
+from typing import Any
+
+from ...actors import Role, acting_node
+from ...bcdb import Transaction
+from ...errors import InputError, NotFound, PermissionDenied
+from ...models.documents import Amount, Interface, NodeEntry, Proof
+from ...rules import with_fields
+from .._checks import errors_by_argument, feature_problems, offer_problems, refuse, service_problems, value_problems
+from .._entries import change_availability
+from ._base import UPDATED, EntryCall
+
+_MAX_PROOFS = 16
+
+
+class NodesAdd(EntryCall):
+    """Add a node to the directory, or update its entry.
+
+    A node makes this call at each start. Empty fields do not change, nor do its proofs, its public interface and its
+    time of creation. A logged-in node that adds itself takes no reservations until `nodes_approve`.
+
+    Errors: ``input`` with all invalid fields at once; ``not_found`` if there is no such farm; ``conflict`` for a
+    node that is in another farm or has another key or name, for a name that is taken, and beyond ``maximum_nodes``;
+    ``permission`` for a node that adds another one, and for users other than the farmer.
+
+    ```in
+    node = (O) !tfgrid.directory.node.2   # the node, with its id and farm, and its key unless that is the id
+    name = (S)                            # a unique name, which only the operator and the farmer can set
+    ```
+
+    ```out
+    !tfgrid.directory.node.2   # the stored node
+    ```
+    """
+
+    _unknown = "ignore"
+
+    def nodes_add(self, *, node: NodeEntry, name: str = "") -> Future[object]:
+        role = self._caller.role
+        if role is Role.user:
+            self._check_owner(self._farmer_to_be(node), "node.farm_id")
+        else:
+            acting_node(self._caller, node.node_id, path="node.node_id")
+        decides = self._is_operator or role is Role.user
+        if name and not decides:
+            message = f"only the operator and the farmer can name a node; you are {self._caller}"
+            raise PermissionDenied(message, path="name")
+        approved = node.approved and decides
+        change = self._directory.node_change(
+            node, approved=approved, name=name, waits=role is Role.node, limits=self._limits, unclaimed=not decides
+        )
+        return self._write(change)
+
+    def _farmer_to_be(self, node: NodeEntry) -> int:
+        """Return the farmer of a node that is in the directory, or of the farm that a new one joins."""
+        try:
+            return self._farmer_of(node.node_id)
+        except NotFound:
+            with errors_by_argument(farm_id="node.farm_id"):
+                return self._directory.get_farm(node.farm_id).threebot_id
+
+
+class _NodeCall(EntryCall):
+    """The base of the calls that set one field of a node, made by the node or on its behalf."""
+
+    _unknown = "ignore"
+    _blocks = UPDATED
+
+    def _prepare(self, message: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Replace null by an empty list, as nodes send null."""
+        return {name: [] if name in ("ifaces", "ports") and part is None else part for name, part in message.items()}
+
+    def _write_part(self, node_id: str, part: str, value: object, path: str) -> Future[object]:
+        """Set one field of the entry. ``path`` is the argument with its value."""
+        node_id = acting_node(self._caller, node_id)
+        change = self._directory.part_change(node_id, part, value, path=path)
+        return self._write(change, self._updated)
+
+
+def _capacity_call(kind: str, title: str, amount: str) -> type[_NodeCall]:
+    """Return the actor of a call that sets the total, used or reserved capacity of a node."""
+
+    def update(
+        self: _NodeCall, *, node_id: str, resource: Amount | None = None, resources: Amount | None = None
+    ) -> Future[object]:
+        acting_node(self._caller, node_id)
+        given, path = (resources, "resources") if resource is None else (resource, "resource")
+        if given is None:
+            raise InputError(f"is missing; {self._call.name} needs it or resources", path="resource")
+        if resources not in (None, given):
+            raise InputError("differs from resource; give one of them", path="resources")
+        return self._write_part(node_id, f"{kind}_resources", given, path)
+
+    help_text = f"""{title}
+
+    Errors: ``input`` for an amount below 0, or none at all; ``not_found``; ``permission`` for other nodes and users.
+
+    ```in
+    node_id = (S)                                               # the node
+    resource = (O) !tfgrid.directory.node.resource.amount.1     # {amount}; missing fields are 0
+    resources = (O) !tfgrid.directory.node.resource.amount.1    # the same by another name
+    ```
+    """
+    members = {"__doc__": help_text, f"nodes_update_{kind}_capacity": update}
+    return type(f"NodesUpdate{kind.capitalize()}Capacity", (_NodeCall,), members)
+
+
+NodesUpdateTotalCapacity = _capacity_call("total", "Set the total capacity of a node's hardware.", "the total capacity")
+NodesUpdateUsedCapacity = _capacity_call(
+    "used", "Set how much of a node's capacity running workloads use.", "the used capacity"
+)
+NodesUpdateReservedCapacity = _capacity_call(
+    "reserved",
+    "Set how much of a node's capacity deployed reservations have reserved, used or not.",
+    "the reserved capacity",
+)
+
+
+class NodesUptimeUpdate(_NodeCall):
+    """Set the time since a node's last start. Nodes make this call at their start and every ten minutes.
+
+    Errors: ``input`` for a number below 0; ``not_found``; ``permission`` for other nodes and users.
+
+    ```in
+    node_id = (S)   # the node
+    uptime = (I)    # seconds since its last start
+    ```
+    """
+
+    def nodes_uptime_update(self, *, node_id: str, uptime: int) -> Future[object]:
+        return self._write_part(node_id, "uptime", uptime, "uptime")
+
+
+class NodesPublishInterfaces(_NodeCall):
+    """Set all network interfaces of a node. Nodes make this call at their start and after each change.
+
+    Errors: ``input`` for a missing name or CIDR prefix length, all at once; ``not_found``; ``permission`` for other
+    nodes and users.
+
+    ```in
+    node_id = (S)                                   # the node
+    ifaces = (LO) !tfgrid.directory.node.iface.1    # its interfaces; null for none
+    ```
+    """
+
+    def nodes_publish_interfaces(self, *, node_id: str, ifaces: list[Interface]) -> Future[object]:
+        return self._write_part(node_id, "ifaces", ifaces, "ifaces")
+
+
+class NodesPublishWgPorts(_NodeCall):
+    """Set all UDP ports that the WireGuard tunnels of a node use.
+
+    Errors: ``input`` for numbers that are no ports; ``not_found``; ``permission`` for other nodes and users.
+
+    ```in
+    node_id = (S)   # the node
+    ports = (LI)    # the ports, 1 to 65535; null for none
+    ```
+    """
+
+    def nodes_publish_wg_ports(self, *, node_id: str, ports: list[int]) -> Future[object]:
+        return self._write_part(node_id, "wg_ports", ports, "ports")
+
+
+class NodesAddProof(_NodeCall):
+    """Add a description of a node's hardware. Nodes make this call at each start.
+
+    The server sets the time, and computes the hashes: SHA-256 of the description as JSON text with sorted keys and
+    without spaces. It stores the newest 16 descriptions of each node, and identical ones once.
+
+    Errors: ``input`` for more than 64 KiB; ``not_found``; ``permission`` for other nodes and users.
+
+    ```in
+    node_id = (S)                                   # the node
+    proof = (O) !tfgrid.directory.node.proof.1      # hardware, disks and hypervisor
+    ```
+
+    ```out
+    node_id = (S)         # the node
+    created = (T)         # when it was first added, in Unix time
+    hardware_hash = (S)   # hex of the hash of hardware
+    disk_hash = (S)       # hex of the hash of disks
+    ```
+    """
+
+    def nodes_add_proof(self, *, node_id: str, proof: Proof) -> Future[object]:
+        node_id, proofs = acting_node(self._caller, node_id), self._directory.proofs
+        refuse(value_problems("proof", proof, "proof"))
+        hashes = {"hardware_hash": _hash(proof.hardware), "disk_hash": _hash(proof.disks)}
+        described = with_fields(proof, **hashes, created=0)
+
+        def change(transaction: Transaction) -> Proof:
+            self._directory.nodes.existing(transaction, node_id)
+            kept = proofs.having(transaction, "node_id", node_id)
+            for known in kept.values():
+                if with_fields(known, created=0) == described:
+                    return known
+            for number in list(kept)[: max(len(kept) - _MAX_PROOFS + 1, 0)]:
+                transaction.delete_document("node_proof", number)
+            stored = with_fields(described, created=self._context.clock())
+            return proofs.put(transaction, transaction.next_number("node_proof"), stored, node_id=node_id)
+
+        return self._write(change, lambda kept: self._output.type(node_id=node_id, created=kept.created, **hashes))
+
+
+class NodesOffer(_NodeCall):
+    """Set which reservations a node takes. Nodes make this call at their start and after each change.
+
+    Other reservations for the node are refused. A node that never made an offer takes all that have no options.
+
+    The feature ``options`` says that it understands all options and ``hosts`` in the content of a workload;
+    ``networks``, that a container joins all its networks. Other features are kept, and returned by `nodes_find`.
+
+    Errors: ``input`` for an unknown kind or form, all at once; ``not_found``; ``permission`` for other nodes and users.
+
+    ```in
+    node_id = (S)        # the node
+    kinds = (LS)         # the kinds of workloads that it runs: container, volume, network, zdb, kubernetes
+    images = (LS)        # the forms of image addresses: docker for docker://…, flist for all others
+    public_ip6 = (B)     # whether containers can have public IPv6 addresses
+    features = (LS)      # what else it can do: options, networks, change, ssh
+    root_size = (I)      # the GiB that the root of each container takes, on SSD if it has any; counted, not priced
+    architecture = (S)   # of its processor, as images name it: amd64, arm64
+    registries = (LS)    # the private hosts that it pulls images from, each HOST or HOST:PORT
+    gateway = (S)        # the domain below which it publishes containers, in lowercase
+    name_price = (S)     # of a name for 30 days, as 0.50; it counts if its farm has prices, in their currency
+    ssh_port = (I)       # the TCP port of the SSH server that lets customers into their containers
+    ```
+    """
+
+    def nodes_offer(
+        self,
+        *,
+        node_id: str,
+        kinds: list[str],
+        images: list[str] | None = None,
+        public_ip6: bool = False,
+        features: list[str] | None = None,
+        root_size: int = 0,
+        architecture: str = "",
+        registries: list[str] | None = None,
+        gateway: str = "",
+        name_price: str = "",
+        ssh_port: int = 0,
+    ) -> Future[object]:
+        node_id = acting_node(self._caller, node_id)
+        images, features, registries = images or [], features or [], registries or []
+        problems = [*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)]
+        refuse([*problems, *service_problems(gateway, name_price, ssh_port)])
+        lists = {"kinds": kinds, "images": images, "features": features, "registries": registries}
+        offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
+        offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
+        offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port}
+
+        def change(transaction: Transaction) -> NodeEntry:
+            node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())
+            change_availability(transaction, node_id, **offer)
+            return node
+
+        return self._write(change, self._updated)
+
+
+def _hash(description: dict[str, Any]) -> str:
+    """Return the SHA-256 of a description as JSON text with sorted keys and without spaces, in hex."""
+    text = json.dumps(description, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
+    return hashlib.sha256(text.encode()).hexdigest()

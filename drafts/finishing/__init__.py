@@ -1,0 +1,3 @@
+"""Checks images, and seals secrets."""
+
+__all__: list[str] = []

@@ -1,0 +1,152 @@
+"""Checks images at their registries before anybody pays, and decides which pulls need a login."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import cache
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ...errors import Problem, WorkloadManagerError
+from ...rules import RegistryLogin, image_form, may_pull_from, registry_of
+from ..inputs._defaults import DATA
+from ..inputs._options import WrittenOptions
+from ..inputs._types import FoundNode, Manager
+
+if TYPE_CHECKING:
+    from ._registry import Answer
+
+_ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
+
+
+@dataclass(frozen=True)
+class Logins:
+    """The customer's logins at registries."""
+
+    given: Mapping[str, RegistryLogin] = field(default_factory=dict)  # by registry, those that are always sent
+    stored: Callable[[str], RegistryLogin | None] = lambda _image: None  # finds one by the address of an image
+
+
+class Checked(NamedTuple):
+    """The result of `check_images`."""
+
+    logins: dict[int, RegistryLogin]  # those to send, by container index
+    remarks: list[str]
+    problems: list[Problem]
+
+
+def check_images(
+    manager: Manager,
+    containers: Sequence[Mapping[str, Any]],
+    options: Mapping[tuple[str, int], WrittenOptions],
+    logins: Logins,
+    *,
+    asks: bool,
+) -> Checked:
+    """Check the images of containers. Registries are only contacted if ``asks``; a timeout is not an error.
+
+    A stored login is sent if the file says so, or if the image cannot be pulled without it.
+    """
+    checked = Checked({}, [], [])
+    images = {at: each["flist"] for at, each in enumerate(containers) if image_form(each["flist"]) == "docker"}
+    stored, free = cache(logins.stored), set[int]()
+    for at, image in images.items():
+        own, registry = options.get(("containers", at), WrittenOptions()), registry_of(image)
+        login = own.secret.get("registry_login") or (own.sends_login is not False and logins.given.get(registry))
+        if login := login or (own.sends_login and stored(image)):
+            checked.logins[at] = login
+        elif own.sends_login:
+            message = f"you are not logged in to {registry}: use podman login, docker login or --registry-login"
+            checked.problems.append(Problem(message, f"{DATA}.containers[{at}].registry_login"))
+        elif own.sends_login is None:
+            free.add(at)
+    nodes = _pulling_nodes(manager, {at: containers[at] for at in images}) if asks else {}
+    answers = _ask({at: (images[at], checked.logins.get(at)) for at in nodes})
+    denied = [at for at in free if at in answers and answers[at].outcome == "denied"]
+    for at, answer in _ask({at: (images[at], login) for at in denied if (login := stored(images[at]))}).items():
+        if answer.outcome != "denied" and (login := stored(images[at])):
+            answers[at] = answer
+            checked.logins.update({at: login} if answer.outcome == "found" else {})
+    for at, answer in sorted(answers.items()):
+        checked.remarks.extend(_warnings(images[at], answer, has_login=at in checked.logins))
+        if reason := _architecture_mismatch(answer, nodes[at]):
+            checked.problems.append(Problem(reason, f"{DATA}.containers[{at}].flist"))
+    checked.remarks.extend(_login_remarks(images, checked.logins, logins.given))
+    return checked._replace(remarks=list(dict.fromkeys(checked.remarks)))
+
+
+def image_ports(manager: Manager, logins: Logins, *, asks: bool) -> Callable[[Mapping[str, Any]], Sequence[int]]:
+    """Return a function that looks up the TCP ports that a container's image exposes; none if unknown."""
+
+    @cache
+    def ports(image: str, node_id: str) -> Sequence[int]:
+        if not (asks and image_form(image) == "docker"):
+            return ()
+        if not _pulling_nodes(manager, {0: {"flist": image, "node_id": node_id}}):
+            return ()
+        answer = _ask({0: (image, logins.given.get(registry_of(image)))}, with_ports=True).get(0)
+        if answer and answer.outcome == "denied" and (login := logins.stored(image)):
+            answer = _ask({0: (image, login)}, with_ports=True).get(0)
+        return answer.ports if answer else ()
+
+    return lambda container: ports(container.get("flist") or "", container.get("node_id") or "")
+
+
+def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]) -> dict[int, FoundNode]:
+    """Return the nodes that will pull these images from a registry. Simulated nodes report no architecture."""
+    found: dict[str, FoundNode] = {}
+    for node_id in {each["node_id"] for each in containers.values()}:
+        with suppress(WorkloadManagerError):  # the registration reports it
+            if node_id not in found:
+                farm_id = manager.directory.get_node(node_id).farm_id
+                found |= {node.node_id: node for node in manager.nodes_find(farm_id=farm_id).nodes}
+    return {
+        at: node
+        for at, each in containers.items()
+        if (node := found.get(each["node_id"])) and node.architecture
+        if (registry := registry_of(each["flist"])) != "localhost" and may_pull_from(registry, node.registries)
+    }
+
+
+def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_ports: bool = False) -> dict[int, Answer]:
+    if not wanted:
+        return {}
+    from ._registry import Question, ask  # slow to load
+
+    questions = {at: Question(*each, with_ports) for at, each in wanted.items()}
+    answers = ask(questions.values())
+    return {at: answers[question] for at, question in questions.items() if question in answers}
+
+
+def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:
+    registry, name = registry_of(image), image.removeprefix("docker://")
+    if answer.outcome == "missing":
+        yield f"Warning: there is no image {name}. Check its name and its tag before you pay."
+    elif answer.outcome == "denied" and has_login:
+        yield f"Warning: {registry} refuses your login for {name}. Check the name and the login before you pay."
+    elif answer.outcome == "denied":
+        yield (
+            f"Warning: {name} does not exist, or needs a login. Check its name before you pay, "
+            f"or register with --registry-login USER@{registry}."
+        )
+
+
+def _architecture_mismatch(answer: Answer, node: FoundNode) -> str:
+    """Return why a node cannot run an image; empty if it can, or if that is not known."""
+    if not answer.architectures or answer.architectures & {node.architecture, _ALSO_RUNS.get(node.architecture)}:
+        return ""
+    made, advice = " and ".join(sorted(answer.architectures)), f"build it for linux/{node.architecture}"
+    return f"is made only for {made}, but node {node.name or node.node_id} has {node.architecture}; {advice}"
+
+
+def _login_remarks(
+    images: Mapping[int, str], sent: Mapping[int, RegistryLogin], given: Mapping[str, RegistryLogin]
+) -> Iterator[str]:
+    for at, login in sorted(sent.items()):
+        yield (
+            f"Your login {login.username} at {registry_of(images[at])} is sent to the node, whose farmer can read it: "
+            "use a token that can only pull."
+        )
+    for registry in sorted(given.keys() - {registry_of(images[at]) for at in sent}):
+        yield f"Your login at {registry} is not sent, as no container needs it."

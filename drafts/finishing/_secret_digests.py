@@ -1,0 +1,169 @@
+"""Recognises sealed values by their digests, so that a revision keeps those that did not change.
+
+Sealing is randomised, and only the node can unseal. So the option ``secrets`` of a container has a digest of each
+sealed value, keyed with the customer's private key. Its label is like ``environment.TOKEN``, ``command`` or
+``files./etc/app.conf``. If the value uses variables, a second digest follows, of the string before interpolation, and
+each variable that was set has a digest under ``variable.NAME``. With these, a computer that lacks a variable can still
+tell that nothing else changed.
+"""
+
+import hashlib
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import msgspec
+
+from ...errors import Problem
+from ...rules import SEALABLE, read_options
+from ...signing import Key
+
+_DIGITS = 32  # of a digest
+_ENVIRONMENT, _VARIABLE, _WITHOUT = "environment.", "variable.", "without."
+
+
+class Need(NamedTuple):
+    """A part of a container that depends on a variable or a file, which another computer may lack."""
+
+    label: str  # as in ``secrets``; or ``image``, or ``env_file``
+    written: str  # the string before interpolation, which is the same on every computer
+    given: Mapping[str, str]  # the variables that are set
+    unset: tuple[str, ...]  # the variables that are not, or the file that is missing
+    refusal: Problem | None = None  # the error to raise unless the reservation has the value already
+
+
+class Entry(NamedTuple):
+    """A workload with its options, as plain data."""
+
+    fields: dict[str, Any]  # those of the model
+    options: dict[str, Any]
+
+    @property
+    def digests(self) -> Mapping[str, str]:
+        """Its option ``secrets``."""
+        digests: Mapping[str, str] = self.options.get("secrets", {})
+        return digests
+
+    def orders(self) -> object:
+        """Return what the node would run, in a form that can be compared with another version."""
+        (options,), _ = read_options([{**self.options, "secrets": None, "workload_id": 1}])
+        return {**self.fields, "farmer_tid": 0}, options
+
+
+def variables_set(options: Collection[Mapping[str, Any]]) -> set[str]:
+    """Return the variables that were set when the containers with these options were sealed."""
+    labels = (label for each in options for label in each.get("secrets", ()))
+    return {label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE)}
+
+
+class Keeper:
+    """Adds digests to a newly sealed container, and restores the earlier ciphertext of each unchanged value.
+
+    ``earlier`` has the container's versions in the reservation, the latest first.
+
+    Attributes:
+        kept: the variables and files that this computer lacks, and whose sealed values were kept.
+        problems: an error for each missing one that is needed.
+    """
+
+    def __init__(self, key: Key, new: Entry, earlier: Sequence[Entry], path: str) -> None:
+        self._seed, self._new, self._earlier, self._path = bytes.fromhex(key.seed_hex()), new, earlier, path
+        self._old = earlier[0] if earlier else Entry({"environment": {}, "secret_environment": {}}, {})
+        self._digests, self._in_box = dict[str, str](), list[Need]()
+        self.kept, self.problems = list[str](), list[Problem]()
+
+    def keep(self, values: Mapping[str, object], needs: Sequence[Need], were_set: Collection[str]) -> None:
+        """Update the container. ``values`` has the plaintexts by label; ``were_set`` is from `variables_set`."""
+        self._digests = {label: self._digest(label, value) for label, value in values.items()}
+        for need in needs:
+            self._digests |= {f"{_VARIABLE}{name}": self._digest(name, text) for name, text in need.given.items()}
+            if need.label in values:
+                self._digests[need.label] += self._digest(need.label, need.written)
+        self._reuse_variables()
+        for need in needs:
+            if need.label == "env_file":
+                self._keep_env_file(need)
+            elif need.unset and need.label != "image":
+                self._keep(need, were_set)
+        self._reuse_box()
+        if self._digests:
+            self._new.options["secrets"] = self._digests
+
+    def _digest(self, label: str, value: object) -> str:
+        """Return a keyed digest. The same value has different digests in different containers."""
+        parts = (self._new.fields["node_id"], self._new.options.get("name", ""), label, value)
+        text = msgspec.json.encode(parts, order="sorted")
+        return hashlib.blake2b(text, digest_size=_DIGITS // 2, key=self._seed, person=b"secrets").hexdigest()
+
+    def _reuse_variables(self) -> None:
+        hidden = self._new.fields["secret_environment"]
+        for old in reversed(self._earlier):
+            for name in hidden.keys() & old.fields["secret_environment"].keys():
+                digest = self._digests.get(f"{_ENVIRONMENT}{name}")
+                if digest and old.digests.get(f"{_ENVIRONMENT}{name}", "")[:_DIGITS] == digest[:_DIGITS]:
+                    hidden[name] = old.fields["secret_environment"][name]
+
+    def _keep(self, need: Need, were_set: Collection[str]) -> None:
+        """Keep a sealed value that this computer cannot rebuild, if its definition in the file is unchanged."""
+        old, name = self._old, need.label.removeprefix(_ENVIRONMENT)
+        is_variable, is_local = name != need.label, need.unset == (need.written,)
+        labels = [each for each in old.digests if f"{each}/".startswith(f"{need.label}/")]  # also of a folder
+        has_it = (
+            name in old.fields["secret_environment"] if is_variable else "sealed" in old.options and not old.digests
+        )
+        is_unknown = has_it and not labels  # it was sealed without a digest
+        lost = [each for each in need.unset if each in were_set or is_unknown or (is_local and labels)]
+        if not lost or (is_variable and name in old.fields["environment"]):
+            self.problems += [need.refusal] if need.refusal else []
+        elif is_unknown or (labels and (is_local or self._is_as_before(need))):
+            self.kept += lost
+            self._digests.pop(need.label, None)
+            self._copy_digests([*labels, *(f"{_VARIABLE}{each}" for each in lost)])
+            if is_variable:
+                self._copy_variable(name)
+            else:
+                self._in_box.append(need._replace(unset=tuple(lost)))
+        else:
+            message = f"is new or has changed, and reads {', '.join(lost)}, which is not set here as it was before"
+            where = f"secret_environment.{name}" if is_variable else name
+            self.problems.append(Problem(f"{message}; set it, or set it to nothing", f"{self._path}.{where}"))
+
+    def _is_as_before(self, need: Need) -> bool:
+        old, labels = self._old.digests, [f"{_VARIABLE}{name}" for name in need.given]
+        is_same = old[need.label][_DIGITS:] == self._digest(need.label, need.written)
+        return is_same and all(old.get(label) == self._digests[label] for label in labels)
+
+    def _keep_env_file(self, need: Need) -> None:
+        """Keep the variables that came from a missing ``env_file``, unless it was missing before, too."""
+        mark, new, old = f"{_WITHOUT}{need.written}", self._new.fields, self._old.fields
+        if not self._earlier or (mark in self._old.digests and not need.refusal):
+            self.problems += [need.refusal] if need.refusal else []
+            self._digests[mark] = self._digest(mark, "")
+            return
+        own = {*new["environment"], *new["secret_environment"]}
+        new["environment"] |= {name: text for name, text in old["environment"].items() if name not in own}
+        for name in (each for each in old["secret_environment"] if each not in own):
+            self._copy_variable(name)
+            self._copy_digests([f"{_ENVIRONMENT}{name}"])
+        self.kept += need.unset
+
+    def _copy_variable(self, name: str) -> None:
+        self._new.fields["environment"].pop(name, None)
+        self._new.fields["secret_environment"][name] = self._old.fields["secret_environment"][name]
+
+    def _copy_digests(self, labels: Sequence[str]) -> None:
+        self._digests |= {label: self._old.digests[label] for label in labels if label in self._old.digests}
+
+    def _reuse_box(self) -> None:
+        """Reuse the sealed options. They are one ciphertext, so none can change while another has to be kept."""
+        wanted = _of_box(self._digests)
+        for old in self._earlier[:1] if self._in_box else self._earlier:
+            if (wanted or self._in_box) and "sealed" in old.options and _of_box(old.digests) == wanted:
+                self._new.options["sealed"] = old.options["sealed"]
+                return
+        if lacking := ", ".join(dict.fromkeys(name for need in self._in_box for name in need.unset)):
+            message = f"its files, commands and login are sealed together, so changing one needs {lacking}"
+            self.problems.append(Problem(f"{message}, which this computer lacks", self._path))
+
+
+def _of_box(digests: Mapping[str, str]) -> dict[str, str]:
+    return {label: digest[:_DIGITS] for label, digest in digests.items() if label.partition(".")[0] in SEALABLE}

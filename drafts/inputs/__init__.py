@@ -1,0 +1,3 @@
+"""Reads order files, requirements and names."""
+
+__all__: list[str] = []

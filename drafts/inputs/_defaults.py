@@ -1,0 +1,127 @@
+"""Fills in the defaults of a reservation: workload ids, quorums, networks, addresses and the signing deadline."""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from ipaddress import ip_address, ip_network
+from itertools import count, islice
+from typing import Any
+
+from ...errors import InputError, NotFound, Problem
+from ...schema import NOT_SET, Registry, near_miss, to_dict
+from ...words import DAY
+from ._lookup import gwid_of
+from ._site_syntax import Publication
+from ._types import Manager
+
+DATA, DATA_MODEL = "data_reservation", "tfgrid.workloads.reservation.data.1"
+KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")
+PROVISIONING = DAY  # the default deadline for the signatures of a reservation, in seconds
+PAYING = 7 * DAY  # the default deadline if it has to be paid, too
+
+_NO_ADDRESS = "0.0.0.0"  # noqa: S104 - nothing listens on it
+
+
+def complete(
+    registry: Registry, reservation: Mapping[str, Any], now: int, taken: Iterable[tuple[str, str]] = ()
+) -> dict[str, Any]:
+    """Fill in the fields that the data of a reservation leaves out.
+
+    Workloads are numbered in the order of the fields. A reservation with signed ``json`` is returned unchanged.
+    ``taken`` has the ``(network name, address)`` pairs that are in use. The public names of containers become the list
+    ``publish``.
+    """
+    if reservation.get("json"):
+        return dict(reservation)
+    written, names = _without_names(reservation.get(DATA, {}))
+    data = registry.get(DATA_MODEL).convert(written, path=DATA, now=now)
+    kinds = sorted(KINDS, key=[*reservation.get(DATA, ()), *KINDS].index)
+    workloads = [workload for kind in kinds for workload in getattr(data, kind)]
+    ids = {workload.workload_id for workload in workloads}
+    free = (number for number in count(1) if number not in ids)
+    for workload in workloads:
+        if workload.workload_id == NOT_SET:
+            workload.workload_id = next(free)
+    for request in (data.signing_request_provision, data.signing_request_delete):
+        if request.signers and request.quorum_min == NOT_SET:
+            request.quorum_min = len(set(request.signers))
+    _connect(data, taken)
+    _mount(data)
+    if data.expiration_reservation and not data.expiration_provisioning:
+        data.expiration_provisioning = min(now + PROVISIONING, data.expiration_reservation)
+    sites = [
+        {"name": each.name, "port": each.port, "workload_id": data.containers[at].workload_id, "node_id": each.gateway}
+        for at, each in names
+    ]
+    return {**reservation, DATA: to_dict(data) | ({"publish": sites} if sites else {})}
+
+
+def names_in(written: Mapping[str, Any]) -> list[tuple[int, Publication]]:
+    """Return ``(container index, public name)`` pairs, in the order of the list ``publish``."""
+    containers = enumerate(written.get("containers") or ())
+    return [(at, name) for at, each in containers if isinstance(each, Mapping) for name in each.get("publish", ())]
+
+
+def _without_names(written: Mapping[str, Any]) -> tuple[Mapping[str, Any], list[tuple[int, Publication]]]:
+    if not (names := names_in(written)):
+        return written, []
+    containers = [{key: value for key, value in each.items() if key != "publish"} for each in written["containers"]]
+    return {**written, "containers": containers}, names
+
+
+def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, int]) -> list[Problem]:
+    """Replace the volume names in the mounts of completed data by ids. Return an error for each unknown name.
+
+    ``names`` has the index of each volume by its name. ``7/data`` is a volume of reservation 7.
+    """
+    ids, problems = {name.lower(): f"-{data['volumes'][at]['workload_id']}" for name, at in names.items()}, []
+    for position, container in enumerate(data["containers"]):
+        for index, mount in enumerate(container["volumes"]):
+            name, path = mount["volume_id"], f"{DATA}.containers[{position}].volumes[{index}].volume_id"
+            try:
+                mount["volume_id"] = ids.get(name.lower()) or gwid_of(manager, name)
+            except (InputError, NotFound) as error:
+                problems.append(Problem(error.message, path))
+            if mount["volume_id"] == name and re.fullmatch(r"[^/]*[A-Za-z][^/]*", name):
+                advice = near_miss(name, names) or "; give its entry under volumes this name"
+                problems.append(Problem(f'no volume has the name "{name}"{advice}', path))
+    return problems
+
+
+def _mount(data: Any) -> None:  # noqa: ANN401 - as above
+    """Let mounts that name no volume use the only volume on their node."""
+    for container in data.containers:
+        volumes = [each for each in data.volumes if each.node_id == container.node_id]
+        for mount in container.volumes:
+            if not mount.volume_id and len(volumes) == 1:
+                mount.volume_id = f"-{volumes[0].workload_id}"
+
+
+def _connect(data: Any, others: Iterable[tuple[str, str]]) -> None:  # noqa: ANN401 - as above
+    """Put workloads that name no network into the only one, and give them free addresses there."""
+    if len(data.networks) == 1:
+        name = data.networks[0].name
+        for container in data.containers:
+            container.network_connection = container.network_connection or [{}]
+        for _, member in _members(data):
+            member.network_id = member.network_id or name
+    addresses = {  # without the first, which is the node's own
+        (network.name, resource.node_id): islice(ip_network(resource.iprange, strict=False).hosts(), 1, None)
+        for network in data.networks
+        for resource in network.network_resources
+    }
+    taken: set[tuple[str, object]] = {(member.network_id, ip_address(member.ipaddress)) for _, member in _members(data)}
+    taken |= {(name, ip_address(address)) for name, address in others}
+    for node_id, member in _members(data):
+        if member.ipaddress == _NO_ADDRESS:
+            behind = addresses.get((member.network_id, node_id), iter(()))
+            free = (each for each in behind if (member.network_id, each) not in taken)
+            member.ipaddress = str(next(free, _NO_ADDRESS))
+
+
+def _members(data: Any) -> Iterator[tuple[str, Any]]:  # noqa: ANN401 - as above
+    """Yield everything that has an address in a network, with its node."""
+    for container in data.containers:
+        for connection in container.network_connection:
+            yield container.node_id, connection
+    for machine in data.kubernetes:
+        yield machine.node_id, machine

@@ -1,0 +1,95 @@
+"""Finds users, farms, nodes and workloads by what people type: a name or an id."""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from shlex import quote
+from typing import Any
+
+from ...errors import InputError, NotFound, WorkloadManagerError, printable
+from ...rules import format_gwid, parse_gwid
+from ...schema import near_miss
+from ._types import Manager
+
+_MAX_DIGITS = 10
+
+
+def user_of(manager: Manager, text: str) -> int:
+    """Return the threebot id of a user."""
+    users = manager.phonebook
+    return _id_of(text, "user", users.get, users.find, users.list, is_local=_is_local(manager))
+
+
+def farm_of(manager: Manager, text: str) -> int:
+    """Return the id of a farm."""
+    farms = manager.directory
+    return _id_of(text, "farm", farms.get_farm, farms.find_farm, farms.list_farms, is_local=_is_local(manager))
+
+
+def node_of(manager: Manager, text: str) -> str:
+    """Return the id of a node, given its name, its id, or a unique prefix of the id."""
+    return str(manager.nodes_resolve(name=text).node_id)
+
+
+def gwid_of(manager: Manager, text: str) -> str:
+    """Return the global workload id, as ``7-2``, for ``7/db`` or ``7/2``. Other strings are returned unchanged."""
+    reservation, slash, name = text.strip().partition("/")
+    if not slash:
+        return text
+    if not (_is_number(reservation) and name):
+        raise InputError(f'"{printable(text)}" is not a workload; examples: 7-2, 7/db')
+    if _is_number(name):
+        return format_gwid(int(reservation), int(name))
+    named = _named(manager, int(reservation))
+    if name.lower() not in named:
+        advice = near_miss(name, named) or (f"; it has {', '.join(named)}" if named else "")
+        message = f'reservation {reservation} has no workload "{printable(name)}"{advice}'
+        raise NotFound(message, next_step=f"reservation get {reservation}")
+    return format_gwid(int(reservation), named[name.lower()])
+
+
+def _named(manager: Manager, reservation_id: int) -> dict[str, int]:
+    """Return the ids of a reservation's current workloads, by their lowercase names."""
+    try:
+        workloads = manager.reservation_get(reservation_id=reservation_id, status=True).status.workloads
+    except InputError:  # version 0.1.0 has neither a status nor names
+        return {}
+    ids = [(parse_gwid(each.workload_id).workload_id, each.name.lower()) for each in workloads if each.name]
+    return {name: number for number, name in sorted(ids)}  # the newest wins over a namesake that is being deleted
+
+
+def _is_number(text: str) -> bool:
+    return text.isascii() and text.isdecimal() and len(text) <= _MAX_DIGITS
+
+
+def _is_local(manager: Manager) -> bool:
+    """Return whether a manager has a local store. Check the class: a client treats any attribute as a call."""
+    return hasattr(type(manager), "store")
+
+
+def _id_of(
+    text: str,
+    kind: str,
+    get: Callable[[int], Any],
+    find: Callable[[str], Any],
+    every: Callable[[], Iterable[Any]],
+    *,
+    is_local: bool,
+) -> int:
+    """Return the id of an entry. A number is tried as an id first, since old names can be numbers, too.
+
+    Only with a local store does the error suggest adding the entry. On a server, people add themselves and their farms.
+    """
+    is_number = _is_number(text)
+    if is_number:
+        with suppress(NotFound):
+            return int(get(int(text)).id)
+    try:
+        return int(find(text).id)
+    except NotFound as error:
+        names = list[str]()
+        with suppress(WorkloadManagerError):  # a server may hide the names from strangers
+            names += [] if is_number else [each.name for each in every()]
+        similar, farmer = near_miss(text, names), " --farmer NAME" if kind == "farm" else ""
+        is_new = is_local and text[:1].isalpha() and not similar
+        next_step = f"{kind} add {quote(text)}{farmer}" if is_new else f"{kind} list"
+        raise NotFound(f'there is no {kind} "{printable(text)}"{similar}', next_step=next_step) from error

@@ -1,0 +1,154 @@
+"""Parses the public names that customers ask for, such as ``choir:80`` (``docs/publish.md``)."""
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+from unicodedata import category, normalize
+
+from ...amounts import truth_in
+from ...errors import InputError, Problem
+from ...rules import MAX_SITES, is_host_name
+from ...schema import brief, near_miss
+from ._options import folded
+
+TOO_MANY = f"a reservation has at most {MAX_SITES} names"
+MAX_PORT = 65535
+
+_FIELDS = ("name", "port", "gateway")
+_SCHEME = re.compile(r"^https?://", re.IGNORECASE)
+_MAX_INPUT_LENGTH, _MAX_LABEL_LENGTH = 1000, 63
+_NOT_IN_NAMES = {
+    "*": "has a wildcard; publish each name by itself",
+    "/": "has a path; a name leads to one container as a whole",
+    ":": "has a port; visitors always use that of HTTPS",
+}
+
+
+@dataclass(frozen=True)
+class Publication:
+    """A requested public name for a container's port. The name is normalised; an invalid one raises `InputError`."""
+
+    name: str = ""  # a label below the gateway's domain, or a whole host name; empty for that of the reservation
+    port: int = 0  # 0 for the only one that the container has
+    gateway: str = ""  # a node, by id or name; empty for the requested one, or the best
+    ports: tuple[int, ...] = ()  # the container's ports in the file, which win over those of the image
+    origin: Problem = field(default=Problem("", "publish"), compare=False)  # its location, for errors
+    port_example: str = field(default="", compare=False)  # how a port is written there, with {} for it
+    name_example: str = field(default="", compare=False)  # likewise for a name, if it has none
+
+    def __post_init__(self) -> None:
+        try:
+            object.__setattr__(self, "name", web_name(self.name))
+        except InputError as error:
+            raise InputError.of([self.problem(error.message)]) from error
+
+    def problem(self, message: str) -> Problem:
+        """Return a validation error at its location."""
+        return replace(self.origin, message=message)
+
+    def refused(self, message: str, *, is_for_name: bool) -> Problem:
+        """Return the server's error about it, at its location."""
+        named = message if self.name in message else f"{self.name}: {message}"
+        return self.problem(f"{named} (write {self.name_example})" if is_for_name and self.name_example else named)
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return it as an order file has it."""
+        return {name: value for name in _FIELDS if (value := getattr(self, name))}
+
+
+def web_name(text: str) -> str:
+    """Return a label or a host name in lowercase ASCII: ``xn--chre-7qa.example`` for ``https://Chöre.example/``."""
+    if not text.strip():
+        return ""
+    bare = (
+        _SCHEME.sub("", normalize("NFKC", text[:_MAX_INPUT_LENGTH].strip())).removesuffix("/").removesuffix(".").lower()
+    )
+    name = ".".join(map(_in_ascii, bare.split(".")))
+    if re.fullmatch("[0-9]+", name):
+        raise InputError(f'"{brief(name, 40)}" looks like a port, but this is the place of the name')
+    if not is_host_name(name if "." in name else f"{name}.example"):
+        usual = f"is not a name: use up to {_MAX_LABEL_LENGTH} letters, digits and inner hyphens"
+        usual += ", as choir or www.choir.example"
+        reason = next((reason for sign, reason in _NOT_IN_NAMES.items() if sign in bare), usual)
+        raise InputError(f'"{brief(text.strip(), 80)}" {reason}')
+    return name
+
+
+def _in_ascii(label: str) -> str:
+    """Encode a label as browsers do. Python's codec follows IDNA 2003, which turns ß into ss."""
+    is_foreign = not label.isascii() and all(sign == "-" or category(sign)[0] in "LMN" for sign in label)
+    return f"xn--{label.encode('punycode').decode()}" if is_foreign and label == label.strip("-") else label
+
+
+def label_from(name: str) -> str:
+    """Derive a DNS label from the name of a reservation. It can be empty."""
+    plain = normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
+    return re.sub("[^a-z0-9]+", "-", plain).strip("-")[:_MAX_LABEL_LENGTH].rstrip("-")
+
+
+def port_in(text: str) -> int:
+    """Parse the port of a container; 0 for an empty string."""
+    digits = text.strip().lower().removesuffix("/tcp")
+    if digits and not (re.fullmatch("[0-9]{1,5}", digits) and 0 < int(digits) <= MAX_PORT):
+        raise InputError(f'"{brief(text, 40)}" is not a port: give the one of the container, from 1 to {MAX_PORT}')
+    return int(digits or 0)
+
+
+def tcp_ports_in(texts: Iterable[str]) -> tuple[int, ...]:
+    """Return the TCP ports among strings such as ``80/tcp``, ``53/udp`` and ``80``."""
+    found = (re.fullmatch("([0-9]{1,5})(/tcp)?", text) for text in texts)
+    return tuple(int(each[1]) for each in found if each and 0 < int(each[1]) <= MAX_PORT)
+
+
+def publication_of(text: str, *, path: str) -> Publication:
+    """Parse ``NAME[:PORT]``. Errors get ``path``."""
+    name, _, port = _SCHEME.sub("", text.strip()).partition(":")
+    try:
+        number, name = port_in(port.removesuffix("/")), web_name(name)
+    except InputError as error:
+        raise InputError.of([Problem(f"{error.message}; the form is NAME[:PORT]", path)]) from error
+    return Publication(name, number, origin=Problem("", path), port_example=f"{name}:{{}}")
+
+
+def read_publications(value: object, path: str) -> tuple[list[Publication], list[Problem]]:
+    """Read the field ``publish`` of a container in an order file. Return its entries, and all errors."""
+    entries, found, problems = value if isinstance(value, list) else [value], list[Publication](), list[Problem]()
+    if len(entries) > MAX_SITES:
+        return [], [Problem(TOO_MANY, path)]
+    for position, entry in enumerate(entries):
+        entry_path = f"{path}[{position}]" if isinstance(value, list) else path
+        try:
+            if isinstance(entry, Mapping):
+                found.append(_of_table(entry, entry_path))
+            elif isinstance(entry, list):
+                problems.append(Problem("must be a name, or have the fields name, port and gateway", entry_path))
+            elif entry is not None and (truth := truth_of(str(entry))) is not False:
+                found.append(_of_table({}, entry_path) if truth else publication_of(str(entry), path=entry_path))
+        except InputError as error:
+            problems += error.errors
+    return found, problems
+
+
+def truth_of(text: str) -> bool | None:
+    """Parse yes (the default name) or no (no name). Return None for any other string."""
+    return truth_in(text) if text.isalpha() and len(text) > 1 else None
+
+
+def _of_table(table: Mapping[str, Any], path: str) -> Publication:
+    fields, problems = dict[str, Any](), list[Problem]()
+    readers: dict[str, Callable[[str], object]] = {"name": web_name, "port": port_in, "gateway": str.strip}
+    for typed, value in table.items():
+        try:
+            if (key := folded(typed)) not in _FIELDS:
+                advice = near_miss(typed, _FIELDS) or f"; there are {', '.join(_FIELDS)}"
+                problems.append(Problem(f"is not a field here{advice}", f"{path}.{typed}"))
+            elif isinstance(value, Mapping | list | bool):
+                problems.append(Problem("must be a string or a number", f"{path}.{typed}"))
+            elif value is not None:
+                fields[key] = readers[key](str(value))
+        except InputError as error:
+            problems.append(Problem(error.message, f"{path}.{typed}"))
+    InputError.raise_if_any(problems)
+    example = "" if fields.get("name") else "name: NAME"
+    return Publication(**fields, origin=Problem("", path), port_example="port: {}", name_example=example)

@@ -1,0 +1,62 @@
+"""Variables in order files, ``${NAME}``, and commands that are written as in a shell (``docs/options.md``)."""
+
+import re
+import shlex
+from collections.abc import Mapping
+
+from ...errors import InputError
+
+_REFERENCE = re.compile(r"\$\$|\$\{(?P<name>[A-Za-z_]\w*)(?:(?P<sign>:?[-?])(?P<rest>[^${}]*))?\}|\$\{", re.ASCII)
+_QUOTED = re.compile(r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.""", re.DOTALL)
+_OPERATOR = re.compile(r"&&|(?<!\S)(?:\|\|?|[12]?>>?|[<&](?!\S))|;(?!\S)")
+_ESCAPED = re.compile(r"(\\\\)|\\([$`])|\\\n")
+
+
+def variables_in(text: str) -> list[str]:
+    """Return the names of the variables that a string uses."""
+    return [found["name"] for found in _REFERENCE.finditer(text) if found["name"]]
+
+
+def interpolate(text: str, variables: Mapping[str, str], *, is_command: bool = False) -> str:
+    """Replace ``${NAME}`` and ``${NAME:-default}`` by values, and ``$$`` by ``$``.
+
+    ``$NAME`` stays, for the shell in the container. Errors never quote the string, which can be a secret.
+    """
+    missing = list[str]()
+
+    def replacement(found: re.Match[str]) -> str:
+        if found[0] == "$$":
+            return "$"
+        if not found["name"]:
+            raise InputError("has ${ without a variable such as ${NAME} or ${NAME:-default}; write $${ to keep it")
+        value, sign = variables.get(found["name"]), found["sign"] or ""
+        if value is not None and (value or ":" not in sign):
+            return value
+        if not sign.endswith("-"):
+            missing.append(found["name"])
+        return found["rest"] or ""
+
+    result = _REFERENCE.sub(replacement, text)
+    if missing:
+        names, first = list(dict.fromkeys(missing)), missing[0]
+        what = f"variable {first} is" if len(names) == 1 else f"variables {', '.join(names)} are"
+        otherwise = f", or write $${{{first}}} to leave it to the shell in the container" * is_command
+        raise InputError(f"the {what} not set: export {first}=…{otherwise}")
+    if re.search("[\ud800-\udfff]", result):
+        raise InputError("has a value that is not UTF-8")
+    return result
+
+
+def split_command(text: str) -> list[str]:
+    """Split a command into arguments, as a shell does. No shell runs it, so what only a shell can do is refused."""
+    if found := _OPERATOR.search(_QUOTED.sub("x", text)):
+        raise InputError(f"has {found[0]}, which only a shell understands; write it as sh -c '…'")
+    try:
+        return shlex.split(_QUOTED.sub(_unescaped, text))
+    except ValueError as error:
+        raise InputError("has a quotation mark that is not closed, or ends with a backslash") from error
+
+
+def _unescaped(part: re.Match[str]) -> str:
+    r"""Remove the backslashes that a shell removes and `shlex` keeps: in ``"\$"``, and at the end of a line."""
+    return part[0] if part[0].startswith("'") else _ESCAPED.sub(r"\1\2", part[0])

@@ -1,0 +1,3 @@
+"""Chooses nodes, networks, gateways and names."""
+
+__all__: list[str] = []

@@ -1,0 +1,327 @@
+"""The scheduler: chooses the nodes of a reservation, and SSD or HDD for each of its volumes."""
+
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import reduce
+from itertools import cycle, groupby
+from types import SimpleNamespace
+from typing import NamedTuple
+
+from ...errors import InputError, NotFound, Unavailable
+from ...rules import IMAGES, Resources, WorkloadKind, cores_of, root_resources
+from ...schema import NOT_SET
+from ...words import DAY
+from ..inputs._requirements import FLIST, IMAGE, Part, Requirements
+from ..inputs._types import FoundNode, Manager
+
+UNLIMITED = Resources(*[2**60] * len(Resources._fields))
+GONE_AFTER, OFFLINE_AFTER = DAY, 20 * 60  # seconds without a poll or a report
+OFFERS = {
+    "container": "containers",
+    "volume": "volumes",
+    "network": "networks",
+    "zdb": "0-db namespaces",
+    "kubernetes": "kubernetes machines",
+    "docker": f"images such as {IMAGE}",
+    "flist": "flists",
+    "options": "options such as names, commands and fractions of a core",
+    "networks": "several networks for a container",
+    "change": "changes of what runs",
+}
+"""What a node can offer: kinds of workloads, forms of images and features, each with its name in messages."""
+
+
+class Placement(NamedTuple):
+    """A part of a reservation on a node."""
+
+    node: FoundNode
+    part: Part
+    types: tuple[str, ...]  # SSD or HDD, for each of the part's disks
+
+    @property
+    def resources(self) -> Resources:
+        """The resources that its workloads reserve and pay for."""
+        disks = (Resources(**{kind.lower(): size}) for kind, size in zip(self.types, self.part.disks, strict=True))
+        return reduce(Resources.plus, disks, self.part.resources)
+
+    @property
+    def is_slower(self) -> bool:
+        """Whether a volume is on HDD although the node has an SSD."""
+        return "HDD" in self.types and not _has_no_ssd(self.node.total)
+
+    @property
+    def is_unsure(self) -> bool:
+        """Whether the node has not declared that it can run the part."""
+        return not self.part.needs <= _offer_of(self.node)
+
+
+def default_image(manager: Manager, requirements: Requirements) -> str:
+    """Suggest an image for the first container, in a format that the chosen node runs."""
+    return IMAGE if "docker" in _offer_of(choose_nodes(manager, requirements, requirements.parts())[0].node) else FLIST
+
+
+def farms_with_capacity(
+    manager: Manager, requirements: Requirements, parts: Sequence[Part] = (), *, preferred: frozenset[str] = frozenset()
+) -> dict[int, list[tuple[FoundNode, Resources]]]:
+    """Return, for each farm that can run all parts, the node and the resources of each part.
+
+    Farm 0 stands for nodes that the customer names, or for nodes of several farms if no single farm has the capacity.
+    ``parts`` defaults to those of the requirements. Within a farm, nodes with the ``preferred`` features come first.
+
+    Raises:
+        Unavailable: even all farms together cannot run the parts.
+    """
+    farms, parts, able = defaultdict[int, list[FoundNode]](list), parts or requirements.parts(), {}
+    for node in () if requirements.nodes else _candidates(manager, requirements, parts):
+        farms[node.farm_id].append(node)
+    for farm_id, nodes in farms.items():
+        nodes.sort(key=lambda node: (*_risks(node), len(preferred.difference(node.features))))
+        with suppress(Unavailable):
+            able[farm_id] = _fitting(nodes, parts)
+    sure = {
+        farm_id: placements for farm_id, placements in able.items() if not any(each.is_unsure for each in placements)
+    } or able
+    alive = {
+        farm_id: placements
+        for farm_id, placements in sure.items()
+        if not any(is_gone(each.node) for each in placements)
+    }
+    return {
+        farm_id: [(each.node, each.resources) for each in placements]
+        for farm_id, placements in (alive or sure or {0: choose_nodes(manager, requirements, parts)}).items()
+    }
+
+
+def is_gone(node: FoundNode) -> bool:
+    """Return whether a node has been offline for a day."""
+    return bool(time.time() - node.seen > GONE_AFTER)
+
+
+def is_online(node: FoundNode) -> bool:
+    """Return whether a node was seen recently. Nodes report at least every ten minutes."""
+    return bool(time.time() - node.seen <= OFFLINE_AFTER)
+
+
+def choose_nodes(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[Placement]:
+    """Return a placement for each part that meets the requirements."""
+    return (
+        _named(manager, requirements.nodes, parts)
+        if requirements.nodes
+        else _fitting(_candidates(manager, requirements, parts), parts)
+    )
+
+
+def place_on(manager: Manager, node_id: str, part: Part) -> Placement:
+    """Place a part on a given node. Only the registration checks that it fits."""
+    (node,) = _found(manager, [node_id])
+    return _place(node, part, _free(node))[0]
+
+
+def can_change(manager: Manager, node_ids: Sequence[str]) -> bool:
+    """Return whether all these nodes support revisions."""
+    return all("change" in node.features for node in _found(manager, node_ids))
+
+
+def placement_remarks(placements: Iterable[Placement], names: Mapping[str, str]) -> list[str]:
+    """Return warnings about surprising placements. ``names`` has the node names by id."""
+    remarks = []
+    for placement in placements:
+        name = names.get(placement.node.node_id, placement.node.node_id)
+        if placement.is_slower:
+            size = sum(size for size, kind in zip(placement.part.disks, placement.types, strict=True) if kind == "HDD")
+            remarks.append(f"{size} GiB are on a hard disk, as the SSD of {name} lacks the capacity for them.")
+        if placement.is_unsure:
+            remarks.append(
+                f"Warning: {name} has not said that it runs {OFFERS['docker']}, and nodes of 2019 and 2020 run only "
+                "flists. Ask its farmer before you pay."
+            )
+    return list(dict.fromkeys(remarks))
+
+
+def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[FoundNode]:
+    """Return the nodes that fit all parts, or else all schedulable nodes; the best first."""
+    resources, disks = (
+        reduce(Resources.plus, (part.resources for part in parts)),
+        tuple(size for part in parts for size in part.disks),
+    )
+    whole = Part(resources, frozenset(_needs(parts)), sum(part.containers for part in parts), disks)
+    fitting: dict[str, FoundNode] = {}
+    for disk in dict.fromkeys((Resources(ssd=sum(disks)), Resources(hdd=sum(disks)))):
+        least = resources._replace(cpu=int(resources.cpu)).plus(disk)._asdict()
+        for node in manager.nodes_find(country=requirements.country, farm_id=requirements.farm_id, **least).nodes:
+            fitting.setdefault(node.node_id, node)
+    found = [
+        node
+        for node in fitting.values()
+        if _is_schedulable(node) and whole.needs <= _offer_of(node) and not is_gone(node)
+        if min(_place(node, whole, _free(node))[1]) >= 0
+    ]
+    if not any(node.known for node in found):  # several nodes together may have the capacity
+        everywhere = manager.nodes_find(country=requirements.country, farm_id=requirements.farm_id).nodes
+        found = list(filter(_is_schedulable, everywhere))
+        if not found:
+            where = f" in {requirements.country}" if requirements.country else ""
+            if everywhere:
+                why = "is approved by its farmer yet; try again later"
+                if any(node.approved for node in everywhere):
+                    why = "takes new reservations: farmers paused them, as for a repair; try again later"
+                raise Unavailable(f"no node{where} {why}")
+            raise NotFound(f"there is no node{where} yet", next_step="node run --farm NAME")
+    # of the nodes with an unknown capacity, the one that was seen last is the likeliest to run
+    first = _gateways_among(manager, found, requirements) if "network" in whole.needs else set()
+    return sorted(found, key=lambda node: (*_risks(node), node.node_id not in first, 0 if node.known else -node.seen))
+
+
+def _gateways_among(manager: Manager, nodes: Sequence[FoundNode], requirements: Requirements) -> set[str]:
+    """Return the nodes that are suitable gateways. There, publishing needs no second node, now or later."""
+    gateways = {node.node_id: node.gateway for node in nodes if node.gateway and is_online(node)}
+    if not (gateways and (requested := requirements.gateway.strip())):
+        return {*gateways}
+    with suppress(NotFound, InputError):  # the choice of the gateway reports it
+        return {manager.nodes_resolve(name=requested).node_id} & gateways.keys()
+    return {node_id for node_id, domain in gateways.items() if domain == requested.lower()}
+
+
+def _risks(node: FoundNode) -> tuple[bool, bool]:
+    return is_gone(node), not node.known
+
+
+def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[Placement]:
+    """Place each part on the first node that fits (first fit), which uses few nodes. ``nodes`` is sorted best first."""
+    left, placements = {node.node_id: _free(node) for node in nodes}, []
+    for part in parts:
+        able = [node for node in nodes if part.needs <= _offer_of(node)]
+        able = able or [node for node in nodes if not node.known and part.needs <= _taken_by(node)]
+        if not able:
+            raise _no_offer(nodes, part)
+        for _, alike in groupby(able, _risks):
+            if best := _best(_place(node, part, left[node.node_id]) for node in alike):
+                break
+        else:
+            raise _no_capacity(
+                able, part, Resources(*map(max, zip(*(left[node.node_id] for node in able), strict=True)))
+            )
+        placement, left[best[0].node.node_id] = best
+        placements.append(placement)
+    return placements
+
+
+def _best(tried: Iterator[tuple[Placement, Resources]]) -> tuple[Placement, Resources] | None:
+    """Return the first placement that fits, with the capacity left. HDD instead of SSD is the last resort."""
+    slower = None
+    for placement, rest in tried:
+        if min(rest) >= 0 and not placement.is_slower:
+            return placement, rest
+        if min(rest) >= 0:
+            slower = slower or (placement, rest)
+    return slower
+
+
+def _place(node: FoundNode, part: Part, free: Resources) -> tuple[Placement, Resources]:
+    """Place a part on a node, and return the capacity left, which is negative if the part does not fit.
+
+    Volumes go on SSD while it has capacity, the largest first.
+    """
+    left = free.minus(part.resources).minus(_roots(node, part))
+    types = {}
+    for number, size in sorted(enumerate(part.disks), key=lambda each: -each[1]):
+        types[number] = "HDD" if _has_no_ssd(node.total) or left.ssd < size <= left.hdd else "SSD"
+        left = left.minus(Resources(**{types[number].lower(): size}))
+    return Placement(node, part, tuple(kind for _, kind in sorted(types.items()))), left
+
+
+def _no_offer(nodes: Sequence[FoundNode], part: Part) -> Unavailable:
+    missing = part.needs.difference(*map(_offer_of, nodes)) or part.needs
+    may_run = any(part.needs <= _taken_by(node) for node in nodes)
+    advice = "; if you know one that runs them without saying so, name it" * may_run
+    return Unavailable(f"no node offers {_describe_offers(missing)}{advice}", next_step="node list")
+
+
+def _no_capacity(nodes: Sequence[FoundNode], part: Part, largest: Resources) -> Unavailable:
+    roots = min(sum(_roots(node, part)) for node in nodes)
+    disk = part.resources.hdd + part.resources.ssd + sum(part.disks) + roots
+    wanted = _describe(part.resources, f"{disk} GiB of disk") + " with the roots of containers" * bool(roots)
+    disks = f"{largest.ssd or largest.hdd} GiB of disk"
+    if (largest.ssd or part.resources.ssd) and (largest.hdd or part.resources.hdd):  # the kind matters
+        disks = f"{largest.ssd} GiB of SSD or {largest.hdd} GiB of hard disk"
+    message = f"no node has room for {wanted}; the most that any has left is {_describe(largest, disks)}"
+    return Unavailable(message, next_step="node list")
+
+
+def _free(node: FoundNode) -> Resources:
+    if not node.known:
+        return UNLIMITED
+    cores = node.free.cpu if node.free.millicores == NOT_SET else cores_of(node.free.millicores)
+    return Resources(cores, node.free.memory, node.free.hdd, node.free.ssd)
+
+
+def _roots(node: FoundNode, part: Part) -> Resources:
+    """Return the storage that the root file systems of a part's containers take on a node."""
+    size = 0 if node.root_size == NOT_SET else node.root_size
+    return root_resources(size * part.containers, node.total.ssd)
+
+
+def _has_no_ssd(total: Resources) -> bool:
+    """Return whether a node has only hard disks."""
+    return total.hdd > 0 and not total.ssd
+
+
+def _found(manager: Manager, node_ids: Sequence[str]) -> list[FoundNode]:
+    """Return some nodes. One that is missing from a truncated list counts as unlimited; the registration decides."""
+    farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
+    found = {node.node_id: node for farm_id in farms for node in manager.nodes_find(farm_id=farm_id).nodes}
+    unknown: dict[str, object] = {"kinds": OFFERS, "images": (), "features": (), "approved": True, "paused": False}
+    unknown |= {"known": False, "total": UNLIMITED, "root_size": 0}
+    return [found.get(each, SimpleNamespace(node_id=each, **unknown)) for each in node_ids]
+
+
+def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> list[Placement]:
+    """Place the parts round-robin on the named nodes. Refuse a node that cannot run its parts."""
+    if len(names) > len(parts):
+        message = f"names {len(names)} nodes, but there is work for {len(parts)}; leave out the others"
+        raise InputError(message, path="nodes")
+    nodes = _found(manager, [str(manager.nodes_resolve(name=text).node_id) for text in names])
+    for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
+        if not node.approved:
+            raise Unavailable(f"{name} is not approved by its farmer yet; name another one", path="nodes")
+        if not _is_schedulable(node):
+            raise Unavailable(
+                f"{name} takes no new reservations, as its farmer paused it; name another one", path="nodes"
+            )
+        if missing := _needs(parts[turn :: len(nodes)]) - _taken_by(node):
+            raise Unavailable(f"{name} does not offer {_describe_offers(missing)}", path="nodes")
+    left, placements = {node.node_id: _free(node) for node in nodes}, []
+    for node, part in zip(cycle(nodes), parts, strict=False):
+        placement, left[node.node_id] = _place(node, part, left[node.node_id])
+        placements.append(placement)
+    return placements
+
+
+def _needs(parts: Iterable[Part]) -> set[str]:
+    return {each for part in parts for each in part.needs}
+
+
+def _is_schedulable(node: FoundNode) -> bool:
+    return bool(node.approved and not node.paused)
+
+
+def _offer_of(node: FoundNode) -> frozenset[str]:
+    """Return what a node offers, as in `OFFERS`. A node that declares nothing runs all kinds, from flists."""
+    kinds = node.kinds or WorkloadKind.__members__
+    offer = frozenset({*kinds, *(node.images or ("flist",)), *node.features})
+    return offer - {"kubernetes"} if _has_no_ssd(node.total) else offer  # its machines are always on SSD
+
+
+def _taken_by(node: FoundNode) -> frozenset[str]:
+    """Return what the registration accepts for a node: its offer, and all image formats if it declares none."""
+    return _offer_of(node) | frozenset(() if node.images else IMAGES)
+
+
+def _describe_offers(offers: Iterable[str]) -> str:
+    return " and ".join(OFFERS[each] for each in OFFERS if each in offers)
+
+
+def _describe(resources: Resources, disks: str) -> str:
+    return f"{resources.cpu} core{'s' * (resources.cpu != 1)}, {resources.memory} MiB of memory and {disks}"

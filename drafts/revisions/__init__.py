@@ -1,0 +1,3 @@
+"""Writes the next revision of a reservation."""
+
+__all__: list[str] = []

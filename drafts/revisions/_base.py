@@ -1,0 +1,164 @@
+"""Reads the base of the next revision: the current revision, the pending one, and the ids and addresses in use."""
+
+import json
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import cached_property, partial
+from typing import Any, NamedTuple, Self
+
+import msgspec
+
+from ...rules import OPEN, Site, digest_of, extras_of, members_of, parse_gwid
+from ...schema import to_dict
+from ...signing import Key, verify
+from ..finishing._secret_digests import Entry
+from ..inputs._defaults import DATA_MODEL, KINDS
+from ..inputs._site_syntax import tcp_ports_in
+from ..inputs._types import Fields, Manager
+from ._devices import Device, devices_in
+
+
+class Customer(NamedTuple):
+    """The user who orders and signs."""
+
+    tid: int
+    key: Key
+
+    @property
+    def seed(self) -> bytes:
+        """The secret from which the WireGuard key of the customer's computers is derived."""
+        return bytes.fromhex(self.key.seed_hex())
+
+
+def data_in(manager: Manager, text: str) -> Any:  # noqa: ANN401 - an object of a generated type
+    """Return the ``data_reservation`` in signed JSON."""
+    model = manager.registry.get(DATA_MODEL)
+    return model.convert(json.loads(text), unknown="ignore", relative_dates=False, parsed=True)
+
+
+@dataclass(frozen=True)
+class Version:
+    """The signed JSON of one revision, as plain data with all defaults."""
+
+    number: int
+    text: str
+    data: Fields  # the fields of the model
+    options: dict[int, Fields]  # by workload id
+    name: str = ""
+    delete_data: tuple[int, ...] = ()
+    sites: tuple[Site, ...] = ()
+    devices: tuple[Device, ...] = ()
+
+    @classmethod
+    def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
+        """Parse signed JSON."""
+        extras = extras_of(text)
+        options = {each.workload_id: msgspec.to_builtins(each) for each in extras.options}
+        deleted = extras.heading.delete_data if extras.heading else ()
+        data = data_in(manager, text)
+        beside = extras.name, deleted, extras.sites, devices_in(data, text)
+        return cls(number, text, to_dict(data), options, *beside)
+
+    def of(self, kind: str) -> dict[int, Entry]:
+        """Return the workloads of a list, each with its options, by id."""
+        workloads = {each["workload_id"]: each for each in self.data[kind]}
+        return {number: Entry(each, self.options.get(number, {})) for number, each in workloads.items()}
+
+    def orders(self) -> dict[int, object]:
+        """Return a form to compare with another version: the workloads by id, and all other fields under 0."""
+        others = {name: value for name, value in self.data.items() if name not in KINDS}
+        found: dict[int, object] = {0: (others, frozenset(self.sites))}
+        return found | {number: each.orders() for kind in KINDS for number, each in self.of(kind).items()}
+
+
+@dataclass(frozen=True)
+class Present:
+    """The state of a reservation that its next revision depends on."""
+
+    reply: Any  # of `reservation_get`, with the status and the current data
+    current: Version  # the current revision
+    waiting: Version | None  # the one that waits for signatures
+    next: int  # the number of the next revision
+    base: str  # the SHA-256 of the current JSON
+    last_id: int  # the highest workload id so far
+    read_addresses: Callable[[], Iterator[tuple[str, str]]]
+    is_own: bool  # whether both revisions are signed with the customer's key
+
+    @cached_property
+    def addresses(self) -> frozenset[tuple[str, str]]:
+        """The ``(network name, address)`` pairs in use, also by other reservations and pending deletions."""
+        return frozenset(self.read_addresses())
+
+    @property
+    def id(self) -> int:
+        """The id of the reservation."""
+        return int(self.reply.reservation.id)
+
+    @property
+    def runs(self) -> bool:
+        """Whether it is in deploy, the only state in which it can change."""
+        return str(self.reply.reservation.next_action) == "deploy"
+
+    def latest(self, kind: str) -> dict[int, Entry]:
+        """Return the workloads of a list by id. The pending revision wins over the current one."""
+        return self.current.of(kind) | (self.waiting.of(kind) if self.waiting else {})
+
+    def latest_sites(self) -> list[Site]:
+        """Return the public names of the containers in `latest`."""
+        if not self.waiting:
+            return [*self.current.sites]
+        names, staying = {each.name for each in self.waiting.sites}, self.waiting.of("containers")
+        earlier = (each for each in self.current.sites if each.workload_id not in staying and each.name not in names)
+        return [*self.waiting.sites, *earlier]
+
+    def ports_of(self, container: Mapping[str, Any]) -> tuple[int, ...]:
+        """Return a running container's HTTP ports, or else all its TCP ports; none if its image changes."""
+        old = self.current.of("containers").get(container["workload_id"])
+        for each in self.reply.status.workloads if old and old.fields["flist"] == container.get("flist") else ():
+            if parse_gwid(each.workload_id).workload_id == container["workload_id"]:
+                return tuple(each.http_ports) or tcp_ports_in(each.ports)
+        return ()
+
+    def versions_of(self, number: int) -> list[Entry]:
+        """Return the versions of a container, the latest first."""
+        lists = (each.of("containers") for each in (self.waiting, self.current) if each)
+        return [each[number] for each in lists if number in each]
+
+    def unsuccessful(self) -> set[int]:
+        """Return the ids of the workloads that failed or were reverted."""
+        statuses = (each for each in self.reply.status.workloads if each.status == "error" or each.reverted)
+        return {parse_gwid(each.workload_id).workload_id for each in statuses}
+
+
+def read_present(manager: Manager, reservation_id: int, customer: Customer | None) -> Present:
+    """Read a reservation, and verify its signatures. Without ``customer``, as on the server, they are trusted."""
+    while True:  # retry if a revision arrives between the two calls
+        reply = manager.reservation_get(reservation_id=reservation_id, status=True, current=True)
+        history = manager.reservation_revisions(reservation_id=reservation_id, current=True)
+        if history.current == reply.status.revision and reply.status.waiting in (0, history.next - 1):
+            break
+    revisions = [*history.revisions]
+    if reply.status.waiting:
+        revisions += manager.reservation_revisions(reservation_id=reservation_id, number=reply.status.waiting).revisions
+    current, *waiting = (Version.read(manager, each.json, each.number) for each in revisions)
+    addresses = partial(_addresses, manager, reply, current)
+    is_own = all(is_signed_by(customer, reservation_id, each) for each in revisions if customer and each.signature)
+    numbers = history.next, digest_of(revisions[0].json), history.last_id
+    return Present(reply, current, next(iter(waiting), None), *numbers, addresses, is_own)
+
+
+def is_signed_by(customer: Customer, reservation_id: int, revision: Any) -> bool:  # noqa: ANN401 - a generated type
+    """Return whether a revision that the server sent is signed with the customer's key."""
+    purpose, number = ("change", revision.number) if revision.number > 1 else ("customer", 0)
+    about = {"json": revision.json, "reservation_id": reservation_id, "tid": customer.tid, "number": number}
+    return bool(verify(customer.key, revision.signature, purpose=purpose, **about))
+
+
+def _addresses(manager: Manager, reply: Any, current: Version) -> Iterator[tuple[str, str]]:  # noqa: ANN401 - as above
+    tid = reply.reservation.customer_tid
+    for each in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
+        yield from ((member.network_id, member.ipaddress) for member in members_of(each.data_reservation))
+    connections = (each for container in current.data["containers"] for each in container["network_connection"])
+    networks = {each["network_id"] for each in connections} | {each["name"] for each in current.data["networks"]}
+    pending = (each.address for each in reply.status.workloads if each.status == "pending" and each.address)
+    yield from ((network, address) for address in pending for network in networks)

@@ -1,0 +1,171 @@
+"""Writes the next revision of a reservation, and gets its plan from a dry run (``docs/changing.md``)."""
+
+import json
+from collections.abc import Collection, Iterable, Iterator
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import msgspec
+
+from ...errors import Conflict, InputError, Problem, printable
+from ...rules import SiteStatus, format_gwid
+from ...schema import near_miss
+from ...signing import sign
+from ..finishing._secret_digests import Entry
+from ..inputs._types import Fields, Manager
+from ._base import Customer, Present, Version
+from ._devices import copy_peer, remove_peer
+
+DELETE_DATA = "--delete-data"
+NOT_OWN = (
+    "Warning: the text that the server has of this reservation is not signed with this key. Unless you replaced your "
+    "key, check what stays of it before you sign: workloadmanager reservation get {}"
+)
+
+
+@dataclass(frozen=True)
+class Change:
+    """The next revision of a reservation, before it is signed."""
+
+    present: Present
+    text: str = ""  # the JSON to sign; empty if nothing differs
+    dry_run: Any = None  # the reply of a dry run, with the plan, the prices and the signers
+    remarks: list[str] = field(default_factory=list)  # notes and warnings for the customer
+    postponed: list[str] = field(default_factory=list)  # the volumes that only a further revision can delete
+    sites: list[SiteStatus] = field(default_factory=list)  # the names after it; new ones are waiting
+
+    @property
+    def awaited(self) -> tuple[int, str]:
+        """The number and the JSON of the revision that others may still have to sign; 0 for none."""
+        waiting = self.present.waiting if self.present.is_own else None
+        return (self.present.next, self.text) if self.text else (waiting.number, waiting.text) if waiting else (0, "")
+
+    def sign(self, manager: Manager, customer: Customer) -> Any:  # noqa: ANN401 - an object of a generated type
+        """Sign it as its customer, send it, and return the reply."""
+        about: Fields = {"json": self.text, "reservation_id": self.present.id}
+        signature = sign(customer.key, "change", tid=customer.tid, number=self.present.next, **about)
+        return manager.reservation_change(**about, signature=signature)
+
+
+def label_of(present: Present, number: int) -> str:
+    """Return a workload's label for messages: ``7-2 (db)``."""
+    name = present.current.options.get(number, {}).get("name")
+    return format_gwid(present.id, number) + (f" ({name})" if name else "")
+
+
+def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[int]) -> set[int]:
+    """Resolve ``7-2``, ``2``, ``7/db`` or ``db`` to the ids of containers and volumes. Refuse those in ``staying``."""
+    workloads = present.current.of("containers") | present.current.of("volumes")
+    known, names = dict[str, int](), list[str]()
+    for number, each in workloads.items():
+        name = each.options.get("name", "").lower()
+        names += [name or format_gwid(present.id, number)] * (number not in staying)
+        forms = (str(number), format_gwid(present.id, number), f"{present.id}/{number}", name, f"{present.id}/{name}")
+        known |= dict.fromkeys(forms if name else forms[:3], number)
+    ids = set()
+    for text in texts:
+        if (found := known.get(text.strip().lower())) is None:
+            advice = near_miss(text, names) or (f"; these can go: {', '.join(names)}" if names else "")
+            raise InputError(f'reservation {present.id} has no volume "{printable(text)}"{advice}', path=DELETE_DATA)
+        if found in staying:
+            raise InputError(f"{label_of(present, found)} is still in use; take it out of the file", path=DELETE_DATA)
+        ids.add(found)
+    return ids
+
+
+def propose(manager: Manager, present: Present, data: Fields, deleted: Collection[int], now: int) -> Change:
+    """Build the revision for ``data``, whose ``options`` are a list. Volumes that it omits stay, unless ``deleted``.
+
+    Deleting a volume is postponed while a container may still mount it. Without ``devices``, named devices stay.
+    """
+    data = data if "devices" in data else with_devices(present, data)
+    own = {each["workload_id"] for each in data["volumes"]}
+    lacking = {number: each for number, each in present.current.of("volumes").items() if number not in own}
+    if present.waiting and present.waiting.delete_data:  # a later run need not repeat --delete-data
+        asked = {*deleted, *present.waiting.delete_data}
+        if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
+            return Change(present)
+    remarks = [*_kept(present, lacking.keys() - deleted), *[NOT_OWN.format(present.id)] * (not present.is_own)]
+    try:
+        return _dry_run(manager, present, _text(present, data, lacking, deleted, now), remarks)
+    except InputError as error:
+        later = sorted(lacking.keys() & deleted)
+        if not later or any(each.path != DELETE_DATA for each in error.problems):
+            raise
+    change = _dry_run(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
+    return replace(change, postponed=[label_of(present, number) for number in later])
+
+
+def with_devices(present: Present, data: Fields) -> Fields:
+    """Return ``data`` with the named devices of the latest revision, which files cannot describe."""
+    latest, networks = present.waiting or present.current, deepcopy(data["networks"])
+    named, staying = [each for each in latest.devices if each.name], {each.public_key for each in latest.devices}
+    for device in present.current.devices:
+        if device.name and device.public_key not in staying:
+            remove_peer(networks, device)
+    for device in named:
+        copy_peer(latest.data["networks"], networks, device)
+    return data | {"networks": networks, "devices": [each.as_dict() for each in named]}
+
+
+def _kept(present: Present, numbers: Iterable[int]) -> Iterator[str]:
+    for number in sorted(numbers):
+        fields, options = present.current.of("volumes")[number]
+        name = options.get("name") or format_gwid(present.id, number)
+        use = "" if options.get("name") else f"; to use it, give a volume workload_id: {number}"
+        yield (
+            f"Volume {label_of(present, number)} is not used any more. It stays with its data, and its "
+            f"{fields['size']} GiB stay reserved, until you give {DELETE_DATA} {name}{use}."
+        )
+
+
+def _text(present: Present, data: Fields, lacking: dict[int, Entry], deleted: Collection[int], now: int) -> Fields:
+    kept = [each for number, each in lacking.items() if number not in deleted]
+    there = {each["workload_id"] for kind in ("containers", "volumes") for each in data[kind]}
+    options = [each for each in (*data.get("options", ()), *(each.options for each in kept)) if len(each) > 1]
+    more = {"options": options, "name": present.current.name, "devices": data["devices"]}
+    more["delete_data"] = sorted({*deleted} - there)
+    return {
+        **{name: value for name, value in data.items() if name not in ("options", "devices")},
+        "volumes": [*data["volumes"], *(each.fields for each in kept)],
+        **{name: value for name, value in more.items() if value},
+        "revision": present.next,
+        "base": present.base,
+        "issued": now,
+    }
+
+
+def json_of(text: Fields) -> str:
+    """Encode plain data, which may contain options, as JSON."""
+    return json.dumps(msgspec.to_builtins(text))
+
+
+def _version(manager: Manager, text: Fields) -> Version:
+    return Version.read(manager, json_of(text))
+
+
+def _dry_run(manager: Manager, present: Present, text: Fields, remarks: list[str]) -> Change:
+    """Try a revision unsigned. With a signature, the server could apply it before the customer agrees."""
+    if _version(manager, text).orders() == (present.waiting or present.current).orders():
+        return Change(present, remarks=remarks)
+    if not present.runs:
+        message = f"reservation {present.id} differs from the file, and can only change once it runs"
+        error = Conflict(f"{message}: it {present.reply.status.summary}", next_step=f"reservation get {present.id}")
+        error.add_note("To order the file as it is now, take that reservation back with down, and run up again.")
+        raise error
+    try:
+        dry_run = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
+    except InputError as error:
+        raise InputError.of(map(_with_flag_path, error.problems)) from error
+    prices = [
+        {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
+        for each in dry_run.prices
+        if each.amount
+    ]
+    return Change(present, json_of(text | ({"prices": prices} if prices else {})), dry_run, remarks)
+
+
+def _with_flag_path(problem: Problem) -> Problem:
+    """Report an error about ``delete_data`` under its command-line flag."""
+    return replace(problem, path=DELETE_DATA) if problem.path == "json.delete_data" else problem

@@ -1,0 +1,97 @@
+"""Writes a revision with the containers of an earlier one. Volumes stay as they are, with their data."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from copy import deepcopy
+from dataclasses import replace
+from itertools import count
+from typing import Any
+
+from ...errors import Conflict, InputError
+from ...rules import image_form, parse_gwid
+from ..finishing._secret_digests import Entry
+from ..inputs._defaults import DATA, complete
+from ..inputs._types import Manager
+from ..placement._sites import keep
+from ._base import Customer, Present, Version, is_signed_by
+from ._propose import NOT_OWN, Change, ids_to_delete, propose
+from ._sites import sites_after
+
+_COUNTERS = ("attempt", "pull")
+
+
+def rollback(
+    manager: Manager,
+    present: Present,
+    customer: Customer | None,
+    now: int,
+    *,
+    to: int = 0,
+    delete_data: Iterable[str] = (),
+) -> tuple[int, Change]:
+    """Return the number of the target revision, and the change. The default target is the last that fully ran.
+
+    Images are pinned to the digests that ran then, since a tag may have moved. Containers keep their public names.
+    """
+    if not present.runs:
+        raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")
+    number, history = to or _last_good(manager, present), f"reservation history {present.id}"
+    (revision,) = manager.reservation_revisions(reservation_id=present.id, number=number).revisions
+    if number > 1 and not revision.since:
+        raise InputError(f"revision {number} never counted: it is {revision.outcome}", path="--to", next_step=history)
+    digests = {int(each.partition("=")[0]): each.partition("=")[2] for each in revision.images}
+    containers = list(_containers(present, Version.read(manager, revision.json, number), digests))
+    data = {**present.current.data, "containers": [{**each.fields} for each in containers]}
+    keep(data["containers"], present.current.sites)
+    data = complete(manager.registry, {DATA: data}, now, present.addresses)[DATA]
+    volumes = present.current.of("volumes")
+    data["options"] = [each.options for each in (*containers, *volumes.values())]
+    deleted = ids_to_delete(present, delete_data, {*volumes, *(each.fields["workload_id"] for each in containers)})
+    change = propose(manager, present, data, deleted, now)
+    if customer and present.is_own and not is_signed_by(customer, present.id, revision):
+        change = replace(change, remarks=[*change.remarks, NOT_OWN.format(present.id)])
+    return number, replace(change, sites=sites_after(manager, change))
+
+
+def _last_good(manager: Manager, present: Present) -> int:
+    revisions = manager.reservation_revisions(reservation_id=present.id).revisions
+    good = [each.number for each in revisions if each.outcome == "ok" and each.number < present.current.number]
+    if not good:
+        message = f"reservation {present.id} has no earlier revision that ran completely; name one with --to"
+        raise Conflict(message, next_step=f"reservation history {present.id}")
+    return int(max(good))
+
+
+def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) -> Iterator[Entry]:
+    """Yield the containers of an earlier version. One that was removed since gets a new id and a new address."""
+    now, free = present.current.of("containers"), count(present.last_id + 1)
+    named = {each.options["name"].lower(): number for number, each in now.items() if "name" in each.options}
+    running = {parse_gwid(each.workload_id).workload_id: each.image_digest for each in present.reply.status.workloads}
+    for old_id, (fields, options) in deepcopy(earlier.of("containers")).items():
+        _check_mounts(present, earlier, fields)
+        number = old_id if old_id in now else named.get(options.get("name", "").lower()) or next(free)
+        same = now.get(number, Entry({}, {}))
+        unplaced = [{**each, "ipaddress": None} for each in fields["network_connection"]]
+        fields.update(workload_id=number, network_connection=same.fields.get("network_connection", unplaced))
+        if (digest := digests.get(old_id)) and image_form(fields["flist"]) == "docker":
+            pinned = f"{_without_version(fields['flist'])}@{digest}"
+            is_there = running.get(number) == digest and same.fields.get("flist") == fields["flist"]
+            fields["flist"] = fields["flist"] if is_there else pinned
+        kept = {name: value for name, value in options.items() if name not in _COUNTERS}
+        counters = {name: same.options[name] for name in _COUNTERS if name in same.options}
+        yield Entry(fields, {**kept, **counters, "workload_id": number})
+
+
+def _check_mounts(present: Present, earlier: Version, container: Mapping[str, Any]) -> None:
+    gone = earlier.of("volumes").keys() - present.current.of("volumes").keys()
+    for number in gone:
+        if any(each["volume_id"] in (f"-{number}", f"{present.id}-{number}") for each in container["volumes"]):
+            name = earlier.options.get(number, {}).get("name", number)
+            message = f"revision {earlier.number} mounts the volume {name}, which is deleted"
+            error = Conflict(message, next_step=f"reservation history {present.id}")
+            error.add_note("To get it with an empty volume, use up with that file.")
+            raise error
+
+
+def _without_version(image: str) -> str:
+    start, _, last = image.partition("@")[0].rpartition("/")
+    return f"{start}/{last.partition(':')[0]}"

@@ -1,0 +1,3 @@
+"""Images and containers. Begin with `_lifecycle`."""
+
+__all__: list[str] = []

@@ -1,0 +1,141 @@
+"""Builds the arguments of ``podman create``: limits, program, environment and mounted files."""
+
+import json
+import os
+import posixpath
+import re
+import shlex
+import threading
+from collections.abc import Iterator, Mapping
+from ipaddress import ip_address
+from pathlib import Path
+
+from ...rules import File, WorkloadOptions, container_resources
+from ..network._firewall import HOST_GATEWAY
+from ..system._workload import UIDS_PER_CUSTOMER, Image, LocalWorkload
+
+_MAX_PROCESSES = 4096
+_SHARES_PER_CORE = 1024
+_DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_SYSCTLS = ("net.ipv4.ip_unprivileged_port_start=0", f"net.ipv4.ping_group_range=0 {UIDS_PER_CUSTOMER - 1}")
+"""As under Docker, any user can bind port 80 and ping."""
+_HOSTS = "/etc/hosts"
+_HOSTS_LOCK = threading.Lock()  # a start must not overwrite a newer /etc/hosts with an older one
+
+
+def normal_path(path: str) -> str:
+    return posixpath.normpath(f"/{path.lstrip('/')}")
+
+
+def limit_arguments(workload: LocalWorkload) -> Iterator[object]:
+    """Yield the arguments for a container's cgroup limits, user namespace and sysctls."""
+    resources = container_resources(workload.spec["capacity"])
+    # It may use whole cores while the machine is idle. Under contention, the CPU shares decide.
+    shares = _SHARES_PER_CORE * (workload.options.millicores / 1000 or resources.cpu)
+    yield from ("--cpus", resources.cpu, "--cpu-shares", min(round(shares), 2**18), "--pids-limit", _MAX_PROCESSES)
+    yield from ("--memory", f"{resources.memory}m", "--memory-swap", f"{resources.memory}m")
+    yield from isolation_arguments(workload)
+    for sysctl in _SYSCTLS:
+        yield from ("--sysctl", sysctl)
+
+
+def isolation_arguments(workload: LocalWorkload) -> tuple[str, ...]:
+    users = f"0:{workload.uid_base}:{UIDS_PER_CUSTOMER}"
+    return "--uidmap", users, "--gidmap", users, "--network", "none"
+
+
+def program_arguments(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> Iterator[object]:
+    """Yield the arguments for a container's program, user, working folder and tmpfs mounts."""
+    yield from ("--hostname", workload.hostname, "--entrypoint", json.dumps(_argv(workload, options, image)))
+    yield from ("--init",) if options.init else ()
+    for flag, value in (("--user", options.user), ("--workdir", options.working_dir), ("--shm-size", options.shm_size)):
+        yield from (flag, value) if value else ()
+    for text in options.tmpfs:
+        path, _, listed = text.partition(":")
+        known = [each for each in listed.split(",") if each and not each.startswith(("uid=", "gid="))]
+        # As under Docker, it is empty, and its files are not executable.
+        noexec = [] if {"exec", "noexec"} & {*known} else ["noexec"]
+        yield from ("--tmpfs", f"{path}:{','.join(dict.fromkeys([*known, *noexec, 'notmpcopyup']))}")
+
+
+def tmpfs_owners(options: WorkloadOptions) -> Iterator[tuple[str, int, int]]:
+    """Yield the path, UID and GID of each tmpfs with an owner. podman has no such mount options."""
+    for text in options.tmpfs:
+        path, _, listed = text.partition(":")
+        if ids := {name: int(value) for name, value in re.findall(r"\b([ug]id)=([0-9]+)", listed)}:
+            yield path, ids.get("uid", 0) % UIDS_PER_CUSTOMER, ids.get("gid", 0) % UIDS_PER_CUSTOMER
+
+
+def mount_arguments(mounts: Mapping[str, Path]) -> Iterator[object]:
+    for target, source in mounts.items():
+        if ":" in target or "," in target:  # podman would parse the rest as mount options
+            raise RuntimeError(f"{target} cannot be a mount point on this node: it contains a colon or a comma")
+        yield from ("--volume", f"{source}:{target}")
+
+
+def _argv(workload: LocalWorkload, options: WorkloadOptions, image: Image) -> list[str]:
+    """Return the container's argv. As under Docker, overriding the entry point also clears the image's command."""
+    try:
+        entrypoint = shlex.split(workload.spec["entrypoint"]) or options.entrypoint
+    except ValueError as error:
+        raise RuntimeError(f"its entry point is not a command: {error}") from error
+    command = options.command if options.command is not None else image.command if entrypoint is None else ()
+    argv = [*(image.entrypoint if entrypoint is None else entrypoint), *command]
+    if not argv:
+        raise RuntimeError("its image names no program; give it a command")
+    return argv
+
+
+def environment_of(workload: LocalWorkload, image: Image, secrets: Mapping[str, str]) -> dict[str, str]:
+    """Return a container's environment. Image variables without a value are dropped: podman would inherit them."""
+    of_image = {name: value for name, equals, value in (each.partition("=") for each in image.env) if name and equals}
+    return {"PATH": _DEFAULT_PATH, **of_image, **workload.spec["environment"], **secrets}
+
+
+def write_files(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> dict[str, Path]:
+    """Write the files that are bind-mounted into a container to its disk. Return the sources by mount point.
+
+    podman would keep some of them in the host's /run, where a container could grow them without limit.
+    """
+    contents = {
+        _HOSTS: _hosts(workload),
+        "/etc/hostname": f"{workload.hostname}\n",
+        "/etc/resolv.conf": f"nameserver {HOST_GATEWAY}\n",
+        "/run/.containerenv": "",
+    }
+    files = {path: File(text.encode()) for path, text in contents.items()}
+    files |= {normal_path(path): file for path, file in options.files.items()}
+    sources = {}
+    for number, (path, file) in enumerate(files.items()):
+        source = sources[path] = disk / f"file-{number}"
+        _write(source, file.content)
+        os.chown(source, workload.uid_base, workload.uid_base)
+        source.chmod(file.mode & 0o777)
+    for stale in {*disk.glob("file-*")} - {*sources.values()}:  # of another version
+        stale.unlink()
+    write_hosts(workload, options, disk)
+    return sources
+
+
+def write_hosts(workload: LocalWorkload, options: WorkloadOptions, disk: Path) -> None:
+    """Update a container's /etc/hosts, also while it runs, unless the customer supplies that file."""
+    with _HOSTS_LOCK:
+        if (source := disk / "file-0").exists() and _HOSTS not in map(normal_path, options.files):
+            _write(source, _hosts(workload).encode())
+
+
+def _write(path: Path, content: bytes) -> None:
+    """Overwrite a file in place, because a bind mount keeps the inode. The file is never empty meanwhile."""
+    path.touch()
+    if path.stat().st_size != len(content) or path.read_bytes() != content:
+        with path.open("r+b") as file:
+            file.write(content)
+            file.truncate()
+
+
+def _hosts(workload: LocalWorkload) -> str:
+    own = next((each["ipaddress"] for each in workload.spec["network_connection"]), "127.0.1.1")
+    names: dict[str, list[str]] = {"127.0.0.1": ["localhost"], "::1": ["localhost", "ip6-localhost", "ip6-loopback"]}
+    for address, listed in (*workload.spec.get("hosts", {}).items(), (own, [workload.hostname])):
+        names.setdefault(str(ip_address(address)), []).extend(listed)
+    return "".join(f"{address}\t{' '.join(listed)}\n" for address, listed in names.items())

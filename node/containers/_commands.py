@@ -1,0 +1,223 @@
+"""The podman commands that create, start and remove a container. `_container_lifecycle` decides when.
+
+A container is recreated for each start, so nothing depends on podman's state. What persists is on the container's
+disk: it holds the upper layer of the overlay, and so also limits the size of the root file system.
+"""
+
+import os
+import select
+import shutil
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...rules import WorkloadOptions
+from ..system._podman import SINCE_LABEL, ContainerState, Podman
+from ..system._process import short_hash
+from ..system._workload import Image, LocalWorkload, Record
+from . import _volume_anonymous as anonymous
+from ._arguments import (
+    environment_of,
+    isolation_arguments,
+    limit_arguments,
+    mount_arguments,
+    program_arguments,
+    tmpfs_owners,
+    write_files,
+)
+from ._volume_populate import COPY_TIMEOUT, is_empty, make_folder, open_folder, populate_volume
+
+_STOP_TIMEOUT = 10  # seconds between the stop signal and SIGKILL
+_CLEANUP_TIMEOUT = 10.0  # seconds for conmon to clean up after the container
+_IDLE_SUFFIX = "-idle"  # for a container that is created only for its root file system
+_MAX_ENV_LINE = 60_000  # bytes in a line of an env file
+_NO_HOST_DEFAULTS = (
+    *("--pull", "never", "--http-proxy=false", "--no-hosts", "--unsetenv-all", "--sdnotify", "ignore"),
+    *("--systemd", "false", "--image-volume", "ignore", "--no-healthcheck"),
+)
+"""Keeps the host's proxies, hosts file and environment out of a container, and turns podman's extras off."""
+
+
+@dataclass(frozen=True, slots=True)
+class Containers:
+    """The containers in the node's own podman storage."""
+
+    podman: Podman
+    _unseal: Callable[[str], str]  # decrypts a secret that was sealed to the node's key
+
+    def prepare(
+        self,
+        workload: LocalWorkload,
+        options: WorkloadOptions,
+        record: Record,
+        image: Image,
+        *,
+        disk: Path,
+        volumes: Mapping[str, Path],
+        log_file: Path,
+    ) -> ContainerState:
+        """Run ``podman create`` and ``init``. The program waits for `start`. ``volumes`` are keyed by mount point."""
+        disk.chmod(0o711)
+        secrets = self._secrets(workload)
+        folders = anonymous.make_folders(
+            disk, anonymous.unmounted_volumes(workload, image) if record.keeps_folders else []
+        )
+        arguments = [*limit_arguments(workload), *program_arguments(workload, options, image)]
+        arguments += mount_arguments({**write_files(workload, options, disk), **folders, **volumes})
+        self.create(workload, [*arguments, "--", image.id], environment_of(workload, image, secrets), log_file)
+        self._move_upper_layer(workload, workload.name)
+        if not record.is_prepared:
+            self._prepare_folders(workload, options, image, volumes, folders)
+        self.podman("--default-mounts-file", os.devnull, "init", workload.name)
+        state = self.podman.state(workload.name)
+        root = Path(f"/proc/{state.pid}/root")
+        if os.statvfs(root).f_blocks != os.statvfs(disk).f_blocks:
+            raise RuntimeError("the podman of this node cannot limit the size of its root file system")
+        for stream in (1, 2):  # the pipes belong to host root, so /dev/stdout could not be opened
+            Path(f"/proc/{state.pid}/fd/{stream}").chmod(0o666)
+        for path, user, group in tmpfs_owners(options):
+            with open_folder(root, path) as folder:
+                os.chown(folder, workload.uid_base + user, workload.uid_base + group)
+        return state
+
+    def create(
+        self, workload: LocalWorkload, arguments: Sequence[object], environment: Mapping[str, str], log_file: Path
+    ) -> None:
+        """Run ``podman create``. Variables go through stdin, because every user of the host can read arguments."""
+        lines, secrets = [], list[object]()
+        for name, value in environment.items():
+            line = f"{name}={value}"
+            if "\n" not in line and "\r" not in line and line[0] not in "# \t" and len(line.encode()) < _MAX_ENV_LINE:
+                lines.append(f"{line}\n")
+            elif value:  # an env file cannot hold this value
+                which = (name, workload.since) if workload.since else (name,)
+                secret = f"{workload.name}.{short_hash(*which)}"  # podman limits the length of names
+                with suppress(RuntimeError):  # it exists from an earlier start
+                    self.podman("secret", "create", secret, "-", stdin=value)
+                secrets += ["--secret", f"{secret},type=env,target={name}"]
+        logs = ("--log-driver", "k8s-file", "--log-opt", f"path={log_file}", "--log-opt", "max-size=10mb")
+        variables = ("--env-file", "/dev/stdin", *secrets)
+        names = ("--name", workload.name, "--label", f"{SINCE_LABEL}={workload.since}")
+        argv = ("create", *names, *_NO_HOST_DEFAULTS, *logs, *variables, *arguments)
+        self.podman(*argv, stdin="".join(lines))
+
+    def start(self, workload: LocalWorkload) -> None:
+        """Run ``podman start``, which lets the program of a created container run."""
+        self.podman("start", workload.name)
+
+    def preflight(self, workload: LocalWorkload, options: WorkloadOptions, image: Image, *, is_new: bool) -> None:
+        """Validate a new version while the old one runs, and let podman map a new image to the customer's UIDs."""
+        self._secrets(workload)
+        list(program_arguments(workload, options, image))
+        if is_new:
+            self._create_idle(f"{workload.name}{_IDLE_SUFFIX}", workload, image)
+            self.end_preflight(workload)
+
+    def end_preflight(self, workload: LocalWorkload) -> None:
+        self.podman.run_unthrottled("rm", "--force", "--ignore", f"{workload.name}{_IDLE_SUFFIX}")
+
+    def extract_anonymous_volumes(self, workload: LocalWorkload, image: Image, disk: Path) -> None:
+        """Copy the ``VOLUME`` folders out of the root file system of a stopped container."""
+        name = f"{workload.name}{_IDLE_SUFFIX}"
+        anonymous.remove_folders(disk)  # left by an earlier attempt; the container has run since
+        self._create_idle(name, workload, image)
+        try:
+            self._move_upper_layer(workload, name)
+            with self._mounted(name) as root:
+                for mountpoint, target in anonymous.make_folders(disk, list(image.volumes)).items():
+                    anonymous.populate(target, root, mountpoint, workload.uid_base)
+        except RuntimeError:
+            anonymous.remove_folders(disk)
+            raise
+        finally:
+            self.end_preflight(workload)
+
+    def _secret(self, name: str, sealed: str) -> str:
+        try:
+            value = self._unseal(sealed) if sealed else ""
+        except Exception as error:
+            raise RuntimeError(f"its secret {name} is not sealed to this node") from error
+        if "\0" in value:
+            raise RuntimeError(f"its secret {name} has a zero byte, which no variable can have")
+        return value
+
+    def _secrets(self, workload: LocalWorkload) -> dict[str, str]:
+        return {name: self._secret(name, sealed) for name, sealed in workload.spec["secret_environment"].items()}
+
+    def _create_idle(self, name: str, workload: LocalWorkload, image: Image) -> None:
+        """Create a container that is never started."""
+        arguments = (*_NO_HOST_DEFAULTS, *isolation_arguments(workload), "--entrypoint", "none")
+        self.podman.run_unthrottled(
+            "create", "--replace", "--name", name, *arguments, "--", image.id, timeout=COPY_TIMEOUT
+        )
+
+    @contextmanager
+    def _mounted(self, name: str) -> Iterator[Path]:
+        root = Path(self.podman("mount", name).strip())
+        try:
+            yield root
+        finally:
+            self.podman("unmount", name)
+
+    def _move_upper_layer(self, workload: LocalWorkload, name: str) -> None:
+        """Replace the overlay's upper and work folders with symlinks to the disk, which ``podman rm`` leaves alone."""
+        layer = self.podman.state(name).layer
+        for kind, folder in workload.root_folders.items():
+            if not folder.exists():
+                folder.mkdir()
+                folder.chmod(0o755)
+            os.chown(folder, workload.uid_base, workload.uid_base)
+            shutil.rmtree(layer[kind])
+            Path(layer[kind]).symlink_to(folder)
+
+    def _prepare_folders(
+        self,
+        workload: LocalWorkload,
+        options: WorkloadOptions,
+        image: Image,
+        volumes: Mapping[str, Path],
+        folders: Mapping[str, Path],
+    ) -> None:
+        """Do what Docker does for a new container: populate its empty volumes, and create its working folder."""
+        empty = {mountpoint: volume for mountpoint, volume in volumes.items() if is_empty(volume)}
+        new = {mountpoint: target for mountpoint, target in folders.items() if not anonymous.is_populated(target)}
+        if not empty and not new and not options.working_dir:
+            return
+        is_root = (options.user or image.user).partition(":")[0] in ("", "0", "root")
+        with self._mounted(workload.name) as root:
+            for mountpoint, volume in empty.items():
+                before = anonymous.path_of(
+                    workload.folder / "disk", mountpoint
+                )  # an earlier version had no volume here
+                source = (before, "/") if anonymous.is_populated(before) else (root, mountpoint)
+                populate_volume(volume, *source, keeps_open_for=None if is_root else workload.uid_base)
+            for mountpoint, target in new.items():
+                anonymous.populate(target, root, mountpoint, workload.uid_base)
+            if options.working_dir:
+                make_folder(root, options.working_dir, workload.uid_base)
+
+
+def remove_container(podman: Podman, name: str, state: ContainerState, *, is_replaced: bool = False) -> None:
+    """Stop a container with its stop signal, and remove it from podman. Its disk stays."""
+    if not state.status:
+        return
+    try:
+        conmon = os.pidfd_open(state.conmon_pid) if state.is_running and not is_replaced else None
+    except OSError:  # it has ended
+        conmon = None
+    try:
+        podman.run_unthrottled("rm", "--force", "--ignore", "--time", _STOP_TIMEOUT if state.is_running else 0, name)
+        if conmon is not None:  # its cleanup runs podman, which would recreate a storage that was just removed
+            poll = select.poll()
+            poll.register(conmon, select.POLLIN)
+            poll.poll(_CLEANUP_TIMEOUT * 1000)
+    finally:
+        if conmon is not None:
+            os.close(conmon)
+
+
+def remove_secrets(podman: Podman, name: str) -> None:
+    secrets = [each for each in podman("secret", "ls", "--format", "{{.Name}}").split() if each.startswith(f"{name}.")]
+    if secrets:
+        podman("secret", "rm", *secrets)

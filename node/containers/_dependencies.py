@@ -1,0 +1,112 @@
+"""What a container waits for before it starts: its networks, its volumes, and the containers of ``depends_on``."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from ..network._networks import Namespace, NetworkManager
+from ..system._tasks import Task, Tasks
+from ._arguments import normal_path
+
+T = TypeVar("T")
+
+_ARRIVAL_TIMEOUT = 10.0  # seconds for the agent to pass on all workloads of a poll, or of its journal
+_WAITING = {
+    "service_started": "waiting for {} to start",
+    "service_healthy": "waiting for {} to become healthy",
+    "service_completed_successfully": "waiting for {} to complete",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Dependencies:
+    """Each method blocks the task's thread. Networks and volumes can belong to another reservation of the customer."""
+
+    _tasks: Tasks
+    _networks: NetworkManager
+
+    def networks(self, task: Task) -> list[Namespace]:
+        """Return the networks of a container, in the order of its connections."""
+        find, names = self._networks.find, [each["network_id"] for each in task.workload.spec["network_connection"]]
+        return [
+            self._wait_for(task, partial(find, task.workload.customer, name), f"its network {name} is not on this node")
+            for name in names
+        ]
+
+    def any_network(self, task: Task) -> Namespace:
+        """Return one of the customer's networks for a 0-db, preferably that of the same reservation."""
+        workload = task.workload
+
+        def find() -> Namespace | None:
+            namespaces = (
+                [] if self._is_preparing(workload.customer) else self._networks.list_by_customer(workload.customer)
+            )
+            return max(namespaces, key=lambda each: each.reservation_id == workload.reservation_id, default=None)
+
+        return self._wait_for(task, find, "a 0-db needs a network of its customer on this node: order one, too")
+
+    def volumes(self, task: Task) -> dict[str, Path]:
+        """Return the host paths of a container's volumes, keyed by mount point."""
+        found = {}
+        for mount in task.workload.spec["volumes"]:
+            find = partial(self._volume, task.workload.customer, mount["volume_id"])
+            found[normal_path(mount["mountpoint"])] = self._wait_for(task, find, missing_volume(mount["volume_id"]))
+        return found
+
+    def wait_for_containers(self, task: Task, *, has_run: bool, to_exist: bool = False) -> None:
+        """Wait for the containers of ``depends_on``. There is no timeout, because failed ones are retried.
+
+        A version that has run does not wait for a container that a later revision removed or renamed. With
+        ``to_exist``, they only have to be created, so that the dependency's image populates a shared empty volume.
+        """
+        names = {name for listed in task.workload.spec.get("hosts", {}).values() for name in listed}
+        for name, condition in task.workload.options.depends_on.items():
+            is_gone = has_run and name not in names
+            if is_gone and not task.wait_until(partial(self._sibling, task, name), _ARRIVAL_TIMEOUT):
+                continue
+            task.waits_for = partial(self._sibling, task, name)
+            task.set("pending", _WAITING[condition].format(name))
+            task.wait_until(partial(self._is_met, task, name, "" if to_exist else condition))
+        task.waits_for = lambda: None
+
+    def _wait_for(self, task: Task, find: Callable[[], T | None], otherwise: str) -> T:
+        if not task.wait_until(find, _ARRIVAL_TIMEOUT):
+            task.wait_until(lambda: find() or not self._is_preparing(task.workload.customer))
+        if (found := find()) is None:
+            raise RuntimeError(otherwise)
+        return found
+
+    def _is_preparing(self, customer: str) -> bool:
+        """Return whether a network or a volume of a customer is being set up."""
+        own = (each for each in self._tasks if each.workload.customer == customer and not each.deletes)
+        pending = (each for each in own if each.state == "pending" and not each.is_created)
+        return any(each.workload.kind in ("network", "volume") for each in pending)
+
+    def _volume(self, customer: str, gwid: str) -> Path | None:
+        for each in self._tasks:
+            if (each.workload.kind, each.workload.customer, each.workload.gwid) == ("volume", customer, gwid):
+                disk = each.workload.folder / "disk"  # one that failed to grow is still mounted
+                return disk if each.state != "pending" and not each.deletes and disk.is_mount() else None
+        return None
+
+    def _sibling(self, task: Task, name: str) -> Task | None:
+        """Return the task of the container with this name in the same reservation."""
+        own = task.workload.customer, task.workload.reservation_id
+        siblings = (each for each in self._tasks if (each.workload.customer, each.workload.reservation_id) == own)
+        return next((each for each in siblings if each.workload.options.name == name and not each.deletes), None)
+
+    def _is_met(self, task: Task, name: str, condition: str) -> bool:
+        other = self._sibling(task, name)
+        if other is None:
+            return False
+        if not condition:
+            return other.is_created or other.has_started
+        if condition == "service_started":
+            return other.has_started and not (other.is_finished and other.state == "failed")
+        return other.state == "ok" and (condition == "service_healthy" or other.is_finished)
+
+
+def missing_volume(gwid: str) -> str:
+    return f"its volume {gwid} is not on this node"

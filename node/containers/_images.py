@@ -1,0 +1,226 @@
+"""Pulls images into the node's storage, and removes those that no container uses.
+
+Each new container asks the registry, and is then pinned to the image that it got. So a moved tag affects only new
+containers, and only customers who can pull a private image can run it.
+"""
+
+import json
+import logging
+import platform
+import re
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from hashlib import sha256
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from ...rules import Healthcheck, RegistryLogin
+from ..system._podman import Podman, PodmanHangs
+from ..system._podman_storage import Storage
+from ..system._process import run
+from ..system._tasks import KeyedSemaphore, Task
+from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
+from ._registries import NO_SPACE, PULL_TIMEOUT, Registries, full_name
+
+logger = logging.getLogger(__name__)
+
+ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}.get(platform.machine(), platform.machine())
+"""The CPU architecture of this machine, as OCI images name it."""
+
+_SCHEME, _LOCAL = "docker://", "localhost/"
+_ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
+_DURATIONS = {
+    "interval": "Interval",
+    "timeout": "Timeout",
+    "start_period": "StartPeriod",
+    "start_interval": "StartInterval",
+}
+"""The durations of a health check, with their keys in an image's configuration, where they are in nanoseconds."""
+_PULLS_PER_CUSTOMER = 3
+_MIN_FREE_SHARE = 0.05  # of the storage; pulls leave it free, so that other containers can start
+_PULL_ATTEMPTS = 3  # an image can be removed as unused in the moment after its pull
+_UNSAFE_ANNOTATIONS = ("org.systemd.", "run.oci.")  # podman passes them to the runtime, which obeys them as root
+
+
+def image_name(workload: LocalWorkload) -> str:
+    """Return the full name of the image of a container."""
+    address: str = workload.spec["flist"]
+    if not address.startswith(_SCHEME):
+        raise RuntimeError(f"this node takes images with addresses such as {_SCHEME}docker.io/library/nginx:1.27")
+    return full_name(address.removeprefix(_SCHEME))
+
+
+def image_from(found: Mapping[str, Any]) -> Image:
+    """Convert the output of ``podman image inspect``."""
+    config = found.get("Config") or {}
+    check = found.get("Healthcheck") or config.get("Healthcheck") or {}
+    seconds = {field: max(check.get(name, 0), 0) / 1e9 for field, name in _DURATIONS.items()}
+    retries = max(check.get("Retries", 0), 0)
+    return Image(
+        id=found["Id"],
+        digest=found.get("Digest") or "",
+        entrypoint=tuple(config.get("Entrypoint") or ()),
+        command=tuple(config.get("Cmd") or ()),
+        env=tuple(config.get("Env") or ()),
+        user=config.get("User") or "",
+        ports=tuple(config.get("ExposedPorts") or ()),
+        volumes=tuple(config.get("Volumes") or ()),
+        healthcheck=Healthcheck(tuple(check.get("Test") or ()), retries=retries, **seconds),
+    )
+
+
+class Images:
+    """Provides containers with their images. ``workloads`` is the folder with the records that pin them."""
+
+    def __init__(self, storage: Storage, farmers: Podman, workloads: Path, allowed_registries: Sequence[str]) -> None:
+        self._storage, self._podman, self._farmers, self._workloads = storage, storage.podman, farmers, workloads
+        self._registries = Registries(storage, allowed_registries)
+        self._by_customer, self._by_name = KeyedSemaphore(_PULLS_PER_CUSTOMER), KeyedSemaphore(1)
+        self._lock = threading.Lock()  # keeps images from being removed while one is pinned
+        self._users: set[str] = set()  # the names of the containers that hold the storage
+        self._pulls = 0
+
+    def hold_storage(self, workload: LocalWorkload) -> None:
+        """Open the storage, and keep it until `release`."""
+        with self._lock:
+            self._users.add(workload.name)
+            self._storage.open()
+
+    def keep(self, workload: LocalWorkload, record: Record) -> None:
+        """Save a record whose image did not come from `provide`. This pins the image."""
+        with self._lock:
+            workload.save_record(record)
+
+    def provide(
+        self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None = None
+    ) -> Image:
+        """Return a container's image, and pull it if it is missing. A new container's image is pinned in its record."""
+        if record.image and self._podman.inspect("image", record.image.id):
+            return record.image
+        task.set("pending", f"pulling the image {name}")
+        try:
+            with self._by_customer.take(task.workload.customer, task), self._by_name.take(name, task):
+                for _ in range(_PULL_ATTEMPTS):
+                    with self._pulling():
+                        image_id = self._fetch(task, record.image, name, login)
+                        self._storage.sync()
+                        if image := self._pin(workload, record, image_id, name):
+                            return image
+                raise RuntimeError("it was removed from the node meanwhile")
+        except PodmanHangs:
+            raise
+        except RuntimeError as error:
+            self.remove_unused()
+            if record.image and (record.is_prepared or not workload.since):
+                advice = "a retry starts it anew, with the image that has this name now"
+                raise RuntimeError(f"its image {name} is gone from the node, and {error}; {advice}") from error
+            raise RuntimeError(f"the image {name} cannot be pulled: {error}") from error
+
+    def release(self, workload: LocalWorkload) -> None:
+        """Remove a deleted container's image if it is unused, and the whole storage after the last container."""
+        with self._lock:
+            self._users.discard(workload.name)
+            if not self._users and not any(self._workloads.glob(f"*/{RECORD_FILES}")):
+                self._storage.remove()
+                return
+        self.remove_unused()
+
+    def remove_unused(self) -> None:
+        """Remove the images that no record pins, and the layers of unfinished pulls."""
+        with self._lock:
+            if not self._storage.exists:
+                return
+            try:
+                self._storage.open()
+                # Listing also makes podman remove the layer that a killed pull was unpacking.
+                stored = re.findall("[0-9a-f]{64}", self._podman("images", "--all", "--quiet", "--no-trunc"))
+                stored += [] if self._pulls else self._images_of_orphan_layers()
+                records = filter(None, map(read_record, self._workloads.glob(f"*/{RECORD_FILES}")))
+                if unused := set(stored) - {record.image.id for record in records if record.image}:
+                    self._podman.run_unthrottled("image", "rm", "--force", "--no-prune", *unused, timeout=PULL_TIMEOUT)
+            except RuntimeError as error:
+                logger.warning("unused images could not be removed: %s", error)
+
+    @contextmanager
+    def _pulling(self) -> Iterator[None]:
+        with self._lock:
+            self._pulls += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._pulls -= 1
+
+    def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> str:
+        """Pull an image, or copy it from the farmer's podman, and return its id."""
+        free_before = self._storage.free_share()
+
+        def watch() -> None:
+            task.raise_if_cancelled()
+            if self._storage.free_share() < min(_MIN_FREE_SHARE, free_before * 0.9):
+                raise RuntimeError(NO_SPACE)
+
+        is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"
+        if is_farmers or pinned:
+            if found := self._farmers.inspect("image", pinned.id if pinned else name):
+                return self._copy_from_farmer(found["Id"], watch)
+            if name.startswith(_LOCAL):
+                raise RuntimeError("the farmer of this node has not built it")
+        if digest := pinned.digest if pinned else name.partition("@")[2]:
+            repository = re.sub(r"(:[^/:@]+)?(@.*)?$", "", name, count=1)
+            return self._registries.pull(f"{repository}@{digest}", login, watch)
+        return self._registries.pull(name, login, watch)
+
+    def _copy_from_farmer(self, image_id: str, watch: Callable[[], None]) -> str:
+        if self._podman.inspect("image", image_id):
+            return image_id
+        with TemporaryDirectory(dir=self._storage.downloads) as folder:
+            save = ("save", "--quiet", "--format", "docker-dir", "--output", f"{folder}/image", image_id)
+            run("podman", *save, timeout=PULL_TIMEOUT, watch=watch)
+            pull = ("pull", "--quiet", f"dir:{folder}/image")
+            return run("podman", *pull, timeout=PULL_TIMEOUT, env=self._podman.env, watch=watch).split()[-1]
+
+    def _pin(self, workload: LocalWorkload, record: Record, image_id: str, name: str) -> Image | None:
+        """Pin an image in a container's record. Return None if the image was removed since its pull."""
+        with self._lock:
+            found = self._podman.inspect("image", image_id)
+            if found is None:
+                return None
+            if found["Architecture"] not in ("", ARCHITECTURE, _ALSO_RUNS.get(ARCHITECTURE)):
+                raise RuntimeError(f"it is made for {found['Architecture']}, but this node has {ARCHITECTURE}")
+            if unsafe := [each for each in found.get("Annotations") or () if each.startswith(_UNSAFE_ANNOTATIONS)]:
+                raise RuntimeError(f"its annotation {unsafe[0]} asks for privileges on the node")
+            digest = record.image.digest if record.image else name.partition("@")[2]
+            record.image = image_from(found | {"Digest": digest} if digest else found)
+            workload.save_record(record)
+            return record.image
+
+    def _images_of_orphan_layers(self) -> Iterator[str]:
+        """Wrap the layers of failed pulls in dummy images, because podman removes layers only with their image."""
+        layers, images, containers = (self._storage.index(kind) for kind in ("layers", "images", "containers"))
+        by_id = {layer["id"]: layer for layer in layers}
+        used = {each.get(field) for each in (*layers, *images, *containers) for field in ("parent", "layer")}
+        used |= {layer for image in images for layer in image.get("mapped-layers", ())}
+        for layer in (each for each in layers if each["id"] not in used and "diff-digest" in each):
+            chain = [layer]
+            while parent := by_id.get(chain[0].get("parent")):
+                chain.insert(0, parent)
+            with TemporaryDirectory(dir=self._storage.downloads) as folder, suppress(RuntimeError):
+                _write_image(Path(folder), [(each["diff-digest"], each["diff-size"]) for each in chain])
+                yield self._podman("pull", "--quiet", f"dir:{folder}").split()[-1]
+
+
+def _write_image(folder: Path, layers: Sequence[tuple[str, int]]) -> None:
+    """Write the manifest and configuration of an image whose layers, as digest and size, are already in the storage."""
+    kind, rootfs = "application/vnd.oci.image", {"type": "layers", "diff_ids": [digest for digest, _ in layers]}
+    config = json.dumps({"architecture": ARCHITECTURE, "os": "linux", "config": {}, "rootfs": rootfs}).encode()
+    config_hash = sha256(config).hexdigest()
+    manifest = {
+        "schemaVersion": 2,
+        "config": {"mediaType": f"{kind}.config.v1+json", "digest": f"sha256:{config_hash}", "size": len(config)},
+        "layers": [{"mediaType": f"{kind}.layer.v1.tar", "digest": digest, "size": size} for digest, size in layers],
+    }
+    (folder / config_hash).write_bytes(config)
+    (folder / "manifest.json").write_text(json.dumps(manifest), encoding="ascii")

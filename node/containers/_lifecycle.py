@@ -1,0 +1,260 @@
+"""Starts, watches, stops and deletes containers. Begin with `ContainerLifecycle.run_container`.
+
+The methods run in the thread of a `Task`. They are idempotent, and can resume from any state: a new container, a
+crashed agent, or a rebooted machine.
+"""
+
+import os
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+from ...rules import WorkloadOptions, unseal_options, with_log_lines
+from ..network._networks import NetworkManager
+from ..system._logs import Logs
+from ..system._loop_disks import mount_disk, remove_folder
+from ..system._podman import ContainerState, Podman, PodmanHangs
+from ..system._tasks import KeyedSemaphore, Task
+from ..system._workload import Image, LocalWorkload, Record
+from ._arguments import write_hosts
+from ._commands import Containers, remove_container, remove_secrets
+from ._dependencies import Dependencies
+from ._images import Images, image_name
+from ._legacy import LegacyContainers
+from ._probes import healthcheck_of
+from ._versions import Versions
+from ._watcher import Unhealthy, Watcher, describe_end, is_shutting_down, report_of
+from ._zdb import is_configured, start_zdb, zdb_result_data
+
+# How many run at once, so that no customer starves the others.
+_STARTS_PER_CUSTOMER, _STOPS_PER_CUSTOMER, _CHECKS_PER_CUSTOMER = 2, 8, 4
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+_NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
+
+
+@dataclass(slots=True)
+class ContainerLifecycle:
+    """Runs and removes containers and 0-db."""
+
+    containers: Containers
+    farmers_podman: Podman
+    images: Images
+    legacy: LegacyContainers
+    versions: Versions
+    networks: NetworkManager
+    dependencies: Dependencies
+    logs: Logs
+    unseal: Callable[[str], str]
+    root_size: int  # bytes
+    _starts: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STARTS_PER_CUSTOMER))
+    _stops: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _STOPS_PER_CUSTOMER))
+    _checks: KeyedSemaphore = field(default_factory=partial(KeyedSemaphore, _CHECKS_PER_CUSTOMER))
+
+    def run_container(self, task: Task) -> None:
+        """Start a container unless it runs, and watch it. Raise why it exited, unless it is a job that succeeded.
+
+        Any other version of the container is replaced. So this also applies a revision, and rolls one back.
+        """
+        workload = task.workload
+        record, found = self._look_up(task)
+        state = found if found.since == workload.since else ContainerState()
+        task.result_data = report_of(workload, record)
+        if not state.is_running and self._is_finished_job(workload, record, state):
+            if found is not state:
+                self._remove(workload, record, found)
+            return self._finish_job(task, record)
+        options = unseal_options(workload.options, self.unseal, workload.spec)
+        if state.is_running:
+            namespaces = self.dependencies.networks(task)
+            with self._starts.take(workload.customer, task):
+                addresses = self.networks.attach(workload, namespaces, state.pid)
+        else:
+            state, addresses = self._start_container(task, record, found, options)
+        task.has_started, task.pid = True, state.pid
+        # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
+        image = Image("") if record.is_inherited or not record.image else record.image
+        check = healthcheck_of(options.healthcheck, image.healthcheck)
+        with self._pidfd(state) as pidfd:
+            watcher = Watcher(task, record, self.podman_of(record), state.pid, addresses, self._checks)
+            try:
+                watcher.watch(pidfd, check, next(iter(self.dependencies.networks(task)), None))
+            except Unhealthy as error:
+                raise RuntimeError(self._with_last_logs(str(error), workload, record)) from error
+        state = self._state_after_end(workload, record)
+        if self._is_finished_job(workload, record, state):
+            return self._finish_job(task, record)
+        raise RuntimeError(self._why_it_ended(workload, record, state))
+
+    def run_zdb(self, task: Task, image_name: str) -> None:
+        """Start a 0-db unless it runs, wait until it exits, and raise why."""
+        workload = task.workload
+        record, state = self._look_up(task)
+        netns = self.dependencies.any_network(task)
+        is_there = state.is_running and Path(netns.path).samefile(f"/proc/{state.pid}/ns/net")
+        if not (is_there and is_configured(workload)):
+            self.images.hold_storage(workload)
+            image = self.images.provide(task, workload, record, image_name)
+            self._remove(workload, record, state)
+            log_file = self.logs.create(netns.name, workload.gwid)
+            record.is_inherited, record.log_offset = False, log_file.stat().st_size
+            workload.save_record(record)
+            start_zdb(self.containers, workload, image, netns, log_file, self.unseal)
+            state = self.containers.podman.state(workload.name)
+        with self._pidfd(state) as pidfd:
+            task.result_data = zdb_result_data(workload, netns)
+            task.set("ok")
+            if pidfd is not None:
+                task.sleep(None, pidfd=pidfd)
+        raise RuntimeError(self._why_it_ended(workload, record, self._state_after_end(workload, record)))
+
+    def stop(self, task: Task) -> None:
+        """Stop a container, and remove it from podman. Its disk stays."""
+        workload = task.workload
+        self.legacy.adopt(workload)
+        records = workload.records()
+        for record in {each.is_inherited: each for each in records.values()}.values():  # one for each podman
+            if not record.is_inherited:
+                self.images.hold_storage(workload)
+            with self._stops.take(workload.customer, task):
+                self._remove(workload, record, self.podman_of(record).state(workload.name))
+                remove_secrets(self.podman_of(record), workload.name)
+                if len(records) > 1 and not record.is_inherited:
+                    self.containers.end_preflight(workload)
+
+    def write_hosts(self, workload: LocalWorkload) -> None:
+        """Update a container's /etc/hosts from its workload."""
+        write_hosts(workload, unseal_options(workload.options, self.unseal, workload.spec), workload.folder / "disk")
+
+    def delete(self, task: Task) -> None:
+        """Stop a container, and delete its root file system, its logs, and its image unless others use it."""
+        workload = task.workload
+        self.stop(task)
+        self.networks.remove_public_address(workload.name)
+        self.logs.remove(workload.gwid)
+        remove_folder(workload.folder)
+        self.images.release(workload)
+        self.legacy.clean_up()
+
+    def _look_up(self, task: Task) -> tuple[Record, ContainerState]:
+        workload = task.workload
+        with self._starts.take(workload.customer, task):
+            record = self.versions.record_of(workload)
+            if not record.is_inherited:
+                self.images.hold_storage(workload)
+            return record, self.podman_of(record).state(workload.name)
+
+    def _start_container(
+        self, task: Task, record: Record, old: ContainerState, options: WorkloadOptions
+    ) -> tuple[ContainerState, dict[str, str]]:
+        """Pull the image, create the container, attach its networks and start it. Return its state and addresses.
+
+        As under Compose, a new container is created while its dependencies are still starting.
+        """
+        workload, had_image, is_new = task.workload, record.image is not None, not (old.status or record.is_prepared)
+        self.images.hold_storage(workload)
+        image = self.images.provide(task, workload, record, image_name(workload), options.registry_login)
+        task.result_data = report_of(workload, record)
+        if old.since <= workload.since:  # a rollback does not wait for dependencies
+            self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
+        task.set("pending")
+        namespaces, volumes = self.dependencies.networks(task), self.dependencies.volumes(task)
+        with self._starts.take(workload.customer, task):
+            self._remove(workload, record, old, is_replaced=True)
+            disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
+            if record.is_inherited:
+                self.versions.convert(workload, record, disk, has_same_image=had_image)
+            if not record.is_prepared or old.since != workload.since:
+                self.versions.prepare_disk(task, disk)
+            record.keeps_folders = record.keeps_folders or not record.is_prepared
+            log_file = self.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
+            with _program_errors():
+                state = self.containers.prepare(
+                    workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file
+                )
+            addresses, task.is_created = self.networks.attach(workload, namespaces, state.pid), True
+        if is_new:
+            self.dependencies.wait_for_containers(task, has_run=False)
+            task.set("pending")
+        record.is_prepared, record.log_offset = True, log_file.stat().st_size
+        record.boot_id = _BOOT_ID.read_text(encoding="ascii")
+        workload.save_record(record)
+        with _program_errors():
+            self.containers.start(workload)
+        return state, addresses
+
+    def _remove(
+        self, workload: LocalWorkload, record: Record, state: ContainerState, *, is_replaced: bool = False
+    ) -> None:
+        remove_container(self.podman_of(record), workload.name, state, is_replaced=is_replaced)
+        if record.is_inherited:
+            remove_secrets(self.farmers_podman, workload.name)
+
+    def _is_finished_job(self, workload: LocalWorkload, record: Record, state: ContainerState) -> bool:
+        """Return whether a container is a job that must not run again, and record how it ended."""
+        policy = workload.options.restart
+        if record.is_done or record.failure or policy == "always" or state.exit_code is None:
+            return record.is_done or bool(record.failure)
+        # A shutdown stops all programs, and a server then exits with code 0, too.
+        is_interrupted = record.boot_id != _BOOT_ID.read_text(encoding="ascii") or is_shutting_down()
+        if state.exit_code == 0 and (policy == "no" or not is_interrupted):
+            record.is_done = True
+        elif policy == "no" and not is_interrupted:
+            record.failure = self._why_it_ended(workload, record, state)
+        else:
+            return False
+        workload.save_record(record)
+        return True
+
+    @staticmethod
+    def _finish_job(task: Task, record: Record) -> None:
+        task.result_data, task.has_started = report_of(task.workload, record), True
+        if record.failure:
+            raise RuntimeError(record.failure)
+
+    def _why_it_ended(self, workload: LocalWorkload, record: Record, state: ContainerState) -> str:
+        return self._with_last_logs(describe_end(workload, state), workload, record)
+
+    def _with_last_logs(self, reason: str, workload: LocalWorkload, record: Record) -> str:
+        return with_log_lines(reason, self.logs.last_lines(workload.gwid, record.log_offset))
+
+    def _state_after_end(self, workload: LocalWorkload, record: Record) -> ContainerState:
+        podman = self.podman_of(record)
+        if (state := podman.state(workload.name)).is_running:  # conmon has not told podman yet
+            podman.run_unthrottled("wait", "--interval", "50ms", workload.name)
+            return podman.state(workload.name)
+        return state
+
+    def podman_of(self, record: Record) -> Podman:
+        return self.farmers_podman if record.is_inherited else self.containers.podman
+
+    @staticmethod
+    @contextmanager
+    def _pidfd(state: ContainerState) -> Iterator[int | None]:
+        """Yield a pidfd of a container's program, or None if it has already exited."""
+        try:
+            pidfd = os.pidfd_open(state.pid)
+        except OSError:
+            yield None
+            return
+        try:
+            yield pidfd
+        finally:
+            os.close(pidfd)
+
+
+@contextmanager
+def _program_errors() -> Iterator[None]:
+    """Reword the errors of runc and crun about a program that cannot start."""
+    try:
+        yield
+    except PodmanHangs:
+        raise
+    except RuntimeError as error:
+        if not (found := _NO_PROGRAM.search(str(error))):
+            raise
+        reason = "Permission denied" if "permission" in str(error).lower() else "No such file or directory"
+        advice = "check its entrypoint and command"
+        raise RuntimeError(f"its program {found['runc'] or found['crun']} cannot start: {reason}; {advice}") from error

@@ -1,0 +1,111 @@
+"""Probes a running container: runs its health check, and finds the ports that answer HTTP."""
+
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from ipaddress import IPv6Address, ip_address
+from pathlib import Path
+from secrets import token_hex
+
+import msgspec
+
+from ...rules import Healthcheck
+from ..system._podman import Podman
+from ..system._process import enter_netns, spawn
+from ..system._tasks import Task, seconds_until
+
+_DEFAULTS = Healthcheck(interval=30, timeout=30, start_interval=1, retries=3)
+_EXEC_GRACE_PERIOD = 5.0  # seconds that podman may need before the command starts
+_QUOTED_OUTPUT, _MAX_OUTPUT = 400, 2**24  # bytes
+_CANCEL_INTERVAL = 0.2  # seconds
+_HTTP_TIMEOUT = 2.0  # seconds
+_MAX_PORTS = 8
+NOT_HTTP = frozenset((21, 22, 25, 53, 443, 465, 587, 993, 1883, 3306, 5432, 5672, 6379, 8443, 11211, 27017))
+"""Ports of other protocols, whose servers would log an error for a request."""
+
+
+def healthcheck_of(requested: Healthcheck | None, of_image: Healthcheck) -> Healthcheck | None:
+    """Merge the customer's health check, the image's and the defaults. Return None if there is no check."""
+    sources = (requested or of_image, of_image, _DEFAULTS)
+    fields = {name: [getattr(each, name) for each in sources] for name in Healthcheck.__struct_fields__}
+    check = msgspec.structs.replace(_DEFAULTS, **{name: next(filter(None, found), 0) for name, found in fields.items()})
+    return check if check.test and check.test[0] in ("CMD", "CMD-SHELL") and check.test[1:] else None
+
+
+def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) -> str:
+    """Run a health check in a task's container, whose init process is ``pid``. Return why it fails, or ""."""
+    argv = check.test[1:] if check.test[0] == "CMD" else ("/bin/sh", "-c", check.test[1])
+    marker = f"WORKLOADMANAGER_HEALTHCHECK={token_hex(8)}"
+    deadline, output, size = time.monotonic() + check.timeout + _EXEC_GRACE_PERIOD, b"", 0
+    command = ("podman", "exec", "--env", marker, task.workload.name, *argv)
+    with spawn(command, env=podman.env, stderr=subprocess.STDOUT) as process:
+        assert process.stdout  # noqa: S101 - for the type checker
+        poll = select.poll()
+        poll.register(process.stdout, select.POLLIN)
+        try:
+            while seconds_until(deadline) > 0 and size < _MAX_OUTPUT:
+                task.raise_if_cancelled()
+                if not poll.poll(_CANCEL_INTERVAL * 1000):
+                    continue
+                if not (piece := os.read(process.stdout.fileno(), 65_536)):
+                    with suppress(subprocess.TimeoutExpired):
+                        return _failure_of(process.wait(max(seconds_until(deadline), 0)), output)
+                output, size = (output + piece)[-_QUOTED_OUTPUT:], size + len(piece)
+        finally:
+            if process.poll() is None:
+                _kill_marked(pid, marker)
+                process.kill()
+    return f"it did not end within {check.timeout:g} seconds"
+
+
+def _failure_of(status: int, output: bytes) -> str:
+    text = output.decode(errors="replace").strip()
+    return f"it ended with code {status}{f': {text}' * bool(text)}" if status else ""
+
+
+def _kill_marked(pid: int, marker: str) -> None:
+    """Kill a container's processes with ``marker`` in their environment. Killing ``podman exec`` would not."""
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            is_inside = (process / "ns/pid").samefile(f"/proc/{pid}/ns/pid")
+            if is_inside and marker.encode() in (process / "environ").read_bytes():
+                os.kill(int(process.name), signal.SIGKILL)
+
+
+def listening_ports(pid: int) -> list[int]:
+    """Return the lowest TCP ports on which a container listens, except on loopback and those in `NOT_HTTP`."""
+    return sorted(set(_listening(pid)) - NOT_HTTP)[:_MAX_PORTS]
+
+
+def _listening(pid: int) -> Iterator[int]:
+    for table in ("tcp", "tcp6"):
+        with suppress(OSError), Path(f"/proc/{pid}/net/{table}").open(encoding="ascii") as lines:
+            next(lines, "")
+            for _, local, _, state, *_ in map(str.split, lines):
+                if state != "0A":  # sockets that listen come first
+                    break
+                address, _, port = local.partition(":")
+                groups = [int(address[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(address), 8)]
+                found = ip_address(b"".join(groups))
+                if not ((found.ipv4_mapped if isinstance(found, IPv6Address) else None) or found).is_loopback:
+                    yield int(port, 16)
+
+
+def answers_http(netns_path: str, address: str, port: int) -> bool | None:
+    """Return whether a container answers HTTP on a port, from inside its network; None if there is no answer yet."""
+    try:
+        with enter_netns(netns_path):
+            connection = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
+        with connection:
+            connection.settimeout(_HTTP_TIMEOUT)
+            connection.connect((address, port))
+            connection.sendall(b"HEAD / HTTP/1.0\r\nUser-Agent: workloadmanager-node\r\n\r\n")
+            return connection.recv(5, socket.MSG_WAITALL) == b"HTTP/"
+    except OSError:
+        return None

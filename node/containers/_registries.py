@@ -1,0 +1,152 @@
+"""Pulls an image for a customer: with the customer's login or none, and never from this machine or its LAN.
+
+A registry's name can resolve to the LAN, and a registry can redirect there. So each pull runs with its own GID, and
+nftables rejects the egress of that GID to the LAN.
+"""
+
+import base64
+import json
+import os
+import secrets
+import subprocess
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import cached_property
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from urllib.parse import urlsplit
+
+from ...rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
+from ..network._lan import Lan, resolve
+from ..system._podman import QUERY_TIMEOUT
+from ..system._podman_storage import Storage
+from ..system._process import run, spawn
+
+PULL_TIMEOUT = 3600.0  # seconds
+NO_SPACE = "it does not fit into the space that this node has for images"
+
+_FIRST_GID, _GIDS = 2**30 - 2**24, 2**24  # of pulls; below those of customers
+_PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
+_CAUSES = {
+    ("toomanyrequests", "429 too many"): "the registry allows no more pulls for now; give a registry_login, or wait",
+    ("manifest unknown", "name unknown", "not found", "statuscode: 404"): "the registry has no such image or tag",
+    ("unauthorized", "denied", "authentication required", "username/password", "statuscode: 40"): (
+        "the registry has no such image, or it is private and needs the right registry_login"
+    ),
+    ("no image found in",): "it is not made for the processor of this node",
+    ("no space left",): NO_SPACE,
+    ("no such host",): "the name of its registry does not exist",
+}
+"""Messages for customers, by substrings of podman's error."""
+
+
+def full_name(image: str) -> str:
+    """Return the fully qualified name of an image. podman would match a short name against other customers' images."""
+    found = IMAGE_NAME.fullmatch(image)
+    if found is None:
+        raise RuntimeError(f"{image} is not the name of an image, such as docker.io/library/nginx:1.27")
+    host, path = registry_of(image), found["path"]
+    return f"{host}/{'library/' * (host == 'docker.io' and '/' not in path)}{path}{found['version'] or ':latest'}"
+
+
+class Registries:
+    """Pulls from registries. ``allowed`` lists the hosts in the LAN that customers may pull from."""
+
+    def __init__(self, storage: Storage, allowed: Sequence[str]) -> None:
+        self._storage, self._allowed = storage, allowed
+        self._proxies = {name: text for name, text in os.environ.items() if name.upper() in _PROXIES}
+
+    def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None]) -> str:
+        """Pull an image, given its full name, and return its id. If ``watch`` raises, the pull is killed."""
+        registry = registry_of(name)
+        if not may_pull_from(registry, self._allowed):
+            raise RuntimeError(_refusal(registry))
+        lan, exceptions = Lan.read(), [*self._allowed, *self._mirrors, *self._proxy_hosts()]
+        with TemporaryDirectory(dir=self._storage.downloads) as folder, _egress_filter(lan, exceptions) as gid:
+            Path(folder, "auth.json").write_text(self._auth_file(registry, login), encoding="utf-8")
+            env = {**(self._storage.podman.env or {}), **self._proxies}
+            env |= {"TMPDIR": folder, "REGISTRY_AUTH_FILE": f"{folder}/auth.json"}
+            try:
+                argv = ("podman", "pull", "--quiet", "--", f"docker://{name}")
+                return run(*argv, timeout=PULL_TIMEOUT, env=env, gid=gid, watch=watch).split()[-1]
+            except RuntimeError as error:
+                host, _ = _split(registry)
+                is_refused = "connection refused" in str(error) and any(map(lan.has, resolve(host)))
+                is_allowed = any(_split(each)[0] == host for each in self._allowed)
+                raise RuntimeError(_refusal(registry) if is_refused and not is_allowed else _cause(error)) from error
+
+    @cached_property
+    def _settings(self) -> dict[str, dict[str, object]]:
+        """The registries in the farmer's registries.conf, by their prefixes."""
+        found = json.loads(self._storage.podman("info", "--format", "{{json .Registries}}", timeout=QUERY_TIMEOUT))
+        return {prefix: each for prefix, each in (found or {}).items() if isinstance(each, dict)}
+
+    @property
+    def _mirrors(self) -> list[str]:
+        """The mirrors and redirects in registries.conf. The farmer chose them, so they may be in the LAN."""
+        hosts = []
+        for prefix, each in self._settings.items():
+            mirrors = each.get("Mirrors")
+            hosts += [mirror["Location"] for mirror in mirrors] if isinstance(mirrors, list) else []
+            hosts += [str(each["Location"])] if each.get("Location") not in (prefix, "", None) else []
+        return [host.partition("/")[0] for host in hosts]
+
+    def _proxy_hosts(self) -> list[str]:
+        urls = [text for name, text in self._proxies.items() if name.upper() != "NO_PROXY" and text]
+        return [urlsplit(url if "//" in url else f"//{url}").netloc.rpartition("@")[2] for url in urls]
+
+    def _auth_file(self, registry: str, login: RegistryLogin | None) -> str:
+        """Return the auth.json for a pull. The login is for the registry, and for the farmer's redirect of it."""
+        if login is None:
+            return "{}"
+        location = str(self._settings.get(registry, {}).get("Location") or registry).partition("/")[0]
+        entry = {"auth": base64.b64encode(f"{login.username}:{login.password}".encode()).decode()}
+        return json.dumps({"auths": dict.fromkeys((registry, location), entry)})
+
+
+@contextmanager
+def _egress_filter(lan: Lan, exceptions: Sequence[str]) -> Iterator[int]:
+    """Yield a GID whose processes reach nothing in the LAN except DNS and the ``HOST[:PORT]`` in ``exceptions``.
+
+    The table is owned by its ``nft`` process. So no other program can flush it, and it vanishes with that process.
+    """
+    gid = _FIRST_GID + secrets.randbelow(_GIDS)
+    rules = ["meta l4proto { tcp, udp } th dport 53 accept"]
+    for host, port in map(_split, dict.fromkeys(exceptions)):
+        ports = f"tcp dport {port} " if port else ""
+        rules += [f"{'ip6' if each.version == 6 else 'ip'} daddr {each} {ports}accept" for each in resolve(host)]
+    rules += [f"{to} meta l4proto tcp reject with tcp reset" for to in ("ip daddr @lan4", "ip6 daddr @lan6")]
+    table = f"""add table inet wm-pull-{gid} {{ flags owner; {lan.nft_sets().replace(chr(10), "; ")};
+        chain pull {{ {"; ".join(rules)}; }};
+        chain output {{ type filter hook output priority -150; meta skgid {gid} jump pull; }}; }}"""
+    with spawn(("nft", "--interactive"), stderr=subprocess.STDOUT) as nft:
+        assert nft.stdin and nft.stdout  # noqa: PT018, S101 - for the type checker
+        try:
+            nft.stdin.write(f"{' '.join(table.split())}\nlist tables\n".encode())
+            nft.stdin.flush()
+            for line in nft.stdout:
+                if line.endswith(f"table inet wm-pull-{gid}\n".encode()):
+                    break
+                if b"Error" in line:
+                    raise RuntimeError(f"the firewall of this node failed: {line.decode(errors='replace').strip()}")
+            else:
+                raise RuntimeError("the firewall of this node failed: nft has ended")
+            yield gid
+        finally:
+            nft.kill()
+
+
+def _split(registry: str) -> tuple[str, int]:
+    """Return the host of ``HOST[:PORT]``, and the port or 0."""
+    parts = urlsplit(f"//{registry}")
+    return parts.hostname or "", parts.port or 0
+
+
+def _refusal(registry: str) -> str:
+    return f"{registry} is in the private network of this node; its farmer can allow it with --allow-registry"
+
+
+def _cause(error: RuntimeError) -> str:
+    """Return why a pull failed, reworded for the customer if the cause is a common one."""
+    text = str(error)
+    return next((cause for patterns, cause in _CAUSES.items() if any(each in text.lower() for each in patterns)), text)

@@ -1,0 +1,149 @@
+"""The versions of a container across revisions: what a new one takes over, and when an old one is removed.
+
+All versions share a name, addresses and a disk. Each has its own record, and its own root file system on that disk.
+"""
+
+import logging
+import shutil
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import msgspec
+
+from ...private_files import replace_private_file
+from ...rules import unseal_options
+from ..system._podman import Podman, PodmanHangs
+from ..system._process import run
+from ..system._tasks import Task
+from ..system._workload import Image, LocalWorkload, Record
+from ._commands import Containers, remove_container, remove_secrets
+from ._images import Images, image_name
+from ._legacy import LegacyContainers
+from ._volume_populate import COPY_TIMEOUT
+
+logger = logging.getLogger(__name__)
+
+_PAST_IMAGES, _MAX_PAST_IMAGES = "images.json", 100  # those that a container has had, by digest
+_MIN_FREE_SHARE = 0.1  # of its disk, which a new version needs
+
+
+@dataclass(frozen=True, slots=True)
+class Versions:
+    """Each method runs in the thread of a task."""
+
+    _containers: Containers
+    _farmers_podman: Podman
+    _images: Images
+    _legacy: LegacyContainers
+    _unseal: Callable[[str], str]
+
+    def record_of(self, workload: LocalWorkload, earlier: Record | None = None) -> Record:
+        """Return the record of a version. A new one keeps the image of ``earlier``, by default of the latest one."""
+        if record := workload.load_record() or self._legacy.adopt(workload):
+            return record
+        if workload.kind != "container":
+            return Record()
+        records = [each for each in workload.records().values() if each.image]
+        record = Record(image_name=image_name(workload), pull=workload.options.pull)
+        earlier = earlier or (records[-1] if records else None)
+        if earlier and earlier.image_name == record.image_name and earlier.pull >= record.pull:
+            record.image = earlier.image
+        if "@" in record.image_name:
+            record.image = _past_images(workload).get(record.image_name.partition("@")[2])
+        if record.image:
+            self._images.keep(workload, record)
+        return record
+
+    def prepare(self, task: Task, earlier: LocalWorkload) -> None:
+        """Pull and validate a new version while the earlier one still runs."""
+        workload, before = task.workload, earlier.load_record() or self._legacy.adopt(earlier)
+        self._images.hold_storage(workload)
+        if before and not before.image_name:
+            before.image_name, before.pull = image_name(earlier), earlier.options.pull
+        if before and before.image:
+            _remember_image(workload, before.image)
+        record = self.record_of(workload, before)
+        options = unseal_options(workload.options, self._unseal, workload.spec)
+        image = self._images.provide(task, workload, record, record.image_name, options.registry_login)
+        if before and before.is_inherited and before.image:  # a rollback needs the image in the node's own storage
+            self._images.provide(task, earlier, before, before.image_name)
+        self._containers.preflight(workload, options, image, is_new=not (before and before.image == image))
+
+    def prepare_disk(self, task: Task, disk: Path) -> None:
+        """Prepare the disk for a version, after the previous one has stopped."""
+        for since, record in task.workload.records().items():
+            earlier = task.workload.at(since)
+            if since == task.workload.since or not record.is_prepared:
+                continue
+            if record.is_inherited:
+                remove_container(self._farmers_podman, earlier.name, self._farmers_podman.state(earlier.name))
+            if not record.keeps_folders and record.image:
+                self._extract_anonymous_volumes(task, earlier, record, disk)
+            total, _, free = shutil.disk_usage(disk)
+            if free < total * _MIN_FREE_SHARE and record.keeps_folders:  # a rollback then gets a new root
+                record.is_prepared = False
+                earlier.save_record(record)
+                _remove_root(earlier)
+
+    def convert(self, workload: LocalWorkload, record: Record, disk: Path, *, has_same_image: bool) -> None:
+        """Migrate a stopped container of version 0.2 to the node's own podman."""
+        remove_secrets(self._farmers_podman, workload.name)
+        self._legacy.convert_root(workload, disk, has_same_image=has_same_image)
+        record.is_inherited = False
+        workload.save_record(record)
+        self._legacy.clean_up()
+
+    def release_others(self, task: Task) -> None:
+        """Remove the roots and images of the versions to which a container can no longer roll back."""
+        try:
+            self._release_others(task)
+        except PodmanHangs:
+            raise
+        except (RuntimeError, OSError) as error:  # it is retried after the next start
+            logger.warning("earlier versions of workload %s could not be removed: %s", task.workload.gwid, error)
+
+    def _release_others(self, task: Task) -> None:
+        workload, records = task.workload, task.workload.records()
+        self._images.hold_storage(workload)
+        has_started = workload.since in records and records[workload.since].is_prepared
+        state = self._containers.podman.state(workload.name)
+        is_mounted, released = (workload.folder / "disk").is_mount(), []
+        for since, record in records.items():
+            has_data = record.is_prepared and ((since < workload.since and not has_started) or not is_mounted)
+            if since != workload.since and not has_data and not (state.status and state.since == since):
+                released.append(other := workload.at(since))
+                _remove_root(other)
+                other.save_record(Record())  # unpins the image; the file lets the next agent finish the cleanup
+        self._containers.end_preflight(workload)
+        self._images.remove_unused()
+        self._legacy.clean_up()
+        for other in released:
+            other.record_file.unlink()
+
+    def _extract_anonymous_volumes(self, task: Task, earlier: LocalWorkload, record: Record, disk: Path) -> None:
+        """Move the ``VOLUME`` folders out of the root of a container that version 0.3 or earlier started."""
+        image = self._images.provide(task, earlier, record, record.image_name or image_name(earlier))
+        if record.is_inherited:
+            self.convert(earlier, record, disk, has_same_image=True)
+        if image.volumes:
+            self._containers.extract_anonymous_volumes(earlier, image, disk)
+        record.keeps_folders = True
+        earlier.save_record(record)
+
+
+def _remove_root(workload: LocalWorkload) -> None:
+    run("rm", "-rf", "--one-file-system", *workload.root_folders.values(), timeout=COPY_TIMEOUT)
+
+
+def _past_images(workload: LocalWorkload) -> dict[str, Image]:
+    try:
+        return msgspec.json.decode((workload.folder / _PAST_IMAGES).read_bytes(), type=dict[str, Image])
+    except FileNotFoundError:
+        return {}
+
+
+def _remember_image(workload: LocalWorkload, image: Image) -> None:
+    """Record an image by its digest, so that a rollback to it needs no registry while the node has it."""
+    images = [each for each in _past_images(workload).items() if each[0] != image.digest] + [(image.digest, image)]
+    replace_private_file(workload.folder / _PAST_IMAGES, msgspec.json.encode(dict(images[-_MAX_PAST_IMAGES:])))

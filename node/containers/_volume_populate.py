@@ -1,0 +1,104 @@
+"""Populates an empty volume with the files that the image has at its mount point, as Docker does.
+
+The node does this as root while the customer controls both sides: the image can have symlinks that lead out of it, and
+another container can have the volume mounted. So each folder is opened once, and then used only by file descriptor.
+"""
+
+import ctypes
+import fcntl
+import os
+import stat
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path, PurePosixPath
+
+from ...private_files import sync
+from ..system._process import LIBC, run
+
+_OPENAT2 = 437  # the number of this system call, on all architectures
+_RESOLVE_IN_ROOT, _RESOLVE_NO_MAGICLINKS = 0x10, 0x02
+_STAGING = ".workloadmanager-copy"  # belongs to host root, so no container can enter it
+COPY_TIMEOUT = 3600.0  # seconds
+
+
+@contextmanager
+def open_folder(root: Path, path: str) -> Iterator[int]:
+    """Open a folder as if ``root`` were ``/``, so that no symlink leads out of it. Yield its file descriptor."""
+    how = (ctypes.c_uint64 * 3)(os.O_DIRECTORY | os.O_CLOEXEC, 0, _RESOLVE_IN_ROOT | _RESOLVE_NO_MAGICLINKS)
+    start = os.open(root, os.O_PATH | os.O_CLOEXEC)
+    folder: int = LIBC.syscall(_OPENAT2, start, os.fsencode(path), how, ctypes.c_size_t(ctypes.sizeof(how)))
+    errno = ctypes.get_errno()
+    os.close(start)
+    if folder < 0:
+        raise OSError(errno, os.strerror(errno), path)
+    try:
+        yield folder
+    finally:
+        os.close(folder)
+
+
+def make_folder(root: Path, path: str, owner: int) -> None:
+    """Create a folder with its parents in the root file system of a container."""
+    for each in (*reversed(PurePosixPath(path).parents[:-1]), PurePosixPath(path)):
+        with open_folder(root, str(each.parent)) as parent, suppress(FileExistsError):
+            os.mkdir(each.name or ".", dir_fd=parent)
+            os.chmod(each.name, 0o755, dir_fd=parent)  # noqa: S103 - as any folder of an image
+            os.chown(each.name, owner, owner, dir_fd=parent)
+
+
+def is_empty(volume: Path) -> bool:
+    """Return whether a volume still has to be populated: it has no files, or a crash interrupted the copy."""
+    with os.scandir(volume) as entries:
+        return _copied_marker(volume).exists() or all(entry.name == _STAGING for entry in entries)
+
+
+def populate_volume(volume: Path, root: Path, mountpoint: str, *, keeps_open_for: int | None) -> None:
+    """Give an empty volume the files, the owner and the mode of a folder in the root file system of a container.
+
+    If the folder is missing, or is empty and belongs to the user ``keeps_open_for``, all users can write to the volume.
+    """
+    with ExitStack() as stack:
+        lock = stack.enter_context(volume.with_name("disk.img").open("rb"))
+        fcntl.flock(lock, fcntl.LOCK_EX)  # a container that shares the volume waits for the copy
+        try:
+            source = stack.enter_context(open_folder(root, mountpoint))
+        except (FileNotFoundError, NotADirectoryError):
+            return
+        if not is_empty(volume):
+            return
+        status = os.stat(source)  # noqa: PTH116 - a descriptor
+        has_files = bool(os.listdir(source))  # noqa: PTH208 - a descriptor
+        if has_files or status.st_uid != keeps_open_for:
+            os.chown(volume, status.st_uid, status.st_gid)
+            volume.chmod(stat.S_IMODE(status.st_mode))
+        if has_files:
+            _copy(source, volume)
+
+
+def _copy(source: int, volume: Path) -> None:
+    """Copy into a staging folder that containers cannot enter, then move the files up. Resumes after a crash."""
+    (volume / _STAGING).mkdir(mode=0o700, exist_ok=True)
+    stage = os.open(volume / _STAGING, os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    try:
+        if os.stat(stage).st_uid != 0:  # noqa: PTH116 - a descriptor
+            raise RuntimeError(f"its volume cannot be filled, as it has a folder {_STAGING}")
+        files = Path(f"/proc/{os.getpid()}/fd/{stage}/files")
+        if not _copied_marker(volume).exists():
+            run("rm", "-rf", files, timeout=COPY_TIMEOUT)
+            run("cp", "--archive", f"/proc/{os.getpid()}/fd/{source}/.", files, timeout=COPY_TIMEOUT)
+            run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
+            _copied_marker(volume).touch()
+            sync(volume.parent)
+        for entry in list(files.iterdir()) if files.exists() else ():
+            entry.rename(volume / entry.name)
+        run("rm", "-rf", files)
+        (volume / _STAGING).rmdir()
+        run("sync", "--file-system", volume, timeout=COPY_TIMEOUT)
+        _copied_marker(volume).unlink()
+    finally:
+        os.close(stage)
+
+
+def _copied_marker(volume: Path) -> Path:
+    """Return the marker file that exists while a complete copy is moved into place."""
+    return volume.with_name("copied")

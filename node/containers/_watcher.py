@@ -1,0 +1,172 @@
+"""Watches a started container until it exits, and sets its status from health checks and HTTP probes."""
+
+import math
+import subprocess
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import msgspec
+
+from ...rules import ContainerReport, Healthcheck
+from ..network._networks import Namespace
+from ..system._podman import ContainerState, Podman
+from ..system._process import spawn
+from ..system._tasks import KeyedSemaphore, Task, Trial, seconds_until
+from ..system._workload import Image, LocalWorkload, Record
+from ._probes import NOT_HTTP, answers_http, listening_ports, run_healthcheck
+from ._volume_anonymous import unmounted_volumes
+
+_SETTLE_TIME = 3.0  # seconds that a program without a health check has to run, unless it answers HTTP
+_EARLY_PROBE_INTERVAL = 0.1  # seconds between HTTP probes in that time
+_HEALTH_TIMEOUT_FACTOR = 6  # a new version has this multiple of its trial time to pass its health check
+_FIRST_CHECK_DELAY = 0.25  # seconds after the start
+_MIN_INTERVAL, _MIN_HEALTHY_INTERVAL = 0.5, 30.0  # seconds between health checks: each costs the node a podman command
+_PROBE_TIMEOUT, _UNEXPOSED_PROBE_TIMEOUT = 600.0, 30.0  # seconds of HTTP probing, with and without EXPOSE
+_MAX_LISTED, _MAX_LISTED_LENGTH = 32, 200  # of an image's ports and volumes in a result
+_KILLED = 137  # the exit code of a program that got SIGKILL
+
+
+class Unhealthy(RuntimeError):
+    """A new version has not passed its health check in time."""
+
+
+def report_of(workload: LocalWorkload, record: Record, http_ports: tuple[int, ...] = ()) -> dict[str, object]:
+    """Return the data of a container's result, without its addresses."""
+    image = record.image or Image("")
+    in_root = unmounted_volumes(workload, image)
+    ports, volumes = (
+        tuple(each[:_MAX_LISTED_LENGTH] for each in part[:_MAX_LISTED]) for part in (image.ports, in_root)
+    )
+    report = ContainerReport(image.digest, ports, http_ports, volumes, record.is_done)
+    return {"id": workload.gwid, "ipv4": "", "ipv6": "", **msgspec.to_builtins(report)}
+
+
+def describe_end(workload: LocalWorkload, state: ContainerState) -> str:
+    """Return why the program of a container does not run any more."""
+    if state.exit_code is None:
+        return "its container is not there"
+    if state.is_out_of_memory:
+        return "it ran out of memory"
+    why = f"it ended with code {state.exit_code}"
+    if state.exit_code == _KILLED:  # not every podman knows the reason
+        return f"{why}: it was killed, probably because it ran out of memory"
+    if state.exit_code == 0 and workload.kind == "container":
+        return f"{why}, but it has to keep running; a job needs restart: no"
+    return why
+
+
+def is_shutting_down() -> bool:
+    """Return whether systemd is stopping the machine."""
+    if not Path("/run/systemd/system").exists():
+        return False
+    with spawn(("systemctl", "is-system-running"), stderr=subprocess.DEVNULL) as process:
+        return process.communicate()[0].strip() == b"stopping"
+
+
+@dataclass(slots=True)
+class Watcher:
+    """Keeps the status and the result data of a task up to date while its container runs."""
+
+    _task: Task
+    _record: Record
+    _podman: Podman
+    _pid: int
+    _addresses: Mapping[str, str]
+    _check_slots: KeyedSemaphore  # for health checks
+    _started: float = field(default_factory=time.monotonic)
+    _speaks_http: dict[int, bool] = field(default_factory=dict)  # by port
+    _trial: Trial | None = None  # until it has passed
+    _was_healthy: bool = False
+    _failures: int = 0  # of its health check, in a row
+
+    def watch(self, pidfd: int | None, check: Healthcheck | None, netns: Namespace | None) -> None:
+        """Return when the program has ended. ``netns`` is its first network."""
+        self._trial = trial = self._task.trial
+        self._task.set("pending", "waiting for its health check to pass" if check else "starting")
+        settle_time = trial.seconds if trial else _SETTLE_TIME
+        next_check, next_probe = self._started + (_FIRST_CHECK_DELAY if check else settle_time), math.inf
+        if trial and trial.has_to_end:
+            self._task.set("pending", "waiting for it to complete")
+            next_check = math.inf
+        elif not check and not trial and self._task.workload.options.restart == "always":
+            next_check = self._wait_for_http(pidfd, netns, until=next_check)
+        while pidfd is not None:
+            due = min(next_check, next_probe)
+            if self._task.sleep(None if due == math.inf else seconds_until(due), pidfd=pidfd):
+                return
+            if due == next_probe:
+                next_probe = self._probe_http(netns)
+                continue
+            problem = self._run(check) if check else ""
+            if self._task.sleep(0, pidfd=pidfd):
+                return
+            if not problem and not self._was_healthy:
+                next_probe = self._probe_http(netns)
+            next_check = time.monotonic() + self._record_check(check, problem)
+
+    @property
+    def _age(self) -> float:
+        return time.monotonic() - self._started
+
+    def _wait_for_http(self, pidfd: int | None, netns: Namespace | None, *, until: float) -> float:
+        """Return the time at which the program has answered HTTP, or else ``until``."""
+        while pidfd is not None and netns and time.monotonic() < until:
+            if self._task.sleep(_EARLY_PROBE_INTERVAL, pidfd=pidfd):
+                break
+            self._probe_http(netns)
+            if any(self._speaks_http.values()):
+                return time.monotonic()
+        return until
+
+    def _run(self, check: Healthcheck) -> str:
+        with self._check_slots.take(self._task.workload.customer, self._task):
+            return run_healthcheck(self._podman, self._task, self._pid, check)
+
+    def _record_check(self, check: Healthcheck | None, problem: str) -> float:
+        """Set the task's state after a health check, and return the seconds until the next one.
+
+        As under Docker, a container is not restarted if its health check fails.
+        """
+        if self._trial and (delay := self._advance_trial(self._trial, check, problem)):
+            return delay
+        if not problem or not check:
+            self._was_healthy, self._failures = True, 0
+            self._task.set("ok")
+            return max(check.interval, _MIN_HEALTHY_INTERVAL) if check else math.inf
+        self._failures += 1
+        if self._was_healthy:
+            is_unhealthy, interval = self._failures >= check.retries, check.interval
+        else:  # it is checked more often than its interval says, but gets its full time
+            is_unhealthy = self._age > check.start_period + check.retries * check.interval
+            interval = min(check.start_interval, check.interval)
+        if is_unhealthy:
+            self._task.set("failed", f"its health check fails: {problem}")
+        return max(interval, _MIN_INTERVAL, min(self._failures / 10, _MIN_HEALTHY_INTERVAL))
+
+    def _advance_trial(self, trial: Trial, check: Healthcheck | None, problem: str) -> float:
+        """Return the seconds until the next check of a new version, or 0 if it has passed its trial."""
+        if problem and check:
+            if self._age > (limit := max(_HEALTH_TIMEOUT_FACTOR * trial.seconds, check.start_period + trial.seconds)):
+                raise Unhealthy(f"its health check did not pass in {limit:g} seconds: {problem}")
+            return max(min(check.start_interval, check.interval, trial.seconds), _MIN_INTERVAL)
+        if (left := trial.seconds - self._age) > 0:
+            self._task.set("pending", f"the new version has to run for {trial.seconds:g} seconds")
+            return left
+        self._trial = None
+        return 0
+
+    def _probe_http(self, netns: Namespace | None) -> float:
+        """Find the ports that answer HTTP, and return when to probe again, by `time.monotonic`."""
+        workload = self._task.workload
+        for port in set(listening_ports(self._pid)) - self._speaks_http.keys() if netns else ():
+            address = workload.spec["network_connection"][0]["ipaddress"]
+            if netns and (answer := answers_http(netns.path, address, port)) is not None:
+                self._speaks_http[port] = answer
+        http_ports = tuple(sorted(port for port, speaks in self._speaks_http.items() if speaks))
+        self._task.result_data = {**report_of(workload, self._record, http_ports), **self._addresses}
+        exposed = [each.removesuffix("/tcp") for each in self._record.image.ports] if self._record.image else []
+        unanswered = {int(each) for each in exposed if each.isdecimal()} - NOT_HTTP - self._speaks_http.keys()
+        limit = _PROBE_TIMEOUT if unanswered else 0 if exposed or self._speaks_http else _UNEXPOSED_PROBE_TIMEOUT
+        return time.monotonic() + max(self._age / 2, 1) if self._age < limit else math.inf

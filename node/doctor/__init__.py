@@ -1,0 +1,3 @@
+"""The checks of ``node doctor``."""
+
+__all__: list[str] = []

@@ -1,0 +1,44 @@
+"""The test container of ``node doctor``. It is started exactly like a customer's, to prove that this machine can."""
+
+import tarfile
+from pathlib import Path
+
+from ...rules import WorkloadOptions
+from ..containers._commands import Containers, remove_container
+from ..system._loop_disks import make_traversable, mount_disk, remove_folder
+from ..system._podman_storage import Storage
+from ..system._process import short_hash
+from ..system._workload import Image, LocalWorkload, Record
+
+_IMAGE_SPACE, _ROOT_SIZE = 2**25, 2**24  # bytes
+_CUSTOMER = "32766"
+
+
+def run_test_container(folder: Path) -> None:
+    """Start a container in a temporary storage, and remove both. Raise `RuntimeError` or `OSError` on failure.
+
+    Its image is empty, and its program is podman's init. The start also checks the size limit of its root file system.
+    """
+    spec = {"entrypoint": "", "environment": {}, "secret_environment": {}, "network_connection": []}
+    spec |= {"capacity": {"cpu": 1, "memory": 64}}
+    workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", folder / "container")
+    storage = Storage(make_traversable(folder), _IMAGE_SPACE)
+    containers, podman = Containers(storage.podman, str), storage.podman
+    try:
+        storage.open()
+        remove_container(podman, workload.name, podman.state(workload.name))  # of a test that was killed
+        with tarfile.open(folder / "image.tar", "w") as archive:
+            entry = tarfile.TarInfo("etc")
+            entry.type, entry.mode = tarfile.DIRTYPE, 0o755
+            archive.addfile(entry)
+        image = Image(podman("import", "--quiet", folder / "image.tar").split()[-1].removeprefix("sha256:"))
+        options = WorkloadOptions(init=True, entrypoint=("/run/podman-init", "-P"))
+        disk = mount_disk(workload.folder, _ROOT_SIZE, workload.uid_base)
+        try:
+            containers.prepare(workload, options, Record(), image, disk=disk, volumes={}, log_file=folder / "log")
+            containers.start(workload)
+        finally:
+            remove_container(podman, workload.name, podman.state(workload.name))
+    finally:
+        storage.remove()
+        remove_folder(folder, lazy=True)

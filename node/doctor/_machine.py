@@ -1,0 +1,231 @@
+"""The checks of ``node doctor``: whether this machine can be a node, and how to fix what it lacks."""
+
+import ctypes
+import os
+import re
+import stat
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from shlex import quote
+from shutil import disk_usage, which
+from tempfile import mkdtemp
+
+from packaging.version import Version
+
+from ...host import Check, State
+from ..ssh import check_port
+from ..system._loop_disks import GIB
+from ..system._podman_storage import MACHINE_SHARE, machine_settings
+from ..system._workload import FIRST_UID
+from ._container import run_test_container
+
+OK, WARNING, WRONG = State
+
+PACKAGES = {
+    "podman": "podman",
+    "catatonit": "catatonit",
+    "wg": "wireguard-tools",
+    "wireguard-go": "wireguard-go",
+    "nft": "nftables",
+    "ip": "iproute2",
+    "setpriv": "util-linux",
+    "mkfs.ext4": "e2fsprogs",
+}
+"""The programs that a node runs, each with its Debian package."""
+HELPERS = "usr/libexec/podman"
+"""Where podman looks for programs that are not on the PATH."""
+MIN_PODMAN_VERSION = "4.3"
+CHECK_TIMEOUT = 20.0  # seconds for each program that a check runs
+UNSYNCHRONISED = 5  # TIME_ERROR, from adjtimex
+
+KERNEL = {
+    "dev/loop-control": ("the kernel cannot mount disks that are in files", "modprobe loop"),
+    "dev/net/tun": ("the kernel has no tunnels for wireguard-go", "modprobe tun"),
+    "proc/sys/net/ipv4/ip_forward": (
+        "the kernel does not let this machine forward traffic",
+        "if this is a container, run the node outside, or make /proc/sys writable",
+    ),
+}
+"""Files that have to be writable, each with the problem and the advice if it is not."""
+FIREWALLS = {
+    "table inet firewalld ": "firewall-cmd --permanent --zone=trusted --add-interface=wmh+ && firewall-cmd --reload",
+    "chain ufw-": "ufw route allow in on wmh+ && ufw route allow out on wmh+",
+    "chain FORWARD ": "iptables -I FORWARD -i wmh+ -j ACCEPT && iptables -I FORWARD -o wmh+ -j ACCEPT",
+    "": "let the chain with the policy drop accept iifname wmh* and oifname wmh*, as in /etc/nftables.conf",
+}
+"""How to let a firewall forward the traffic of containers, by a marker in its nftables table."""
+
+
+def problems(*, as_root: str, system: Path = Path("/")) -> list[Check]:
+    """Return the failed checks that keep this machine from being a node. This takes less than 0.2 s.
+
+    Arguments:
+        as_root: the current command with sudo, as advice for other users.
+        system: the root folder of the machine.
+    """
+    return [check for check in _quick_checks(as_root, system) if check.state == WRONG]
+
+
+def examine(folder: Path, *, as_root: str, system: Path = Path("/"), ssh_port: int = 0) -> Iterator[Check]:
+    """Run all checks, including the slow ones that `problems` skips. This starts and removes a test container."""
+    found = list(_quick_checks(as_root, system))
+    yield from found
+    if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
+        yield _container(Path(mkdtemp(prefix="workloadmanager-", dir="/var/tmp")).resolve())
+        yield _firewall()
+        yield from [check_port(ssh_port)] if ssh_port else ()
+    yield from _users(system)
+    yield from _folder(folder)
+    yield _space(folder)
+    yield _clock()
+
+
+def _quick_checks(as_root: str, system: Path) -> Iterator[Check]:
+    if os.geteuid():  # the PATH and the podman of another user say nothing about those of root
+        yield Check("rights", WRONG, "only root can mount disks and make networks", as_root)
+        return
+    yield Check("rights", OK, "this is root, who can mount disks and make networks")
+    tunnels = _kernel_has_wireguard(system)
+    yield from _programs([name for name in PACKAGES if name != "wireguard-go" or not tunnels], system / HELPERS)
+    for name, (sentence, advice) in KERNEL.items():
+        if not os.access(system / name, os.W_OK) and not (tunnels and name == "dev/net/tun"):
+            yield Check("kernel", WRONG, sentence, advice)
+    yield _limits(system / "sys/fs/cgroup")
+
+
+def _run(*argv: str) -> str:
+    """Run a program, and return its stdout. If it fails, raise `RuntimeError` with the last line of its stderr."""
+    try:
+        done = subprocess.run(argv, capture_output=True, text=True, errors="replace", timeout=CHECK_TIMEOUT)  # noqa: S603
+    except subprocess.TimeoutExpired:
+        raise RuntimeError(f"{argv[0]} does not answer") from None
+    except OSError as error:
+        raise RuntimeError(f"{argv[0]} cannot run: {error.strerror}") from error
+    if done.returncode:
+        last = done.stderr.strip().rpartition("\n")[2]
+        raise RuntimeError(last.removeprefix("Error: ") or f"{argv[0]} ends with status {done.returncode}")
+    return done.stdout
+
+
+def _kernel_has_wireguard(system: Path) -> bool:
+    """Return whether the kernel has WireGuard, built in or as a module."""
+    modules = system / "lib/modules" / os.uname().release
+    if (system / "sys/module/wireguard").exists():
+        return True
+    with suppress(OSError):
+        return any(
+            "/wireguard.ko" in (modules / name).read_text("utf-8") for name in ("modules.dep", "modules.builtin")
+        )
+    return False
+
+
+def _programs(needed: Sequence[str], helpers: Path) -> Iterator[Check]:
+    absent = [name for name in needed if not which(name) and not which(name, path=str(helpers))]
+    if absent and "/sbin" not in os.environ.get("PATH", ""):  # as after su without a dash
+        yield Check("programs", WRONG, "the PATH lacks the programs of root", "use sudo, or become root with su -")
+    elif absent:
+        advice = f"apt-get install {' '.join(PACKAGES[name] for name in absent)}"
+        yield Check("programs", WRONG, f"not installed: {', '.join(absent)}", advice)
+    else:
+        yield Check("programs", OK, f"installed: {', '.join(needed)}")
+    if "podman" not in absent:
+        yield _podman()
+
+
+def _podman() -> Check:
+    advice = f"install {MIN_PODMAN_VERSION} or newer, which Debian 12 has"
+    try:
+        version = _run("podman", "--version").split()[-1]
+        state = OK if Version(version) >= Version(MIN_PODMAN_VERSION) else WRONG
+    except (RuntimeError, ValueError, IndexError) as error:
+        return Check("podman", WRONG, f"podman does not tell its version: {error}", advice)
+    return Check("podman", state, f"podman has version {version}", "" if state == OK else advice)
+
+
+def _limits(cgroups: Path) -> Check:
+    """Check that the cgroup controllers for memory, CPU and PIDs exist, in cgroup v2 or v1."""
+    listed = cgroups / "cgroup.controllers"
+    controllers = listed.read_text("utf-8").split() if listed.exists() else [path.name for path in cgroups.glob("*")]
+    if absent := [name for name in ("memory", "cpu", "pids") if name not in controllers]:
+        advice = "start the kernel with cgroup_enable=memory, or run the node outside of a container"
+        return Check("limits", WRONG, f"the kernel cannot limit {', '.join(absent)} of containers", advice)
+    return Check("limits", OK, "the kernel can limit memory, cores and processes of containers")
+
+
+def _users(system: Path) -> Iterator[Check]:
+    """Check that no range in /etc/subuid or /etc/subgid overlaps the UIDs of customers."""
+    for name in ("etc/subuid", "etc/subgid"):
+        with suppress(OSError):
+            text = (system / name).read_text("utf-8", "replace")
+            for owner, first, number in re.findall(r"(?m)^\s*([^#:\s]+):([0-9]+):([0-9]+)", text):
+                if int(first) + int(number) > FIRST_UID:
+                    sentence = f"containers of {owner} can have the same user ids as those of customers"
+                    yield Check("users", WARNING, sentence, f"keep the range of {owner} in /{name} below {FIRST_UID}")
+
+
+def _space(folder: Path) -> Check:
+    existing = next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
+    total, _, free = disk_usage(existing)
+    sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
+    if free < total * MACHINE_SHARE:
+        advice = "free some space, or name a folder on another disk with --data-dir"
+        return Check("space", WARNING, f"{sentence}, and a tenth is reserved for the machine", advice)
+    return Check("space", OK, sentence)
+
+
+def _folder(folder: Path) -> Iterator[Check]:
+    for parent in filter(Path.exists, folder.resolve().parents):
+        if not parent.stat().st_mode & stat.S_IXOTH:
+            advice = f"name another folder with --data-dir, or: chmod o+x {quote(str(parent))}"
+            yield Check("folder", WRONG, f"the users of containers cannot pass through {parent}", advice)
+
+
+def _container(folder: Path) -> Check:
+    try:
+        run_test_container(folder)
+    except (RuntimeError, OSError) as error:
+        advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
+        if re.search(r'[",]|[^ -~]', str(folder)):
+            advice = 'name a folder with --data-dir whose path is plain ASCII, without " and commas'
+        return Check("container", WRONG, f"podman cannot start a container: {error}", advice)
+    return Check("container", OK, "podman starts containers with limits, users and a root of their own")
+
+
+def check_containers_once(folder: Path) -> list[Check]:
+    """Return why the node in a folder cannot start containers.
+
+    A success is cached in the file ``tested`` until podman, the kernel or ``containers.conf`` changes.
+    """
+    stamp, setup = folder / "tested", f"{_podman().sentence}\n{os.uname().release}\n"
+    with suppress(RuntimeError):  # the test container reports invalid settings
+        setup += f"{machine_settings()}\n"
+    if stamp.exists() and stamp.read_text(encoding="utf-8") == setup:
+        return []
+    found = list(_folder(folder)) or [_container(folder.resolve() / "test")]
+    if found[0].state == WRONG:
+        return found
+    stamp.write_text(setup, encoding="utf-8")
+    return []
+
+
+def _firewall() -> Check:
+    """Check for nftables tables that drop forwarded traffic and do not mention the node's interfaces."""
+    try:
+        tables = re.split("^(?=table )", _run("nft", "list", "ruleset"), flags=re.MULTILINE)
+    except RuntimeError as error:
+        return Check("firewall", WRONG, f"the rules of the firewall cannot be read: {error}", "run nft list ruleset")
+    for table in tables:
+        drops = "table inet firewalld " in table or re.search("hook forward [^\n]*policy drop", table)
+        if drops and '"wmh*"' not in table:
+            advice = next(command for marker, command in FIREWALLS.items() if marker in table)
+            return Check("firewall", WARNING, "the firewall keeps containers from the internet", advice)
+    return Check("firewall", OK, "the firewall forwards the traffic of containers")
+
+
+def _clock() -> Check:
+    """Check that the kernel's clock is synchronised, as by systemd-timesyncd or chrony."""
+    if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) != UNSYNCHRONISED:
+        return Check("clock", OK, "the clock is synchronised")
+    return Check("clock", WARNING, "the clock is not synchronised", "apt-get install systemd-timesyncd")

@@ -1,0 +1,3 @@
+"""Public names over HTTPS, with Caddy."""
+
+__all__: list[str] = []

@@ -1,0 +1,270 @@
+"""A gateway publishes containers under host names, over HTTPS (``docs/gateways.md``).
+
+`_gateway_claims` records who holds a name, and `_gateway_dns` verifies custom domains. `_gateway_routes` routes
+from Caddy (`_gateway_caddy`) to the container. `_gateway_publisher` retries each name until it works.
+"""
+
+import logging
+import math
+import socket
+import ssl
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from ipaddress import IPv4Address, ip_network
+from pathlib import Path
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ...client import InProgress
+from ...drafts import web_name
+from ...errors import InputError, Unavailable, in_words
+from ...rules import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, routes_in
+from ...schema import brief
+from ..network._networks import NetworkManager
+from ..system._process import short_hash
+from ..system._workload import LocalWorkload
+from ._caddy import Caddy, GatewayOptions, accepts
+from ._claims import Claim, Claims, Key
+from ._dns import NoAnswer, find_proof
+from ._routes import Routes
+
+logger = logging.getLogger(__name__)
+
+_POLL_INTERVAL = 2.0  # seconds between reads of the file ``blocked``, and between restarts of a failing Caddy
+_CERTIFICATE_TIMEOUT = 60.0  # seconds
+_CADDY_TIMEOUT = 10.0  # seconds for Caddy to come back after it exited
+
+
+class RequestedRoutes(NamedTuple):
+    """The names that a network asks to publish."""
+
+    routes: list[Route]  # validated, because they become paths and nftables rules
+    problems: list[str]  # why the other names are invalid
+
+
+class Gateway:
+    """The names on this node. Thread-safe. Without options it serves none, but still records the claims.
+
+    ``notify`` is called after `generation` has increased.
+    """
+
+    def __init__(
+        self,
+        node_id: str,
+        folder: Path,
+        options: GatewayOptions | None,
+        networks: NetworkManager,
+        notify: Callable[[], None],
+    ) -> None:
+        names = Path("/run/workloadmanager", f"names-{short_hash(node_id)}")
+        self._options, self._domain, self._notify = options, options.domain if options else "", notify
+        self._caddy, self._routes = Caddy(folder, names), Routes(names, networks)
+        self._claims, self._lock = Claims(folder / "claims.json", self._domain), threading.Lock()
+        self._blocked_file, self._blocked = folder / "blocked", frozenset[str]()
+        self._invalid_entries: set[str] = set()  # the entries of that file that were already logged
+        self._decided: dict[str, float] = {}  # by custom domain: when the DNS lookup that decided its owner began
+        self._is_down = False
+        self.generation = 0  # increases whenever the result of `blocker_of` can change
+
+    def start(self, closed: threading.Event) -> None:
+        """Start Caddy and supervise it until ``closed`` is set. If the node is no longer a gateway, stop Caddy."""
+        if self._options is None:
+            self._caddy.stop()
+            self._routes.close()
+            return
+        self._caddy.configure(self._options)
+        self._routes.open()
+        with self._changing():
+            self._blocked = self._read_blocked()
+        threading.Thread(target=self._supervise, args=(closed,), name="gateway", daemon=True).start()
+
+    def claim(self, workload: LocalWorkload) -> None:
+        """Claim the names of a network's version. Names that it dropped stop at once, even if the others fail."""
+        with self._changing():
+            self._claims.set_routes(workload, self.read(workload).routes)
+
+    def release(self, workload: LocalWorkload) -> None:
+        """Release a network's names. The customer's earlier reservation with the same name gets its traffic back."""
+        with self._changing():
+            self._claims.set_routes(workload, ())
+            self._decided = {name: at for name, at in self._decided.items() if self._is_claimed(name)}
+
+    def sync(self) -> None:
+        """Update the routes, as after a network was set up."""
+        with self._changing():
+            pass
+
+    def read(self, workload: LocalWorkload) -> RequestedRoutes:
+        """Return the validated names of a network. The node does not rely on the server's validation."""
+        try:
+            routes = routes_in(workload.spec)
+        except ValueError as error:
+            return RequestedRoutes([], [f"its names cannot be read: {brief(str(error))}"])
+        if len(routes) > MAX_SITES:
+            return RequestedRoutes([], [f"it has {len(routes)} names; the maximum is {MAX_SITES}"])
+        problems = {each: self._problem_of(each, workload.spec["iprange"]) for each in routes}
+        return RequestedRoutes([each for each in problems if not problems[each]], list(filter(None, problems.values())))
+
+    def blocker_of(self, key: Key) -> tuple[str, bool]:
+        """Return the problem of a claim that its customer cannot fix, if any, and whether it has lost its name."""
+        name, claim = key[1], self._claims.get(key)
+        is_lost = claim is None or claim.state == "lost"
+        if self._options is None:
+            return "this node is no longer a gateway; order the names at another one", is_lost
+        if self._is_blocked(name):
+            return f"the gateway's farmer has taken {name} down", is_lost
+        if not self._caddy.hosts.isdisjoint((name, f"*.{name.partition('.')[2]}")):
+            return f"{name} is a site of the gateway's farmer; choose another name", is_lost
+        return "the gateway's web server does not run; its farmer has to repair it" * self._is_down, is_lost
+
+    def serve(self, key: Key) -> None:
+        """Publish a claim, and return when its name has a certificate. This can take a minute.
+
+        Raises:
+            InProgress: it waits for its container.
+            RuntimeError: it has failed. The message is for its customer.
+        """
+        name, (blocker, is_lost) = key[1], self.blocker_of(key)
+        if blocker or (claim := self._claims.get(key)) is None:
+            raise RuntimeError(blocker or f"{name} is not published")
+        if is_lost and is_below(name, self._domain):
+            raise RuntimeError(f"{name} has gone to another customer; choose another name")
+        leads_here = is_below(name, self._domain) or self._verify_ownership(claim)
+        if not self._routes.address_of(claim):
+            self.sync()
+        if not (address := self._routes.address_of(claim)):
+            raise RuntimeError(f"the gateway cannot lead {name} into its network")
+        if claim.state != "granted":
+            self._grant(replace(claim, state="waiting"), address)
+        if not leads_here and not self._caddy.has_certificate(name):  # authorities limit the attempts that fail
+            raise RuntimeError(f"{name} leads elsewhere; give it the address of {self._proof_for(claim)}")
+        self._request_certificate(name)
+
+    def _problem_of(self, route: Route, iprange: str) -> str:
+        name, label = route.name, route.name.removesuffix(f".{self._domain}")
+        if not is_host_name(name):
+            return f"{brief(name, 80)!r} is not a host name"
+        if is_below(name, self._domain) and ("." in label or label.startswith(RESERVED_PREFIX)):
+            return f"{name} cannot be published below {self._domain}; choose another name"
+        with suppress(ValueError):
+            if IPv4Address(route.address) in ip_network(iprange, strict=False) and 0 < route.port < 2**16:
+                return ""
+        return f"{name} leads to no port of an IPv4 address in its network"
+
+    def _verify_ownership(self, claim: Claim) -> bool:
+        """Raise unless DNS names the claim's customer as the domain's owner. Return whether the name points here."""
+        name, started = claim.route.name, time.monotonic()
+        try:
+            proof = find_proof(name, self._domain)
+        except NoAnswer:
+            if claim.state == "granted":
+                return True
+            raise
+        with self._changing():
+            if started > self._decided.get(name, -math.inf):
+                self._decided[name] = started
+                self._claims.set_owner(name, proof.customer)
+        if proof.customer != claim.customer:
+            record = f"make {name} or _owner.{name} a CNAME of {self._proof_for(claim)}"
+            reason = "names another customer in DNS" if proof.customer else "needs a DNS record"
+            raise RuntimeError(f"{name} {reason}: {record}")
+        return proof.leads_here
+
+    def _grant(self, claim: Claim, address: str) -> None:
+        if self._claims.would_replace(claim.key) and not accepts(address, claim.port):
+            name, port = claim.route.name, claim.route.port
+            raise InProgress(f"{name} stays with the earlier reservation until port {port} of this one answers")
+        with self._changing():
+            if self._claims.get(claim.key) != claim:  # the claim changed during the checks
+                raise InProgress(f"publishing {claim.route.name}")
+            self._claims.grant(claim)
+
+    def _request_certificate(self, name: str) -> None:
+        """Make a TLS handshake with Caddy, which makes it obtain or renew the certificate."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # it is the machine's own Caddy
+        address = (self._options and self._options.listen) or "127.0.0.1", 443
+        deadline = time.monotonic() + _CADDY_TIMEOUT
+        while True:
+            try:
+                with socket.create_connection(address, _CERTIFICATE_TIMEOUT) as connection:
+                    context.wrap_socket(connection, server_hostname=name).close()
+            except OSError as error:
+                if not isinstance(error, ConnectionError | ssl.SSLEOFError) or time.monotonic() > deadline:
+                    advice = "the gateway retries, and its farmer finds the reason in Caddy's log"
+                    raise RuntimeError(f"{name} has no certificate yet: {advice}") from error
+                time.sleep(0.2)
+            else:
+                return
+
+    def _proof_for(self, claim: Claim) -> str:
+        return proof_of(int(claim.customer), self._domain)
+
+    def _is_claimed(self, name: str) -> bool:
+        return any(each.route.name == name for each in self._claims)
+
+    def _is_blocked(self, name: str) -> bool:
+        return any(is_below(name, each) for each in self._blocked)
+
+    @contextmanager
+    def _changing(self) -> Iterator[None]:
+        """Lock the claims and the blocked names for a change, and sync the routes afterwards."""
+        with self._lock:
+            try:
+                yield
+            finally:
+                self.generation += 1
+            if self._options:
+                closed = {each.port for each in self._claims if each.state == "lost" or self._is_blocked(each.key[1])}
+                winners = {name: each for name, each in self._claims.winners().items() if each.port not in closed}
+                self._routes.sync(self._claims, winners, closed)
+        self._notify()
+
+    def _read_blocked(self) -> frozenset[str]:
+        try:
+            lines = self._blocked_file.read_text("utf-8-sig", "replace").splitlines()
+        except FileNotFoundError:
+            return frozenset()
+        entries = {word for line in lines for word in line.partition("#")[0].split()}
+        return frozenset(filter(None, map(self._host_name_in, entries)))
+
+    def _host_name_in(self, text: str) -> str:
+        """Return the host name in a label, a name or a URL."""
+        try:
+            name = web_name(text.rpartition("://")[2].partition("/")[0].removeprefix("*."))
+        except InputError as error:
+            if text not in self._invalid_entries:
+                logger.warning("%s: %s", self._blocked_file, error)
+            self._invalid_entries.add(text)
+            return ""
+        return name if "." in name else f"{name}.{self._domain}" * bool(name)
+
+    def _supervise(self, closed: threading.Event) -> None:
+        """Restart Caddy when it exits, and apply the farmer's file ``blocked``."""
+        last_warning = ""
+        while not closed.is_set():
+            try:
+                if (blocked := self._read_blocked()) != self._blocked:
+                    with self._changing():
+                        self._blocked = blocked
+                self._restart_caddy()
+                last_warning = ""
+            except Exception as error:  # noqa: BLE001 - nothing may end this thread
+                if last_warning != (last_warning := in_words(error)):
+                    logger.warning("%s", last_warning)
+            self._caddy.wait(_POLL_INTERVAL)
+
+    def _restart_caddy(self) -> None:
+        was_down = self._is_down
+        try:
+            self._caddy.ensure_running()
+            self._is_down = False
+        except Unavailable:
+            self._is_down = True
+            raise
+        finally:
+            if self._is_down != was_down:
+                self.sync()

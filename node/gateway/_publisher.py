@@ -1,0 +1,78 @@
+"""Publishes the names of one network on a gateway. Each is retried with backoff until it works, and then rechecked."""
+
+import math
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from ...client import InProgress
+from ...errors import in_words
+from ..system._tasks import State
+from ..system._workload import LocalWorkload
+from ._claims import Key
+from ._gateway import Gateway
+
+_CHECK_INTERVAL = 600.0  # seconds between checks of a published name's DNS proof and certificate
+_FIRST_BACKOFF, _MAX_BACKOFF = 1.0, 60.0  # seconds between retries of a name that fails
+_MOVE_INTERVAL = 0.5  # seconds between probes of the container to which a name moves
+_MOVE_TIMEOUT = 600.0  # seconds after which such a container counts as failed
+
+
+@dataclass(slots=True)
+class _Name:
+    key: Key
+    status: tuple[State, str]
+    blocker: tuple[str, bool] = "", False  # the last result of `Gateway.blocker_of`
+    due: float = -math.inf  # its next attempt, by `time.monotonic`
+    backoff: float = 0.0
+    is_busy: bool = False  # an attempt is running; meanwhile only its thread writes these fields
+
+
+class Publisher:
+    """The names of one network. Use it only from its task. ``notify`` is called when `has_news` turns true."""
+
+    def __init__(self, gateway: Gateway, workload: LocalWorkload, notify: Callable[[], None]) -> None:
+        routes, self._problems = gateway.read(workload)
+        self._names = [_Name((workload.name, each.name), ("pending", f"publishing {each.name}")) for each in routes]
+        self._gateway, self._notify, self._started = gateway, notify, time.monotonic()
+        self._generation, self._has_outcome = gateway.generation, False
+
+    def has_news(self) -> bool:
+        """Return whether `advance` should be called before it is due."""
+        return self._has_outcome or (bool(self._names) and self._generation != self._gateway.generation)
+
+    def advance(self) -> float:
+        """Begin the attempts that are due, and return when to be called again, by `time.monotonic`."""
+        self._generation, self._has_outcome = self._gateway.generation, False
+        due = math.inf
+        for name in (each for each in self._names if not each.is_busy):
+            blocker = self._gateway.blocker_of(name.key)
+            if name.due <= time.monotonic() or blocker != name.blocker:
+                name.blocker, name.is_busy = blocker, True
+                threading.Thread(target=self._attempt, args=(name,), name=name.key[1], daemon=True).start()
+            else:
+                due = min(due, name.due)
+        return due
+
+    def report(self) -> tuple[list[tuple[State, str]], dict[str, object]]:
+        """Return the status of each name, and the data for the network's result."""
+        statuses = {each.key[1]: each.status for each in self._names}
+        urls = [f"https://{name}" for name, (state, _) in statuses.items() if state == "ok"]
+        refused: list[tuple[State, str]] = [("failed", each) for each in self._problems]
+        return [*refused, *statuses.values()], {"urls": urls} if statuses else {}
+
+    def _attempt(self, name: _Name) -> None:
+        try:
+            self._gateway.serve(name.key)
+        except InProgress as progress:
+            is_early = time.monotonic() - self._started < _MOVE_TIMEOUT
+            name.status = "pending" if is_early and name.status[0] == "pending" else "failed", str(progress)
+            delay = _MOVE_INTERVAL if is_early else _MAX_BACKOFF
+        except Exception as error:  # noqa: BLE001 - it concerns only this name, whose customer reads it
+            name.status = "failed", str(error) if isinstance(error, RuntimeError) else in_words(error)
+            delay = name.backoff = min(max(1.5 * name.backoff, _FIRST_BACKOFF), _MAX_BACKOFF)
+        else:
+            name.status, name.backoff, delay = ("ok", ""), 0.0, _CHECK_INTERVAL
+        name.due, name.is_busy, self._has_outcome = time.monotonic() + delay, False, True
+        self._notify()

@@ -1,0 +1,3 @@
+"""Namespaces, WireGuard and the firewall."""
+
+__all__: list[str] = []

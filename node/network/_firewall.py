@@ -1,0 +1,272 @@
+"""The nftables rules that keep customer networks away from the host, its LAN and each other.
+
+The rules exist twice. Those on the host also do NAT. Those in each network's namespace are out of reach of other
+programs, so the firewall stays closed after an ``nft flush ruleset`` on the host.
+"""
+
+import json
+import os
+import re
+import select
+import socket
+import threading
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from string import Template
+
+from ...private_files import replace_private_file
+from ..system._loop_disks import make_traversable
+from ..system._process import CURRENT_NETNS, enter_netns, ip, run
+from ._lan import HOST_VETH_PREFIX, Lan, nft_list, own_resolver
+
+HOST_GATEWAY = "169.254.0.1"  # the host end of every egress veth, and the DNS server of every container
+SSH_MARK = 0x776D0022  # marks the sockets of the SSH listener, which must not open connections
+
+_SYSCTLS = Path("/proc/sys/net")
+_FORWARDING, _FORWARDING_6 = "ipv4/ip_forward", "ipv6/conf/all/forwarding"
+_DNS_MARK = "0x776d6e73"  # marks DNS queries of containers; other ports of the gateway can be DNATed to the LAN
+_CONNECTION_SHARE = 16  # one network may use 1/16 of the host's conntrack table
+_NETLINK_NETFILTER = 12
+_DEBOUNCE = 1.0  # seconds
+_LOCK = threading.Lock()  # nodes in one process share the host
+
+_HOST_RULES = Template(f"""
+table inet workloadmanager
+delete table inet workloadmanager
+table inet workloadmanager {{
+  $sets
+  chain dns {{ type nat hook prerouting priority dstnat;
+    iifname "wmh*" ip daddr {HOST_GATEWAY} meta l4proto {{ tcp, udp }} th dport 53 ct mark set {_DNS_MARK} $to
+  }}
+  chain loopback_dns {{ type nat hook input priority 100;
+    ct mark {_DNS_MARK} ip daddr 127.0.0.0/8 snat ip to 127.0.0.1
+  }}
+  chain out {{ type nat hook postrouting priority srcnat;
+    meta nfproto ipv4 iifname "wmh*" oifname != "wmh*" masquerade
+  }}
+  chain forward {{ type filter hook forward priority filter;
+    ct state established,related accept
+    iifname "wmh*" ct mark {_DNS_MARK} accept
+    iifname "wmh*" fib saddr . iif oif missing drop
+    oifname "wmh*" meta nfproto ipv6 accept
+    oifname "wmh*" drop
+    iifname "wmh*" ip daddr @lan4 drop
+    iifname "wmh*" ip6 daddr @lan6 drop
+    iifname "wmh*" accept
+    ct status dnat accept
+    $others
+  }}
+  chain ssh {{ type filter hook output priority filter; meta mark {SSH_MARK} tcp flags & (syn | ack) == syn drop; }}
+  chain host {{ type filter hook input priority filter;
+    iifname != "wmh*" accept
+    ct state established,related accept
+    ct mark {_DNS_MARK} accept
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    drop
+  }}
+}}
+""")
+_NAMESPACE_RULES = Template(f"""
+table ip workloadmanager
+delete table ip workloadmanager
+table inet workloadmanager
+delete table inet workloadmanager
+table inet workloadmanager {{
+  $sets
+  chain out {{ type nat hook postrouting priority srcnat; oifname "out" meta nfproto ipv4 masquerade; }}
+  chain egress {{
+    ct state established,related accept
+    ct state invalid drop
+    ct count over $connections drop
+    ip daddr {HOST_GATEWAY} meta l4proto {{ tcp, udp }} th dport 53 accept
+    ip daddr @lan4 drop
+    meta nfproto ipv4 accept
+    iifname != "p*" drop
+    $public
+    ip6 daddr @lan6 drop
+  }}
+  chain forward {{ type filter hook forward priority filter;
+    iifname "out" oifname "out" drop
+    oifname "out" goto egress
+    iifname "out" ip saddr {HOST_GATEWAY} ct status dnat accept comment "from a gateway's Caddy"
+    iifname "out" oifname != "p*" ct state != {{ established, related }} drop
+  }}
+  chain output {{ type filter hook output priority filter;
+    meta mark {SSH_MARK} tcp flags & (syn | ack) == syn drop
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    oifname "out" goto egress
+  }}
+  chain input {{ type filter hook input priority filter;
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    iifname "out" ct state != {{ established, related }} drop
+  }}
+}}
+""")
+
+
+class Firewall:
+    """Keeps the rules and the sysctls in sync with the host's routes. Thread-safe."""
+
+    def __init__(self, resolver: str, *, has_public_addresses: bool) -> None:
+        self._resolver, self._has_public_addresses = resolver, has_public_addresses
+        self._written: dict[str, str] = {}  # the rules by the path of their namespace
+
+    def protect(self, netns_path: str) -> None:
+        """Write the rules of a new namespace, and keep them up to date from now on."""
+        with _LOCK:
+            self._written[netns_path] = ""
+        self.sync(only=netns_path)
+
+    def forget(self, netns_path: str) -> None:
+        with _LOCK:
+            self._written.pop(netns_path, None)
+
+    def sync(self, *, only: str = "") -> None:
+        """Write the rules that are missing or outdated: those of the host, and of all namespaces or of one."""
+        with _LOCK:
+            if not self._written.keys() - {CURRENT_NETNS}:
+                return
+            lan, resolver = Lan.read(), self._resolver or own_resolver()
+            rules = _namespace_rules(lan)
+            for path in [only] if only else self._written.keys() - {CURRENT_NETNS}:
+                self._write(path, rules)
+            original = _original_sysctls()
+            wanted = self._sysctls(lan, resolver)
+            _save_original(original | {name: now for name, value in wanted.items() if (now := _read(name)) != value})
+            if "table inet workloadmanager\n" not in run("nft", "list", "tables"):
+                self._written.pop(CURRENT_NETNS, None)
+            self._write(CURRENT_NETNS, _host_rules(lan, resolver))
+            for name, value in (wanted | _veth_sysctls(resolver)).items():
+                _set(name, value)
+
+    def remove(self) -> None:
+        """Remove the rules of the host and restore its sysctls, unless a customer network is left. Idempotent."""
+        with _LOCK:
+            if self._written.keys() - {CURRENT_NETNS} or _host_veths():
+                return
+            self._written.clear()
+            original, is_router = _original_sysctls(), _read(_FORWARDING) == "1"
+            for name, value in reversed(original.items()):
+                if not (is_router and name.startswith("ipv4/")):  # another program has turned forwarding on since
+                    _set(name, value)
+            run("nft", "-f", "-", stdin="table inet workloadmanager\ndelete table inet workloadmanager\n")
+            _original_file().unlink(missing_ok=True)
+
+    def _write(self, netns_path: str, rules: str) -> None:
+        if self._written.get(netns_path) != rules:
+            with enter_netns(netns_path):
+                run("nft", "-f", "-", stdin=rules)
+            self._written[netns_path] = rules
+
+    def _sysctls(self, lan: Lan, resolver: str) -> dict[str, str]:
+        """Return the sysctls of the farmer's interfaces. ``ip_forward`` stays as it is, for programs such as Docker."""
+        interfaces = {*lan.uplinks, *_interface_towards(resolver)}
+        sysctls = {f"ipv4/conf/{name}/forwarding": "1" for name in sorted(interfaces)}
+        if not self._has_public_addresses:
+            return sysctls
+        for conf in (f"ipv6/conf/{uplink}" for uplink in lan.uplinks6):
+            sysctls[f"{conf}/proxy_ndp"] = "1"
+            if _read(f"{conf}/accept_ra") == "1":
+                sysctls[f"{conf}/accept_ra"] = "2"  # with 1, forwarding makes the host ignore router advertisements
+        return {**sysctls, _FORWARDING_6: "1"}  # IPv6 has no switch for one interface
+
+
+def _namespace_rules(lan: Lan) -> str:
+    table_size = int(_read("netfilter/nf_conntrack_max") or 65_536)
+    public = f"ip6 daddr {nft_list(lan.public)} accept" if lan.public else ""
+    return _NAMESPACE_RULES.substitute(sets=lan.nft_sets(), connections=table_size // _CONNECTION_SHARE, public=public)
+
+
+def _host_rules(lan: Lan, resolver: str) -> str:
+    """Return the host's rules. On interfaces where the node enabled forwarding, only customer traffic is forwarded."""
+    original, others = _original_sysctls(), []
+    opened = [name.split("/")[2] for name, value in original.items() if name.startswith("ipv4/") and value == "0"]
+    if opened and _read(_FORWARDING) == "0":
+        others.append(f"meta nfproto ipv4 iifname {nft_list(map(json.dumps, opened))} drop")
+    if original.get(_FORWARDING_6) == "0":
+        others += [f"meta nfproto ipv6 iifname {json.dumps(uplink)} drop" for uplink in lan.uplinks6]
+        others += ['meta iifkind "bridge" accept', "meta nfproto ipv6 drop"]  # those of the farmer's own containers
+    to = f"dnat ip to {resolver}" if resolver else ""
+    return _HOST_RULES.substitute(sets=lan.nft_sets(), to=to, others="\n".join(others))
+
+
+def _veth_sysctls(resolver: str) -> dict[str, str]:
+    """Return the sysctls of the node's veths. Any write to ``ip_forward`` resets their ``forwarding``."""
+    values = {"forwarding": "1", "route_localnet": str(int(resolver.startswith("127.")))}
+    return {f"ipv4/conf/{veth}/{name}": value for veth in _host_veths() for name, value in values.items()}
+
+
+def _host_veths() -> list[str]:
+    return [name for _, name in socket.if_nameindex() if name.startswith(HOST_VETH_PREFIX)]
+
+
+def _interface_towards(address: str) -> set[str]:
+    with suppress(RuntimeError):  # there is no route
+        return {route["dev"] for route in json.loads(ip(f"-json route get {address}"))} - {"lo"} if address else set()
+    return set()
+
+
+def _read(sysctl: str) -> str:
+    """Return the value of a sysctl, or ``""`` if there is none."""
+    with suppress(FileNotFoundError):
+        return (_SYSCTLS / sysctl).read_text("ascii").strip()
+    return ""
+
+
+def _set(sysctl: str, value: str) -> None:
+    if _read(sysctl) not in (value, ""):
+        with suppress(FileNotFoundError):  # its interface is gone
+            (_SYSCTLS / sysctl).write_text(value, "ascii")
+
+
+def _original_file() -> Path:
+    """Return the file with the sysctls as they were before the node changed them. A reboot resets both."""
+    return Path("/run/workloadmanager", f"sysctls-{Path(CURRENT_NETNS).stat().st_ino}.json")
+
+
+def _original_sysctls() -> dict[str, str]:
+    with suppress(FileNotFoundError):
+        return dict(json.loads(_original_file().read_bytes()))
+    original: dict[str, str] = {}
+    with suppress(RuntimeError):  # version 0.2 kept them as comments in its table, and turned ip_forward on
+        original = dict(re.findall(r'comment "(\S+) (\S+)"', run("nft", "list", "table", "inet", "workloadmanager")))
+    if original.pop(_FORWARDING, "") == "0":
+        _set(_FORWARDING, "0")
+    return original
+
+
+def _save_original(sysctls: Mapping[str, str]) -> None:
+    file, text = _original_file(), json.dumps(sysctls, sort_keys=True).encode()
+    if not file.exists() or file.read_bytes() != text:
+        make_traversable(file.parent)
+        replace_private_file(file, text)
+
+
+class ChangeMonitor:
+    """Listens on netlink for changes of the host's addresses, routes, forwarding and nftables rules."""
+
+    def __init__(self) -> None:
+        addresses_and_routes, forwarding, rules = 0x550, 1 << 23, 1 << 6  # the multicast groups of netlink
+        self._sockets, self._poll = list[socket.socket](), select.poll()
+        for protocol, groups in (
+            (socket.NETLINK_ROUTE, addresses_and_routes | forwarding),
+            (_NETLINK_NETFILTER, rules),
+        ):
+            listener = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, protocol)
+            listener.bind((0, groups))
+            self._sockets.append(listener)
+            self._poll.register(listener, select.POLLIN)
+
+    def wait(self, timeout: float) -> None:
+        """Return shortly after a change, or after the timeout."""
+        if self._poll.poll(timeout * 1000):
+            time.sleep(_DEBOUNCE)
+        while events := self._poll.poll(0):
+            with suppress(OSError):  # the kernel has dropped messages
+                os.read(events[0][0], 65_536)
+
+    def close(self) -> None:
+        for each in self._sockets:
+            each.close()

@@ -1,0 +1,93 @@
+"""The farmer's side of the network: the host and its LAN, which customers must not reach."""
+
+import json
+import re
+import socket
+from collections.abc import Iterable
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, collapse_addresses, ip_address, ip_network
+from pathlib import Path
+from typing import Any, NamedTuple, Self
+
+from ..system._process import ip
+
+HOST_VETH_PREFIX = "wmh"  # of the host ends of the veth pairs to customer networks
+
+_ALWAYS = (
+    *("0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"),
+    *("198.18.0.0/15", "224.0.0.0/3", "::/127", "fc00::/7", "fe80::/10", "ff00::/8"),
+)
+_MIN_PREFIX = 8  # a route with a shorter prefix leads to the internet
+
+
+class Lan(NamedTuple):
+    """The CIDRs that egress must not reach: private ranges, and every route of the host in any routing table."""
+
+    ipv4: tuple[IPv4Network, ...]
+    ipv6: tuple[IPv6Network, ...]
+    uplinks: tuple[str, ...]  # the interfaces with an IPv4 default route
+    uplinks6: tuple[str, ...]
+    public: tuple[str, ...]  # the public addresses of containers
+
+    @classmethod
+    def read(cls) -> Self:
+        networks, public = {ip_network(each) for each in _ALWAYS}, set[str]()
+        uplinks = {4: set[str](), 6: set[str]()}
+        for version in (4, 6) if has_ipv6() else (4,):
+            for route in json.loads(ip(f"-{version} -json route show table all") or "[]"):
+                network = None if route["dst"] == "default" else ip_network(route["dst"], strict=False)
+                if route.get("dev", "").startswith(HOST_VETH_PREFIX):
+                    public |= {route["dst"]} if version == 6 and network and network.num_addresses == 1 else set()
+                elif network and network.prefixlen >= _MIN_PREFIX:
+                    networks.add(network)
+                else:
+                    uplinks[version] |= _interfaces_of(route)
+        return cls(
+            tuple(collapse_addresses(each for each in networks if isinstance(each, IPv4Network))),
+            tuple(collapse_addresses(each for each in networks if isinstance(each, IPv6Network))),
+            tuple(sorted(uplinks[4])),
+            tuple(sorted(uplinks[6])),
+            tuple(sorted(each for each in public if not each.startswith("fe80:"))),
+        )
+
+    def has(self, address: IPv4Address | IPv6Address) -> bool:
+        return any(address in network for network in (self.ipv4 if address.version == 4 else self.ipv6))
+
+    def nft_sets(self) -> str:
+        """Return the sets ``lan4`` and ``lan6``, for a table of nftables."""
+        return "\n".join(
+            f"set lan{version} {{ type ipv{version}_addr; flags interval; elements = {nft_list(networks)}; }}"
+            for version, networks in ((4, self.ipv4), (6, self.ipv6))
+        )
+
+
+def nft_list(values: Iterable[object]) -> str:
+    return f"{{ {', '.join(map(str, values))} }}"
+
+
+def _interfaces_of(route: dict[str, Any]) -> set[str]:
+    return {hop["dev"] for hop in (route, *route.get("nexthops", ())) if hop.get("dev", "lo") != "lo"}
+
+
+def has_ipv6() -> bool:
+    """Return False if the kernel was started with ``ipv6.disable=1``."""
+    return Path("/proc/sys/net/ipv6").exists()
+
+
+def resolve(host: str) -> list[IPv4Address | IPv6Address]:
+    """Return the addresses of a host, IPv4 first; none if it cannot be resolved. This can take many seconds."""
+    try:
+        found = [ip_address(each[4][0]) for each in socket.getaddrinfo(host.strip("[]"), None, type=socket.SOCK_DGRAM)]
+    except (OSError, ValueError):
+        return []
+    return sorted((getattr(each, "ipv4_mapped", None) or each for each in found), key=lambda each: each.version)
+
+
+def own_resolver() -> str:
+    """Return the IPv4 address of the host's DNS resolver, preferably not on loopback, or ``""``."""
+    found = list[str]()
+    for path in ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"):
+        with suppress(OSError):
+            text = Path(path).read_text(encoding="utf-8", errors="replace")
+            found += re.findall(r"(?m)^\s*nameserver\s+([0-9.]+)(?:\s|$)", text)
+    return min(found, key=lambda address: address.startswith("127."), default="")

@@ -1,0 +1,3 @@
+"""Processes, disks, podman and tasks on this machine."""
+
+__all__: list[str] = []

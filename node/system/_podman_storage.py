@@ -1,0 +1,192 @@
+"""The node's own podman storage. It is separate from the farmer's images, logins, settings and ``system prune``.
+
+In the node's folder::
+
+    podman/images.img    a file system of a fixed size, which exists while there are containers
+    podman/images/       where it is mounted: podman's storage, and the downloads
+    podman/state/        podman's database, which has to work while images.img is full
+"""
+
+import json
+import logging
+import os
+import subprocess
+import threading
+import tomllib
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from shutil import disk_usage
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import tomlkit
+
+from ...errors import InputError, Unavailable
+from ...private_files import replace_private_file
+from ._loop_disks import GIB, grow_file, make_traversable, mount_file, remove_folder
+from ._podman import Podman
+from ._process import run, short_hash
+
+logger = logging.getLogger(__name__)
+
+MACHINE_SHARE = 0.1  # of the disk, which the machine keeps for itself
+_IMAGE_SHARE, _MIN_IMAGE_SPACE, _MAX_IMAGE_SPACE = 0.2, 2**26, 20 * GIB  # the default size, from the usable disk
+_SYNC_TIMEOUT = 600.0  # seconds
+_BYTES_PER_INODE = 8192  # images have many small files
+_INHERITED_VARIABLES = ("PATH", "CONTAINERS_REGISTRIES_CONF", "SSL_CERT_FILE", "SSL_CERT_DIR")
+_INHERITED_SETTINGS = {
+    "engine": ("runtime", "runtimes", "conmon_path", "helper_binaries_dir", "cgroup_manager"),
+    "containers": ("default_ulimits", "seccomp_profile", "apparmor_profile", "init_path"),
+}
+"""The settings that describe the host. Others, such as ``volumes``, apply only to the farmer's own containers."""
+_CAPABILITIES = (
+    *("AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "NET_RAW"),
+    *("SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"),
+)
+"""Docker's default capabilities. They apply only in the container's user namespace."""
+
+
+class Storage:
+    """The podman storage of the node in a folder. Call `open` before `podman`."""
+
+    def __init__(self, node_folder: Path, size: int) -> None:
+        self._home, self._size = node_folder / "podman", size
+        self._runtime = Path("/run/workloadmanager", short_hash(self._home))  # podman 4.3 takes at most 50 characters
+        self._file, self._mountpoint = self._home / "images.img", self._home / "images"
+        self._lock, self._is_open = threading.Lock(), False
+        self.downloads = self._mountpoint / "downloads"
+        self.podman = Podman(_environment(self._home))
+
+    @property
+    def exists(self) -> bool:
+        return self._file.exists()
+
+    def open(self) -> None:
+        """Mount the storage, and create it if it is missing. Idempotent."""
+        with self._lock:
+            if self._is_open:
+                return
+            if not self.exists:
+                self._remove_files()  # left by a crash, or by a podman that ran after `remove`
+            make_traversable(self._home)
+            self._resize()
+            mount_file(self._file, self._mountpoint, self._size, "-i", _BYTES_PER_INODE)
+            remove_folder(self.downloads)
+            for folder in (self._mountpoint, self._mountpoint / "tmp", self._runtime.parent, self._runtime):
+                make_traversable(folder)
+            self.downloads.mkdir(mode=0o700)
+            self._configure()
+            self._is_open = True
+
+    def remove(self) -> None:
+        """Delete the storage with all images, which frees its disk space. Idempotent."""
+        with self._lock:
+            self._is_open = False
+            self._file.unlink(missing_ok=True)
+            self._remove_files()
+
+    def free_share(self) -> float:
+        """Return the free fraction of its bytes or of its inodes, whichever is smaller."""
+        status = os.statvfs(self._mountpoint)
+        return min(status.f_bavail / status.f_blocks, status.f_favail / status.f_files)
+
+    def sync(self) -> None:
+        """Flush the storage to disk. podman does not, so a power cut could leave an image with empty files."""
+        run("sync", "--file-system", self._mountpoint, timeout=_SYNC_TIMEOUT)
+
+    def index(self, kind: str) -> list[dict[str, Any]]:
+        """Return podman's own list of ``layers``, ``images`` or ``containers``. No command lists layers."""
+        files = self._mountpoint.glob(f"storage/overlay-{kind}/*{kind}.json")
+        return [entry for file in files for entry in json.loads(file.read_bytes() or b"[]") or ()]
+
+    def _remove_files(self) -> None:
+        for folder in (self._home, self._runtime):
+            remove_folder(folder, lazy=True)
+
+    def _resize(self) -> None:
+        size = self._file.stat().st_size if self.exists else self._size
+        if size < self._size and not self._mountpoint.is_mount():
+            grow_file(self._file, self._size)
+        elif size != self._size:
+            when = "the machine restarts" if size < self._size else "the node has no containers"
+            logger.warning("the space for images stays at %.1f GiB until %s", size / GIB, when)
+
+    def _configure(self) -> None:
+        storage = {
+            "driver": "overlay",
+            "graphroot": f"{self._mountpoint}/storage",
+            "runroot": f"{self._runtime}/storage",
+            "options": {"overlay": {"mountopt": "nodev,metacopy=on"}},  # the roots of version 0.2 need metacopy
+        }
+        _write_settings(self._home, self._runtime, storage)
+
+
+def _write_settings(home: Path, runtime: Path, storage: Mapping[str, object]) -> None:
+    settings = machine_settings()
+    # Locks in shared memory are numbered for the whole machine. In tmp_dir, podman sees that the machine restarted.
+    settings["engine"] |= {"lock_type": "file", "tmp_dir": str(runtime / "tmp"), "static_dir": str(home / "state")}
+    settings["engine"] |= {"events_logger": "none"}
+    settings["containers"] |= {"default_capabilities": list(_CAPABILITIES), "default_sysctls": []}
+    files = {"containers.conf": tomlkit.dumps(settings), "storage.conf": tomlkit.dumps({"storage": storage})}
+    for name, text in {**files, "auth.json": "{}"}.items():
+        replace_private_file(home / name, text.encode())
+
+
+def _environment(home: Path) -> dict[str, str]:
+    """Return the whole environment of the node's podman."""
+    inherited = {name: text for name, text in os.environ.items() if name in _INHERITED_VARIABLES}
+    return inherited | {
+        "CONTAINERS_CONF": f"{home}/containers.conf",
+        "CONTAINERS_STORAGE_CONF": f"{home}/storage.conf",
+        "REGISTRY_AUTH_FILE": f"{home}/auth.json",
+        "HOME": f"{home}",
+        "TMPDIR": f"{home}/images/tmp",
+        "PODMAN_IGNORE_CGROUPSV1_WARNING": "1",
+    }
+
+
+def machine_settings() -> dict[str, dict[str, Any]]:
+    """Return the inherited settings of the host's containers.conf. podman 4.3 cannot layer a file on top of it."""
+    paths = [Path(folder, "containers/containers.conf") for folder in ("/usr/share", "/etc")]
+    paths += sorted(Path("/etc/containers/containers.conf.d").glob("*.conf"))
+    if chosen := os.environ.get("CONTAINERS_CONF"):
+        paths = [Path(chosen)]
+    settings: dict[str, dict[str, Any]] = {table: {} for table in _INHERITED_SETTINGS}
+    for path in filter(Path.exists, paths):
+        try:
+            found = tomllib.loads(path.read_text(encoding="utf-8"))
+        except ValueError as error:
+            raise RuntimeError(f"{path} is not TOML: {error}") from error
+        for table, names in _INHERITED_SETTINGS.items():
+            settings[table] |= {name: value for name, value in found.get(table, {}).items() if name in names}
+    return settings
+
+
+def usable_disk(node_folder: Path) -> int:
+    """Return the bytes that the node can use for images, roots and volumes, including those already allocated."""
+    total, _, free = disk_usage(node_folder)
+    files = (*node_folder.glob("workloads/*/disk.img"), *node_folder.glob("podman/images.img"))
+    return max(int(free + sum(each.stat().st_blocks * 512 for each in files) - total * MACHINE_SHARE), 0)
+
+
+def default_image_space(node_folder: Path) -> int:
+    """Return the default size of the image storage in bytes: its current size, or else a share of the disk."""
+    for file in node_folder.glob("podman/images.img"):
+        return file.stat().st_size
+    mebibytes = int(min(usable_disk(node_folder) * _IMAGE_SHARE, disk_usage(node_folder).free / 2)) >> 20
+    return min(max(mebibytes << 20, _MIN_IMAGE_SPACE), _MAX_IMAGE_SPACE)
+
+
+def run_podman(node_folder: Path, argv: Sequence[str]) -> int:
+    """Run podman on the storage of a node, with the terminal of this process, and return its exit status."""
+    home = node_folder.resolve() / "podman"
+    if not (node_folder / "workloads").is_dir():
+        raise InputError(f"{node_folder} is not the folder of a node", path="--data-dir")
+    if (home / "images").is_mount():
+        return subprocess.call(["podman", *argv], env=_environment(home), umask=0o022)  # noqa: S603, S607
+    if (home / "images.img").exists():
+        raise Unavailable("the storage of this node is not mounted: start the node first")
+    with TemporaryDirectory(prefix="wm-", dir="/run") as empty:  # a node without containers has no storage
+        storage = {"driver": "vfs", "graphroot": f"{empty}/storage", "runroot": f"{empty}/run"}
+        _write_settings(Path(empty), Path(empty), storage)
+        return subprocess.call(["podman", *argv], env=_environment(Path(empty)) | {"TMPDIR": empty})  # noqa: S603, S607

@@ -1,0 +1,204 @@
+"""Runs the work on each workload in its own thread, so that it blocks neither other workloads nor the polls."""
+
+import logging
+import os
+import select
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Literal, NamedTuple
+
+from ...errors import InputError, in_words
+from ._podman import PodmanHangs
+from ._workload import LocalWorkload
+
+logger = logging.getLogger(__name__)
+
+State = Literal["pending", "ok", "failed"]
+
+_HANG_BACKOFF = 5.0  # seconds until the retry after podman timed out
+_CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task waits for a semaphore
+
+
+class Cancelled(Exception):
+    """Ends the thread of a task that was replaced by another."""
+
+
+class Trial(NamedTuple):
+    """What a new version of a container has to achieve, or be rolled back."""
+
+    seconds: float  # how long it has to run
+    has_to_end: bool  # whether it has to exit with code 0, as the previous version of the job did
+
+
+class Task:
+    """Deploys and watches a workload, or deletes it. The agent's thread only reads its attributes.
+
+    A task starts as ``pending``. It becomes ``ok`` when its work returns, and ``failed`` when its work raises. While
+    the work runs, it can also `set` either state, and switch between them.
+    """
+
+    def __init__(
+        self, workload: LocalWorkload, changed: threading.Condition, news: threading.Event, *, deletes: bool
+    ) -> None:
+        self.workload, self.deletes = workload, deletes
+        self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
+        self.result_data: Mapping[str, object] | None = None  # sent to the server with its result
+        self.is_created = False  # its network is set up, or its container exists and has populated its volumes
+        self.has_started = False  # whether the program of its container was started
+        self.pid = 0  # of that program
+        self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
+        self.is_finished = False  # whether its thread has ended
+        self.is_reported = False  # whether the agent knows that it is no longer pending
+        self.finished = 0.0  # when its thread ended, by `time.monotonic`
+        self.trial: Trial | None = None
+        self.paused_for: Task | None = None  # the growing volume for which its container is stopped and restarted
+        self.has_stopped = False  # whether that container is stopped now
+        self.waits_for_users = False  # for a volume: it can grow only after its containers have stopped
+        self.knows_users = False  # for a volume: whether the containers that mount it have been told to stop
+        self._changed, self._news, self._is_cancelled = changed, news, False
+        self._wakeup = os.eventfd(0, os.EFD_CLOEXEC)
+
+    @property
+    def state(self) -> State:
+        return self.status[0]
+
+    def set(self, state: State, message: str = "") -> None:
+        with self._changed:
+            if self.status != (state, message):
+                self.status = state, message
+                self._news.set()
+            self._changed.notify_all()
+
+    def cancel(self) -> None:
+        """End the work at its next wait. Containers that it started keep running."""
+        with self._changed:
+            self._is_cancelled = True
+            if not self.is_finished:
+                os.eventfd_write(self._wakeup, 1)
+            self._changed.notify_all()
+
+    def raise_if_cancelled(self) -> None:
+        if self._is_cancelled:
+            raise Cancelled
+
+    def sleep(self, seconds: float | None, *, pidfd: int | None = None) -> bool:
+        """Sleep for some seconds, or forever with None. Return True as soon as the process ``pidfd`` exits."""
+        poll = select.poll()
+        for descriptor in (self._wakeup, *([] if pidfd is None else [pidfd])):
+            poll.register(descriptor, select.POLLIN)
+        events = poll.poll(None if seconds is None else max(seconds, 0) * 1000)
+        self.raise_if_cancelled()
+        return bool(events)
+
+    def wait_until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
+        """Wait for a condition on other tasks, and return whether it became true before the timeout."""
+        with self._changed:
+            happened = self._changed.wait_for(lambda: self._is_cancelled or condition(), timeout)
+        self.raise_if_cancelled()
+        return bool(happened)
+
+    def run(self, work: "Callable[[Task], None]", previous: "Task | None") -> None:
+        """Do the work, after the previous task of the workload has ended."""
+        outcome: tuple[State, str] = "pending", ""
+        try:
+            with self._changed:
+                self._changed.wait_for(lambda: previous is None or previous.is_finished)
+            self._repeat_while_podman_hangs(work)
+            outcome = "ok", ""
+        except Cancelled:
+            pass
+        except Exception as error:  # noqa: BLE001 - it concerns only this workload, whose customer reads it
+            outcome = "failed", str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
+        finally:
+            with self._changed:
+                self.status, self.finished, self.is_finished = outcome, time.monotonic(), True
+                self._news.set()
+                os.close(self._wakeup)
+                self._changed.notify_all()
+
+    def _repeat_while_podman_hangs(self, work: "Callable[[Task], None]") -> None:
+        while True:
+            self.raise_if_cancelled()
+            try:
+                return work(self)
+            except PodmanHangs as error:
+                logger.warning("%s; workload %s waits for it", error, self.workload.gwid)
+                if self.state == "pending":
+                    self.set("pending", "podman does not answer on this node")
+                self.sleep(_HANG_BACKOFF)
+
+
+class Tasks:
+    """The latest task of each workload. When the status of one changes, ``changed`` is notified and ``news`` set."""
+
+    def __init__(self, changed: threading.Condition, news: threading.Event) -> None:
+        self._tasks: dict[str, Task] = {}
+        self._changed, self._news = changed, news
+
+    def __iter__(self) -> Iterator[Task]:
+        return iter(list(self._tasks.values()))
+
+    def get(self, name: str) -> Task | None:
+        return self._tasks.get(name)
+
+    def start(
+        self,
+        workload: LocalWorkload,
+        work: Callable[[Task], None],
+        *,
+        deletes: bool = False,
+        trial: Trial | None = None,
+        paused_for: Task | None = None,
+    ) -> Task:
+        """Start a task, and cancel the workload's previous one."""
+        previous, task = self._tasks.get(workload.name), Task(workload, self._changed, self._news, deletes=deletes)
+        task.trial, task.paused_for = trial, paused_for
+        if previous:
+            previous.cancel()
+            task.result_data = previous.result_data
+        self._tasks[workload.name] = task
+        threading.Thread(target=task.run, args=(work, previous), name=workload.name, daemon=True).start()
+        return task
+
+    def notify(self) -> None:
+        """Wake up the waiting tasks, to re-evaluate their conditions."""
+        with self._changed:
+            self._changed.notify_all()
+
+    def forget(self, task: Task) -> None:
+        del self._tasks[task.workload.name]
+
+
+class KeyedSemaphore:
+    """A semaphore for each key, such as a customer. A task that waits for it can be cancelled."""
+
+    def __init__(self, limit: int) -> None:
+        self._limit, self._lock = limit, threading.Lock()
+        self._semaphores: dict[Hashable, threading.Semaphore] = {}
+        self._users = defaultdict[Hashable, int](int)
+
+    @contextmanager
+    def take(self, key: Hashable, task: Task) -> Iterator[None]:
+        with self._lock:
+            semaphore = self._semaphores.setdefault(key, threading.Semaphore(self._limit))
+            self._users[key] += 1
+        try:
+            while not semaphore.acquire(timeout=_CANCEL_INTERVAL):
+                task.raise_if_cancelled()
+            try:
+                yield
+            finally:
+                semaphore.release()
+        finally:
+            with self._lock:
+                self._users[key] -= 1
+                if not self._users[key]:
+                    del self._users[key], self._semaphores[key]
+
+
+def seconds_until(deadline: float) -> float:
+    """Return the seconds until a value of `time.monotonic`."""
+    return deadline - time.monotonic()

@@ -1,0 +1,129 @@
+"""A workload on this machine, and the record that the node keeps of its container."""
+
+from dataclasses import dataclass, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from ...private_files import replace_private_file
+from ...rules import Healthcheck, WorkloadOptions, options_in
+from ._process import short_hash
+
+FIRST_UID = 2**31  # the user ids of customers begin here
+UIDS_PER_CUSTOMER = 65_536
+
+
+class Image(msgspec.Struct, frozen=True, omit_defaults=True):
+    """An image, with the defaults that it sets for containers."""
+
+    id: str
+    digest: str = ""  # of its manifest in the registry
+    entrypoint: tuple[str, ...] = ()
+    command: tuple[str, ...] = ()
+    env: tuple[str, ...] = ()
+    user: str = ""
+    ports: tuple[str, ...] = ()
+    volumes: tuple[str, ...] = ()
+    healthcheck: Healthcheck = Healthcheck()
+
+
+class Record(msgspec.Struct, omit_defaults=True):
+    """The persistent state of one version of a container. It is stored as JSON: do not rename its fields."""
+
+    image: Image | None = None  # pinned at the first pull, even if the tag moves
+    is_inherited: bool = False  # whether it is still in the farmer's podman, where version 0.2 started it
+    is_prepared: bool = False  # whether its volumes are populated, and its working folder exists
+    log_offset: int = 0  # where the logs of the last start begin
+    boot_id: str = ""  # of the machine at the last start
+    is_done: bool = False  # whether it is a job that ended with code 0
+    failure: str = ""  # why a job that must not restart has failed
+    image_name: str = ""  # a later version keeps the image if it has the same name, and no higher `pull`
+    pull: int = 0
+    keeps_folders: bool = False  # whether its VOLUME folders are beside its root; releases up to 0.3 left them in it
+
+
+@dataclass(frozen=True)
+class LocalWorkload:
+    """A workload on this machine."""
+
+    gwid: str
+    kind: str
+    customer: str  # the threebot id
+    spec: dict[str, Any]  # the fields of its model, with ``options`` and ``hosts``
+    name: str  # of its container
+    folder: Path  # has its disk
+
+    @property
+    def reservation_id(self) -> int:
+        return int(self.gwid.partition("-")[0])
+
+    @property
+    def uid_base(self) -> int:
+        """The host UID that UID 0 maps to in this customer's containers."""
+        # Each customer has a different range, so a container escape gives no access to other customers' files.
+        return FIRST_UID + UIDS_PER_CUSTOMER * (int(self.customer) % 32_767)
+
+    @property
+    def hostname(self) -> str:
+        return f"workload-{self.gwid}"
+
+    @property
+    def since(self) -> int:
+        """Identifies its version: when a revision last changed it, or 0 if none has."""
+        return since_in(self.spec)
+
+    def at(self, since: int) -> "LocalWorkload":
+        """Return a copy that refers to the record and the root file system of another version."""
+        return replace(self, spec={**self.spec, "revision": {"since": since}})
+
+    @property
+    def record_file(self) -> Path:
+        return self.folder / f"container{self._suffix}.json"
+
+    @property
+    def root_folders(self) -> dict[str, Path]:
+        """The overlay's upper and work folders on its disk, keyed by podman's names for them."""
+        names = {"UpperDir": "changes", "WorkDir": "work"}
+        return {kind: self.folder / "disk" / f"{name}{self._suffix}" for kind, name in names.items()}
+
+    @property
+    def _suffix(self) -> str:
+        return f"-{self.since}" if self.since else ""
+
+    @cached_property
+    def options(self) -> WorkloadOptions:
+        """Its options, without the sealed ones."""
+        return options_in(self.spec)
+
+    def veth(self, index: int) -> str:
+        """Return the bridge end of the veth pair to one of its networks."""
+        return f"v{short_hash(self.name, index) if index else short_hash(self.name)}"
+
+    def load_record(self) -> Record | None:
+        return read_record(self.record_file)
+
+    def records(self) -> dict[int, Record]:
+        """Return the records of all its versions by their `since`, the earliest first."""
+        found = {int(path.stem.partition("-")[2] or 0): read_record(path) for path in self.folder.glob(RECORD_FILES)}
+        return {since: record for since in sorted(found) if (record := found[since])}
+
+    def save_record(self, record: Record) -> None:
+        self.folder.mkdir(exist_ok=True, mode=0o700)
+        replace_private_file(self.record_file, msgspec.json.encode(record))
+
+
+RECORD_FILES = "container*.json"
+
+
+def since_in(content: dict[str, Any]) -> int:
+    return int(content.get("revision", {}).get("since", 0))
+
+
+def read_record(path: Path) -> Record | None:
+    """Return the record in a file, or None if there is no such file."""
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=Record)
+    except FileNotFoundError:
+        return None

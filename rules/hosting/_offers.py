@@ -1,0 +1,116 @@
+"""What nodes offer, and which workloads they therefore refuse (``docs/directory.md``)."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+import msgspec
+
+from ...errors import Problem
+from ...models.documents import Container
+from ..reservation._case import WorkloadRef
+from ..reservation._enums import WorkloadKind
+from ._registries import may_pull_from, registry_of
+
+IMAGES = ("docker", "flist")
+"""The forms of the address of an image: ``docker`` begins with ``docker://``, ``flist`` is any other."""
+
+_OTHERS = "workloadmanager node list shows what other nodes offer"
+_FIRST_USER_PORT = 1024
+
+
+class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What a node accepts. The default, for nodes without an offer, accepts everything."""
+
+    kinds: tuple[str, ...] = ()  # the kinds of workloads that it runs; empty without an offer
+    images: tuple[str, ...] = ()  # the forms of image addresses that it takes, from `IMAGES`
+    public_ip6: bool = False  # whether its containers can have public IPv6 addresses
+    waits: bool = False  # whether it waits for approval, and gets no reservations
+    paused: bool = False  # whether its farmer paused it, so that it gets no new reservations
+    seen: int = 0  # its last poll, in Unix time; stored at its first poll, and then every hour
+    features: tuple[str, ...] = ()  # what else it can do, such as ``options`` and ``networks``
+    root_size: int = 0  # the GiB of its disk that the root of each container takes
+    architecture: str = ""  # of its processor, as images name it: amd64, arm64
+    registries: tuple[str, ...] = ()  # private hosts that it pulls from, each with or without a port
+    gateway: str = ""  # the domain below which it publishes containers; empty if it is no gateway
+    name_price: str = ""  # of a name for 30 days, in the currency of its farm; empty for nothing
+    ssh_port: int = 0  # the TCP port of its SSH server for customers; 0 for none
+
+    @property
+    def offer(self) -> str:
+        """The offer as a label, such as ``container (docker), volume`` or ``everything``."""
+        if self.public_ip6 and {*self.kinds, *self.images} == {*WorkloadKind.__members__, *IMAGES}:
+            return "everything"
+        images = ", ".join((*self.images, *["public IPv6"] * self.public_ip6))
+        return ", ".join(f"{kind} ({images})" if kind == "container" else kind for kind in self.kinds) or "everything"
+
+
+AVAILABLE = Availability()
+"""A node that accepts everything."""
+
+
+def image_form(address: str) -> str:
+    """Return the form of the address of an image, from `IMAGES`."""
+    return "docker" if address.startswith("docker://") else "flist"
+
+
+def check_availability(found: WorkloadRef, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+    """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
+    for index, node_id in enumerate(found.node_ids):
+        node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(index), found.kind.name
+        if node.waits:
+            yield Problem(f"node {node_id!r} gets no orders until its farmer approves it; {_OTHERS}", path)
+        elif node.paused:
+            yield Problem(f"node {node_id!r} gets no new orders, as its farmer paused it; {_OTHERS}", path)
+        if node.kinds and kind not in node.kinds:
+            message = f"node {node_id!r} does not run workloads of kind {kind}, only {', '.join(node.kinds)}; {_OTHERS}"
+            yield Problem(message, path)
+        elif node.kinds and found.kind is WorkloadKind.container:
+            yield from _check_container(found.workload, found.path, node)
+        elif node.kinds and found.kind is WorkloadKind.network:
+            port = found.workload.network_resources[index].wireguard_listen_port
+            if 0 < port < _FIRST_USER_PORT:
+                message = f"is {port}, a system port of its node; use one from {_FIRST_USER_PORT} on"
+                yield Problem(message, f"{found.path}.network_resources[{index}].wireguard_listen_port")
+
+
+def _check_container(container: Container, path: str, node: Availability) -> Iterator[Problem]:
+    form = image_form(container.flist)
+    if container.flist and form not in node.images:
+        wanted = "flists, as https://hub.grid.tf/example/web.flist"
+        if form == "flist":
+            wanted = "images whose address begins with docker://, as docker://docker.io/library/nginx:1.27"
+        yield Problem(f"its node takes only {wanted}", f"{path}.flist")
+    for index, connection in enumerate(container.network_connection):
+        if connection.public_ip6 and not node.public_ip6:
+            message = f"its node has no public IPv6 addresses for containers; {_OTHERS}"
+            yield Problem(message, f"{path}.network_connection[{index}].public_ip6")
+    if len(container.network_connection) > 1 and "networks" not in node.features:
+        message = f"its node connects a container to one network only; {_OTHERS}"
+        yield Problem(message, f"{path}.network_connection[1]")
+    if "options" not in node.features:
+        return
+    if form == "docker" and not may_pull_from(host := registry_of(container.flist), node.registries):
+        advice = "ask its farmer to allow that registry"
+        yield Problem(f"its node does not pull from {host}, which is a private address; {advice}", f"{path}.flist")
+    for index, mount in enumerate(container.volumes):
+        if ":" in mount.mountpoint or "," in mount.mountpoint:
+            yield Problem("its node cannot mount at a path with : or , in it", f"{path}.volumes[{index}].mountpoint")
+
+
+def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+    """Check that nodes understand the options of their workloads, and the names of the containers beside them."""
+    containers = [each for each in workloads if each.kind is WorkloadKind.container]
+    named = [each for each in containers if each.options and (each.options.name or each.options.aliases)]
+    networks = {connection.network_id for each in named for connection in each.workload.network_connection}
+    for found in (*containers, *[each for each in workloads if each.kind is WorkloadKind.volume]):
+        node_id = found.workload.node_id
+        if not node_id or "options" in nodes.get(node_id, AVAILABLE).features:
+            continue
+        advice = f"its farmer has to upgrade it, or {_OTHERS}"
+        if found.options:
+            yield Problem(f"node {node_id!r} does not support names and other options; {advice}", found.node_path(0))
+        elif _is_in(found, networks):
+            yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", found.node_path(0))
+
+
+def _is_in(found: WorkloadRef, networks: Collection[str]) -> bool:
+    return any(each.network_id in networks for each in getattr(found.workload, "network_connection", ()))

@@ -1,0 +1,245 @@
+"""Checks the options of containers and volumes (``docs/registration.md``, "Options").
+
+Messages never quote commands, logins or the content of files, as the same checks run on what was sealed.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from graphlib import CycleError, TopologicalSorter
+from pathlib import PurePosixPath
+
+from ...errors import Problem
+from ...schema import NOT_SET, brief, closest
+from ..reservation._case import WorkloadRef
+from ..reservation._enums import WorkloadKind
+from ..reservation._formats import check_private_keys, read_path
+from ..reservation._options import OPTIONS_PATH, File, Healthcheck, Options, RegistryLogin, WorkloadOptions
+from ..reservation._resources import container_resources
+
+MAX_FILES_BYTES = 128 * 1024
+"""The size of all files of one container together."""
+
+_MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64, "secrets": 512}
+_MAX_NAMES_BYTES = 16 * 1024  # of all names and aliases, as each container gets them all
+_MAX_COMMAND_BYTES, _MAX_LOGIN_BYTES, _MAX_PATH_BYTES = 64 * 1024, 16 * 1024, 1024
+MAX_NAME, MAX_ALIAS = 63, 253
+_MAX_SECONDS, _MAX_RETRIES, _MAX_SHM_SIZE = 86400, 10_000, 2**44
+_MIN_MILLICORES = 10
+
+_LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?"
+_HOST_NAME = rf"{_LABEL}(?:\.{_LABEL})*"
+_NUMERIC = r"[0-9.-]+|0[xX][0-9a-fA-F]+"
+_ACCOUNT = r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}\$?"
+_USER = rf"{_ACCOUNT}(?::{_ACCOUNT})?"
+_TMPFS_OPTION = r"size=[1-9][0-9]{0,14}[kmgKMG]?|mode=0?[0-7]{3,4}|[ug]id=[0-9]{1,5}|ro|rw|exec|noexec|nosuid|nodev"
+_SEALED_BOX = r"[0-9a-fA-F]{96,}"  # its key and its tag have 48 bytes
+_DIGEST = r"[0-9a-f]{32,128}"
+_SURROGATE = "[\ud800-\udfff]"
+_OF_THE_NODE = ("/proc", "/sys", "/etc/hosts")
+
+_Entry = tuple[str, WorkloadOptions, WorkloadRef]  # an entry of the options, with its path and its workload
+
+
+def check_options(options: Options, by_id: Mapping[int, WorkloadRef]) -> Iterator[Problem]:
+    """Check the options of a reservation, whose workloads are ``by_id``."""
+    entries: dict[int, _Entry] = {}
+    for position, each in enumerate(options):
+        path, number = f"{OPTIONS_PATH}[{position}]", each.workload_id
+        found = by_id.get(number)
+        if not number:
+            continue  # reported when it was read
+        if found is None:
+            yield Problem(f"there is no workload {number} in this reservation", f"{path}.workload_id")
+        elif number in entries:
+            yield Problem(f"{entries[number][0]} has the options of workload {number} already", f"{path}.workload_id")
+        elif found.kind in (WorkloadKind.container, WorkloadKind.volume):
+            entries[number] = path, each, found
+            yield from _container(each, path, found) if found.kind is WorkloadKind.container else _volume(each, path)
+        else:
+            message = f"workload {number} is of kind {found.kind.name}; only containers and volumes have options"
+            yield Problem(message, f"{path}.workload_id")
+    yield from _names(list(entries.values()))
+    yield from _dependencies([entry for entry in entries.values() if entry[2].kind is WorkloadKind.container])
+
+
+def _volume(options: WorkloadOptions, path: str) -> Iterator[Problem]:
+    allowed = WorkloadOptions(options.workload_id, options.name)
+    for field in options.__struct_fields__:
+        if getattr(options, field) != getattr(allowed, field):
+            yield Problem("is an option of containers; a volume has only a name", f"{path}.{field}")
+
+
+def _container(options: WorkloadOptions, path: str, found: WorkloadRef) -> Iterator[Problem]:
+    container = found.workload
+    yield from check_fields(options, path, container.entrypoint, [mount.mountpoint for mount in container.volumes])
+    cores = int(container_resources({"cpu": container.capacity.cpu, "memory": 0}).cpu)
+    minimum, maximum = max((cores - 1) * 1000 + 1, _MIN_MILLICORES), cores * 1000
+    if options.millicores and not minimum <= options.millicores <= maximum:
+        message = f"is {options.millicores}; with capacity.cpu {cores} it is {minimum} to {maximum}"
+        yield Problem(message, f"{path}.millicores")
+    for field in ("attempt", "pull"):
+        if not 0 <= getattr(options, field) < NOT_SET:
+            yield Problem(f"must be 0 to {NOT_SET - 1}", f"{path}.{field}")
+    for name, digest in options.secrets.items():
+        if not re.fullmatch(_DIGEST, digest):
+            yield Problem("is not a digest: 32 to 128 hex digits", f"{path}.secrets.{brief(name)}")
+    if options.registry_login:
+        yield Problem("has a password, which others could read; seal it to the node", f"{path}.registry_login")
+    if options.sealed and (len(options.sealed) % 2 or not re.fullmatch(_SEALED_BOX, options.sealed)):
+        yield Problem("is not the hex text of a box that is sealed to the node", f"{path}.sealed")
+    for name, file in options.files.items():
+        yield from check_private_keys(file.content.decode("latin-1"), f"{path}.files.{brief(name)}")
+
+
+def check_fields(options: WorkloadOptions, path: str, entrypoint: str, mountpoints: Iterable[str]) -> Iterator[Problem]:
+    """Check the options of one container that need no other workload, whether they were sealed or not.
+
+    ``entrypoint`` and ``mountpoints`` are those of the container's model.
+    """
+    for field, maximum in _MAX_ENTRIES.items():
+        if (amount := len(getattr(options, field))) > maximum:
+            yield Problem(f"{amount} entries; the most is {maximum}", f"{path}.{field}")
+    if entrypoint and options.entrypoint is not None:
+        yield Problem("the container has an entrypoint already; leave out one of the two", f"{path}.entrypoint")
+    yield from _strings(options.entrypoint or (), f"{path}.entrypoint", _MAX_COMMAND_BYTES)
+    yield from _strings(options.command or (), f"{path}.command", _MAX_COMMAND_BYTES)
+    if options.user and not re.fullmatch(_USER, options.user):
+        yield Problem("is not USER or USER:GROUP, by name or number, as in 1000:1000", f"{path}.user")
+    if options.working_dir not in ("", "/") and not _is_path(options.working_dir):
+        yield Problem("is not an absolute path in the container, such as /app", f"{path}.working_dir")
+    if not 0 <= options.shm_size <= _MAX_SHM_SIZE:
+        yield Problem(f"must be 0 to {_MAX_SHM_SIZE} bytes", f"{path}.shm_size")
+    yield from _tmpfs_options(options.tmpfs, f"{path}.tmpfs")
+    yield from _files(options.files, f"{path}.files")
+    yield from _mount_targets(options, path, mountpoints)
+    if options.healthcheck:
+        yield from _healthcheck(options.healthcheck, f"{path}.healthcheck")
+    if options.registry_login:
+        yield from _login(options.registry_login, f"{path}.registry_login")
+
+
+def _strings(strings: Sequence[str], path: str, maximum: int) -> Iterator[Problem]:
+    """Check strings that become the arguments of a program."""
+    together = " ".join(strings)
+    if "\0" in together or re.search(_SURROGATE, together):
+        yield Problem("has a zero byte, or a character that is not Unicode", path)
+    elif (size := len(together.encode())) > maximum:
+        yield Problem(f"{size} bytes; the most is {maximum}", path)
+
+
+def _login(login: RegistryLogin, path: str) -> Iterator[Problem]:
+    if not login.username or not login.password or ":" in login.username:
+        yield Problem("needs a username without a colon, and a password", path)
+    yield from _strings((login.username, login.password), path, _MAX_LOGIN_BYTES)
+
+
+def _healthcheck(check: Healthcheck, path: str) -> Iterator[Problem]:
+    match check.test:
+        case () | ("NONE",):
+            pass
+        case ("CMD", first, *_) | ("CMD-SHELL", first) if first:
+            yield from _strings(check.test, f"{path}.test", _MAX_COMMAND_BYTES)
+        case _:
+            yield Problem("must be CMD and a command, CMD-SHELL and one script, or NONE", f"{path}.test")
+    for field in ("interval", "timeout", "start_period", "start_interval"):
+        if (seconds := getattr(check, field)) and not 0.001 <= seconds <= _MAX_SECONDS:
+            yield Problem(f"must be 0.001 to {_MAX_SECONDS} seconds, or 0 for the default", f"{path}.{field}")
+    if not 0 <= check.retries <= _MAX_RETRIES:
+        yield Problem(f"must be 0 to {_MAX_RETRIES}", f"{path}.retries")
+
+
+def _tmpfs_options(tmpfs: Sequence[str], path: str) -> Iterator[Problem]:
+    for position, text in enumerate(tmpfs):
+        _, colon, listed = text.partition(":")
+        wrong = [option for option in listed.split(",") if not re.fullmatch(_TMPFS_OPTION, option)]
+        if colon and wrong:
+            known = "size=16m, mode=755, uid=1000, gid=1000, ro, rw, exec, noexec, nosuid and nodev"
+            yield Problem(f"{brief(wrong[0], 40)!r} is not an option such as {known}", f"{path}[{position}]")
+
+
+def _files(files: Mapping[str, File], path: str) -> Iterator[Problem]:
+    if (size := sum(len(file.content) for file in files.values())) > MAX_FILES_BYTES:
+        yield Problem(f"{size} bytes together; the most is {MAX_FILES_BYTES}: put large files into the image", path)
+    for name, file in files.items():
+        if not 0 <= file.mode <= 0o777:
+            yield Problem("must be permission bits, 0 to 511 (0o777)", f"{path}.{brief(name)}.mode")
+
+
+def _is_path(text: str) -> bool:
+    """Return whether a string is an absolute path below ``/``, without ``..`` and control characters."""
+    is_plain = text.isprintable() and ".." not in text.split("/") and len(text.encode()) <= _MAX_PATH_BYTES
+    return is_plain and read_path(text) is not None
+
+
+def _mount_targets(options: WorkloadOptions, path: str, mountpoints: Iterable[str]) -> Iterator[Problem]:
+    """Check where files and tmpfs go. They can be inside a volume or a tmpfs, but nothing is inside a file."""
+    taken = dict.fromkeys(filter(None, map(read_path, mountpoints)), "a volume")
+    wanted = [(f"tmpfs[{at}]", text.partition(":")[0], "a tmpfs") for at, text in enumerate(options.tmpfs)]
+    wanted += [(f"files.{brief(name)}", name, "a file") for name in options.files]
+    files: dict[str, str] = {}
+    for field, text, what in wanted:
+        where, target = f"{path}.{field}", read_path(text) or ""
+        if not _is_path(text) or ":" in text or "," in text:
+            yield Problem("is not an absolute path in the container without .., : and ,", where)
+        elif f"{target}/".startswith(tuple(f"{each}/" for each in _OF_THE_NODE)) or target == "/dev":
+            yield Problem(f"the node provides {brief(target)} itself", where)
+        elif target in taken:
+            yield Problem(f"{brief(target)} is {taken[target]} already", where)
+        else:
+            taken[target] = what
+            files |= {target: where} if field.startswith("files.") else {}
+    for target, what in taken.items() if files else ():
+        for folder in files.keys() & map(str, PurePosixPath(target).parents):
+            yield Problem(f"is a file, so {brief(target)} cannot be {what} inside it", files[folder])
+
+
+def _names(entries: Sequence[_Entry]) -> Iterator[Problem]:
+    """Check that names and aliases are host names, and that each is used once."""
+    taken: dict[str, str] = {}
+    for path, options, _ in entries:
+        names = [(f"{path}.name", options.name, MAX_NAME)] if options.name else []
+        names += [(f"{path}.aliases[{at}]", alias, MAX_ALIAS) for at, alias in enumerate(options.aliases)]
+        for where, name, maximum in names:
+            if reason := name_problem(name, maximum):
+                yield Problem(f"{brief(name, 40)!r} {reason}", where)
+            elif (earlier := taken.setdefault(name.lower(), where)) != where:
+                yield Problem(f"{earlier} has the name {name!r} already; case makes no difference", where)
+    if (size := sum(map(len, taken))) > _MAX_NAMES_BYTES:
+        yield Problem(f"names and aliases have {size} bytes together; the most is {_MAX_NAMES_BYTES}", OPTIONS_PATH)
+
+
+def name_problem(name: str, most: int) -> str:
+    """Return why a string is not a valid name or alias of up to ``most`` characters; empty if it is."""
+    if len(name) > most or not re.fullmatch(_HOST_NAME, name):
+        return f"is not a host name: up to {most} letters and digits, with - _ or . between them"
+    if re.fullmatch(_NUMERIC, name):
+        return "looks like an id or an address; use a name with a letter"
+    return "is what each container calls itself; use another name" if name.lower() == "localhost" else ""
+
+
+def _dependencies(containers: Sequence[_Entry]) -> Iterator[Problem]:
+    """Check that each ``depends_on`` can be met, and that there is no cycle."""
+    named = {entry[1].name: entry for entry in containers if entry[1].name}
+    for path, options, found in containers:
+        for name, condition in list(options.depends_on.items())[: _MAX_ENTRIES["depends_on"]]:
+            if reason := _dependency_problem(found, name, condition, named):
+                yield Problem(reason, f"{path}.depends_on.{brief(name)}")
+    try:
+        TopologicalSorter({name: entry[1].depends_on for name, entry in named.items()}).prepare()
+    except CycleError as error:
+        cycle = error.args[1][::-1]
+        yield Problem(f"none would start: {brief(' waits for '.join(cycle), 200)}", f"{named[cycle[0]][0]}.depends_on")
+
+
+def _dependency_problem(waiting: WorkloadRef, name: str, condition: str, named: Mapping[str, _Entry]) -> str:
+    if name not in named:
+        close = closest(name, named)
+        return "no container of this reservation has this name" + (f"; did you mean {close}?" if close else "")
+    _, options, found = named[name]
+    if found.node_ids != waiting.node_ids:
+        return "is on another node; a container can only wait for those on its own"
+    if condition == "service_completed_successfully" and options.restart == "always":
+        return "never completes, as it restarts always; make it a job with restart no or on-failure"
+    if condition == "service_healthy" and options.healthcheck and options.healthcheck.test == ("NONE",):
+        return "never becomes healthy, as its health check is NONE; wait for service_started"
+    return ""

@@ -1,0 +1,56 @@
+"""The registries that nodes pull images from (``docs/registration.md``, "Registries")."""
+
+import re
+from collections.abc import Iterable
+from ipaddress import IPv6Address, ip_network
+
+from ..reservation._formats import IMAGE_NAME, is_private, read_address
+
+_HOST = r"(?a)(?:\[(?P<address>[0-9a-f:.]+)\]|(?P<name>[\w.-]+))(?::(?P<port>[0-9]{1,5}))?"
+_ENDS_IN_NUMBER = r"(.*\.)?([0-9]+|0x[0-9a-f]*)"
+_NEARBY = tuple(map(ip_network, ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "100.64.0.0/10", "::/127", "fe80::/10")))
+"""Loopback, link-local and carrier-grade NAT ranges."""
+
+
+def registry_of(image: str) -> str:
+    """Return the registry of an image, with its port if it names one. A name without a registry means docker.io."""
+    found = IMAGE_NAME.fullmatch(image.removeprefix("docker://"))
+    return found["host"].removesuffix("/") if found and found["host"] else "docker.io"
+
+
+def is_registry(text: str) -> bool:
+    """Return whether a string is ``HOST`` or ``HOST:PORT``; an IPv6 address as host is in brackets."""
+    return _split(text) is not None
+
+
+def may_pull_from(registry: str, allowed: Iterable[str] = ()) -> bool:
+    """Return whether a node pulls from a registry, which is ``HOST`` or ``HOST:PORT``. Names are not resolved.
+
+    Loopback and private addresses, and ``localhost:PORT``, have to be ``allowed``; there, a host without a port stands
+    for all its ports. ``localhost`` alone is no registry: it names the images that the farmer built.
+    """
+    found = _split(registry)
+    if found is None:
+        return False
+    host, port = found
+    if registry == "localhost" or not _is_local(host):
+        return True
+    return any(_split(each) in ((host, 0), (host, port or 443)) for each in allowed)
+
+
+def _split(registry: str) -> tuple[str, int] | None:
+    """Return the host in its usual spelling, and the port or 0."""
+    found = re.fullmatch(_HOST, registry.lower())
+    if found is None or (found["port"] and not 0 < int(found["port"]) <= 65535):
+        return None
+    if found["name"]:
+        return found["name"].removesuffix("."), int(found["port"] or 0)
+    address = read_address(found["address"])
+    return (str(address.ipv4_mapped or address), int(found["port"] or 0)) if isinstance(address, IPv6Address) else None
+
+
+def _is_local(host: str) -> bool:
+    if address := read_address(host):
+        return is_private(ip_network(address)) or any(address in network for network in _NEARBY)
+    # Resolvers also read 127.1 and 0x7f000001 as addresses.
+    return f".{host}".endswith(".localhost") or re.fullmatch(_ENDS_IN_NUMBER, host) is not None

@@ -1,0 +1,247 @@
+"""Reads and writes the fields that a signed text has beside those of the models. No other module parses them.
+
+The models keep their md5, so newer fields travel only in the JSON text that the customer signs:
+
+- ``name``, ``devices``, and the `Heading` of a revision (``docs/changing.md``)
+- ``options`` (``docs/options.md``), whose entries `read_options` reads
+- ``publish`` (``docs/publish.md``), whose entries `read_sites` reads
+- ``prices`` (``docs/money.md``)
+"""
+
+import hashlib
+import re
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from decimal import Decimal, InvalidOperation
+from json import dumps
+from typing import Annotated, Any
+
+import msgspec
+
+from ...errors import InputError, Problem
+from ...schema import brief
+from ..reservation._options import Options
+from ..reservation._terms import Price, Sites
+from ._option_reading import object_of, read_options
+from ._sites import read_sites
+
+DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json to order something else"
+MAX_DEVICE_NAME = 60
+
+_LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
+_IN_DATA = ("name", *_LISTS)  # clients can send these in ``data_reservation``, too
+_NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
+_MAX_UNIX_TIME = 2**34
+_Number = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
+_EXPECTED = {
+    "revision": "the number of this revision, 2 or more",
+    "base": "the SHA-256 of the text that it changes, in hex",
+    "issued": "when it was written, in Unix time",
+    "delete_data": "a list of the ids of the workloads whose data can go",
+}
+
+
+class Heading(msgspec.Struct, frozen=True):
+    """What a revision says about itself."""
+
+    revision: Annotated[int, msgspec.Meta(ge=2, lt=2**31)]
+    base: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{64}$")]
+    issued: Annotated[int, msgspec.Meta(ge=0, lt=2**40)] = 0
+    delete_data: tuple[_Number, ...] = ()
+
+
+class Extras(msgspec.Struct, frozen=True):
+    """The fields of a signed text that the models do not have."""
+
+    name: str = ""
+    options: Options = ()
+    sites: Sites = ()  # the field ``publish``
+    prices: Any = None  # as signed, for `check_prices`; None if the text has none
+    heading: Heading | None = None  # only `extras_of` sets it, and only for a revision
+
+
+# A text that was registered
+
+
+def extras_of(json: str) -> Extras:
+    """Return the extra fields of a signed text. An empty string has none. Sealed options stay sealed.
+
+    Raises:
+        InputError: the text is not a JSON object, or its ``options`` or ``publish`` cannot be read.
+    """
+    signed = object_of(json or "{}", "json")
+    extras, problems = read_extras(signed, {})
+    InputError.raise_if_any(problems)
+    with suppress(InputError):  # only a revision has a heading
+        return msgspec.structs.replace(extras, heading=heading_of(signed))
+    return extras
+
+
+def options_of(json: str) -> Options:
+    """Return the options of a signed text. An empty string has none. Sealed options stay sealed.
+
+    Raises:
+        InputError: the text is not a JSON object, or its options cannot be read.
+    """
+    options: Options = _list_of("options", json)
+    return options
+
+
+def sites_of(json: str) -> Sites:
+    """Return the names that a signed text publishes. An empty string has none.
+
+    Raises:
+        InputError: the text is not a JSON object, or its ``publish`` cannot be read.
+    """
+    sites: Sites = _list_of("publish", json)
+    return sites
+
+
+def _list_of(field: str, json: str) -> Any:  # noqa: ANN401 - of `_LISTS`
+    problems = list[Problem]()
+    entries = _read_list(field, object_of(json or "{}", "json"), None, problems)
+    InputError.raise_if_any(problems)
+    return entries
+
+
+def device_labels(json: str) -> dict[str, tuple[str, int]]:
+    """Return the name of each device in a signed text, and when it was added, by its public key.
+
+    The server does not validate ``devices``. So malformed entries are left out, and a malformed time is 0.
+    """
+    listed, labels = object_of(json or "{}", "json").get("devices"), {}
+    for each in listed if isinstance(listed, list) else ():
+        if isinstance(each, dict) and all(isinstance(each.get(field), str) for field in ("name", "public_key")):
+            added = each.get("added")
+            is_time = isinstance(added, int) and 0 < added < _MAX_UNIX_TIME
+            labels[each["public_key"]] = each["name"][:MAX_DEVICE_NAME], each["added"] if is_time else 0
+    return labels
+
+
+def digest_of(json: str) -> str:
+    """Return the SHA-256 of a signed text in hex, which the next revision names as its ``base``."""
+    return hashlib.sha256(json.encode()).hexdigest()
+
+
+# A text that a client sends
+
+
+def split_extras(sent: object) -> tuple[object, Mapping[str, object]]:
+    """Split a ``data_reservation`` as it was sent into the fields of the model, and the extra ones."""
+    if not isinstance(sent, Mapping) or not (extras := {field: sent[field] for field in _IN_DATA if field in sent}):
+        return sent, {}
+    return {field: value for field, value in sent.items() if field not in extras}, extras
+
+
+def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object]) -> tuple[Extras, list[Problem]]:
+    """Read the extra fields of a registration or a revision, and return them with all validation errors.
+
+    ``signed`` is the parsed text, or None if the client sent none. ``in_data`` is from `split_extras`. If there is a
+    text, it counts, and ``in_data`` has to agree with it.
+    """
+    problems, name = list[Problem](), in_data.get("name")
+    options, sites = (_read_list(field, signed, in_data.get(field), problems) for field in _LISTS)
+    if signed is None:
+        problems += check_name(name, "data_reservation.name") if name else ()
+    else:
+        if name and name != signed.get("name"):
+            problems.append(Problem(DIFFERS_FROM_JSON, "data_reservation.name"))
+        name = signed.get("name")
+    return Extras(str(name) if is_name(name) else "", options, sites, (signed or {}).get("prices")), problems
+
+
+def _read_list(field: str, signed: Mapping[str, Any] | None, in_data: object, problems: list[Problem]) -> Any:  # noqa: ANN401 - of `_LISTS`
+    """Return a list of the signed text, or else of ``data_reservation``. Add its errors to ``problems``."""
+    read, listed = _LISTS[field], in_data if signed is None else signed.get(field)
+    if listed is None and in_data is None:
+        return ()
+    entries, errors = read(listed if signed is None or is_about_workloads(listed) else None)
+    if in_data and in_data != listed and read(in_data) != (entries, errors):
+        problems.append(Problem(DIFFERS_FROM_JSON, f"data_reservation.{field}"))
+    problems += errors
+    return entries
+
+
+def is_about_workloads(value: object) -> bool:
+    """Return whether a field is a list with a ``workload_id`` in it. Some clients sign fields of their own."""
+    return isinstance(value, list) and any(isinstance(each, Mapping) and "workload_id" in each for each in value)
+
+
+def check_unknown_workloads(signed: Mapping[str, Any], model_fields: Collection[str]) -> Iterator[Problem]:
+    """Refuse lists of workloads that the model does not have: they would be paid for, and never run."""
+    for field in sorted(signed.keys() - model_fields - _LISTS.keys()):
+        if is_about_workloads(signed[field]):
+            yield Problem("this grid has no workloads of this kind; order without them", f"json.{brief(field, 40)}")
+
+
+def heading_of(signed: Mapping[str, Any]) -> Heading:
+    """Read the heading of a revision from its parsed text; raise `InputError` with all validation errors."""
+    read, problems = {}, []
+    for field in msgspec.structs.fields(Heading):
+        if field.required or signed.get(field.name) is not None:
+            try:
+                read[field.name] = msgspec.convert(signed.get(field.name), field.type)
+            except ValueError:
+                problems.append(Problem(f"must be {_EXPECTED[field.name]}", f"json.{field.name}"))
+    InputError.raise_if_any(problems)
+    return Heading(**read)
+
+
+def is_name(value: object) -> bool:
+    """Return whether a value can be the name of a reservation. Some clients sign a field ``name`` of their own."""
+    return isinstance(value, str) and _NAME.fullmatch(value) is not None
+
+
+def check_name(value: object, path: str) -> list[Problem]:
+    """Check the name of a reservation."""
+    rule = "must be 1 to 63 small letters, digits, - and _, and begin with a letter or digit"
+    return [] if is_name(value) else [Problem(rule, path)]
+
+
+def check_prices(signed: object, asked: Sequence[Price]) -> Iterator[Problem]:
+    """Check that no signed price is below what its farm asks for now. A text without prices passes.
+
+    ``signed`` is `Extras.prices`: a list of objects with ``farm``, ``amount`` and ``currency``.
+    """
+    if signed is None:
+        return
+    objects = [each for each in signed if isinstance(each, Mapping)] if isinstance(signed, list) else []
+    offers = {str(each.get("farm")): each for each in objects}
+    for each in asked:
+        offer: Mapping[str, Any] = offers.get(str(each.farm_id), {})
+        if offer.get("currency") != each.currency or _amount(offer.get("amount")) < Decimal(each.amount):
+            found = brief(f"{offer.get('amount')} {offer.get('currency')}", 40) if offer else "nothing"
+            message = f"farm {each.farm_id} asks for {each.amount} {each.currency} now, and the order offers {found}"
+            yield Problem(message, "json.prices")
+
+
+def _amount(amount: object) -> Decimal:
+    """Return an amount of a signed text; 0 for anything that is not one."""
+    try:
+        read = Decimal(str(amount))
+    except InvalidOperation:
+        return Decimal(0)
+    return read if read.is_finite() else Decimal(0)
+
+
+# A text that the server writes for the customer to sign
+
+
+def with_extras(text: str, extras: Extras) -> str:
+    """Add options, public names and the reservation's name to the JSON text of its data."""
+    for field, value in (("options", extras.options), ("publish", extras.sites), ("name", extras.name)):
+        text = _with_field(text, field, value)
+    return text
+
+
+def with_prices(text: str, prices: Sequence[Price]) -> str:
+    """Add prices to the JSON text of a reservation."""
+    listed = [
+        {"farm": each.farm_id, "amount": each.amount, "currency": each.currency, "account": each.account}
+        for each in prices
+    ]
+    return _with_field(text, "prices", listed)
+
+
+def _with_field(text: str, field: str, value: object) -> str:
+    return f'{text[:-1]}, "{field}": {dumps(msgspec.to_builtins(value))}}}' if value else text

@@ -1,0 +1,3 @@
+"""The table of states, its events, and what nodes get. Begin with `_states`."""
+
+__all__: list[str] = []

@@ -1,0 +1,60 @@
+"""Conditions and effects of the table of states, for deletion and lost nodes.
+
+The first lines of the docstrings are printed on the page ``docs/states.md``.
+"""
+
+from ..hosting._plan import plan_of
+from ..reservation._case import Case, Step, with_fields
+from . import _events as events
+
+
+def uses_node(case: Case, event: events.NodeLost | events.NodeFound, _now: int) -> bool:
+    """It uses the node."""
+    return any(each.node_id == event.node_id for each in case.placements)
+
+
+def mark_lost(case: Case, event: events.NodeLost, now: int) -> Step:
+    """Stop waiting for the node; list the refund."""
+    since = max(now, case.terms.stopped.get(case.owner_of(event.node_id), 0))  # also if the clock was set back
+    plan = plan_of(case, case.proposal) if case.proposal else ()
+    if any(node_id == event.node_id for each in plan for node_id, _ in each.rows):  # it can never take effect
+        case = with_fields(case, proposal=None)
+    return Step(case.agreed_on(lost={**case.terms.lost, event.node_id: (since, len(case.terms.paid))}))
+
+
+def mark_found(case: Case, event: events.NodeFound, _now: int) -> Step:
+    """Wait for the node again."""
+    lost = {node_id: since for node_id, since in case.terms.lost.items() if node_id != event.node_id}
+    requests, dropped, own = case.terms.requests, case.terms.dropped, case.nodes_of(case.owner_of(event.node_id))
+    if requests and event.node_id not in dropped and own <= {*requests[-1].without}:
+        # The extension was priced without this farmer's nodes. Add this one, or it would be free.
+        without = tuple([each for each in requests[-1].without if each != event.node_id])
+        requests = (*requests[:-1], with_fields(requests[-1], without=without))
+    return Step(case.agreed_on(lost=lost, requests=requests))
+
+
+def stop(case: Case, farmers: list[int], now: int) -> Step:
+    """Return the step that deletes everything at the nodes of some farmers."""
+    stopping = [farmer for farmer in farmers if farmer not in case.terms.stopped]
+    after = case.agreed_on(stopped={**case.terms.stopped, **dict.fromkeys(stopping, now)})
+    return _delete_at(with_fields(after, progress=(), proposal=None), set[str]().union(*map(case.nodes_of, stopping)))
+
+
+def drop_lost_nodes(case: Case, farmer: int, now: int) -> Step:
+    """Return the step that deletes everything at the lost nodes of a farmer."""
+    nodes = case.nodes_of(farmer)
+    dropped = nodes & case.lost_nodes()
+    if dropped == nodes:
+        return stop(case, [farmer], now)
+    return _delete_at(case.agreed_on(dropped=tuple(sorted({*case.terms.dropped, *dropped}))), dropped)
+
+
+def _delete_at(case: Case, nodes: set[str]) -> Step:
+    """Return the step that queues the deletion of everything on some nodes, and cancels the retries there.
+
+    Refunds for the lost ones among them stay due, even if they come back.
+    """
+    terms, rows = case.terms, tuple([each.row for each in case.not_yet_deleted() if each.node_id in nodes])
+    lost = {node_id: since for node_id, (since, _) in terms.lost.items() if node_id in nodes}
+    retries = tuple([row for row in terms.retries if row[0] not in nodes])
+    return Step(case.agreed_on(retries=retries, gone={**lost, **terms.gone}), enqueue=rows)

@@ -1,0 +1,191 @@
+"""The events of a reservation. Signatures and reports are verified before they become events."""
+
+from collections.abc import Collection, Mapping
+from typing import ClassVar
+
+import msgspec
+
+from ...models.documents import Result, Signature
+from ..money._prices import Tariff
+from ..reservation._case import Proposal, is_deletion
+from ..reservation._enums import Purpose
+from ..reservation._terms import Acceptance, Answer
+
+
+class Event(msgspec.Struct, frozen=True):
+    """Something that happens to a reservation, which `apply` takes."""
+
+    name: ClassVar[str]  # as in the table of states
+
+
+class Registered(Event, frozen=True):
+    """A checked reservation was registered, with or without its customer's signature. Only `open_case` creates it."""
+
+    name = "register"
+    customer_signed: bool
+
+
+class CustomerSigned(Event, frozen=True):
+    """The customer signed; the signature is a hex string."""
+
+    name = "sign_customer"
+    signature: str
+
+
+class Signed(Event, frozen=True):
+    """A user signed for one purpose; ``entry`` is what the reservation keeps of the signature."""
+
+    purpose: ClassVar[Purpose]
+    tid: int
+    entry: Signature
+
+    @property
+    def answer(self) -> Answer:
+        """The same signature as an `Answer` with number 0, which stands for the reservation itself."""
+        return Answer(self.tid, 0, self.entry.signature, self.entry.epoch)
+
+
+class ProvisionSigned(Signed, frozen=True):
+    """A co-signer signed for provisioning."""
+
+    name = "sign_provision"
+    purpose = Purpose.provision
+
+
+class FarmerSigned(Signed, frozen=True):
+    """A farmer signed, to confirm the payment."""
+
+    name = "sign_farmer"
+    purpose = Purpose.farmer
+
+
+class DeleteSigned(Signed, frozen=True):
+    """A user signed for deletion."""
+
+    name = "sign_delete"
+    purpose = Purpose.delete
+
+
+class Answered(Event, frozen=True):
+    """A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself."""
+
+    purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``
+    answer: Answer
+    until: int = 0  # the requested end, in Unix time
+
+    @property
+    def name(self) -> str:  # type: ignore[override]
+        """The call that takes this signature."""
+        return f"sign_{self.purpose.name}"
+
+
+class Proposed(Event, frozen=True):
+    """The customer signed a revision, which passed `check_revision`."""
+
+    name = "reservation_change"
+    proposal: Proposal
+    base: str  # the digest of the text that it changes
+    tariffs: Mapping[str, Tariff] = {}  # the current prices, by node id; free nodes are absent
+    free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
+
+
+class RevisionAnswered(Event, frozen=True):
+    """A user approved a revision, confirmed the payment of its added capacity, or declined it."""
+
+    purpose: Purpose  # ``change``, ``change-paid`` or ``decline``
+    answer: Answer  # with the number of the revision
+
+    @property
+    def name(self) -> str:  # type: ignore[override]
+        """The call that takes this signature."""
+        return f"sign_{self.purpose.name}"
+
+
+class Accepted(Event, frozen=True):
+    """A farmer's rule accepts the reservation, an extension, or added capacity."""
+
+    name = "accept_rule"
+    acceptance: Acceptance
+
+
+class Retried(Event, frozen=True):
+    """The customer retries a failed workload."""
+
+    name = "workload_retry"
+    workload_id: int
+    delete_data: bool = False
+
+
+class PaymentReturned(Event, frozen=True):
+    """The customer confirmed a farmer's refund."""
+
+    name = "payment_returned"
+    farmer_tid: int
+    epoch: int = 0  # Unix time by the clock; the time of deadlines can be behind it
+
+
+class NodeLost(Event, frozen=True):
+    """A node was marked as lost."""
+
+    name = "node_lost"
+    node_id: str
+
+
+class NodeFound(Event, frozen=True):
+    """A lost node is back: it polled with its login, or sent a signed result."""
+
+    name = "node_found"
+    node_id: str
+
+
+class OperatorDeleted(Event, frozen=True):
+    """The operator decided to delete the reservation."""
+
+    name = "operator_delete"
+
+
+class Reported(Event, frozen=True):
+    """A node reported on a workload; ``result`` is what the reservation keeps of it."""
+
+    workload_id: int
+    node_id: str
+    result: Result
+
+    @property
+    def is_deletion(self) -> bool:
+        """Whether it says that the workload is deleted."""
+        return isinstance(self, WorkloadDeleted) or is_deletion(self.result)
+
+
+class ResultReported(Reported, frozen=True):
+    """A node sent a result, which can say that the workload is deleted."""
+
+    name = "set_workload_result"
+
+
+class WorkloadDeleted(Reported, frozen=True):
+    """A node reported that it has deleted a workload."""
+
+    name = "workload_deleted"
+
+
+class DeadlinePassed(Event, frozen=True):
+    """Time has passed. Has no effect if no deadline is due."""
+
+    name = "deadline"
+
+
+def priced_time(event: Event, now: int, lag: int) -> int:
+    """Return the time of a signature on the clock that prices use.
+
+    ``now`` is the time of deadlines. When the price was set, that was ``lag`` seconds behind the clock. It still is,
+    unless the operator has confirmed the clock since.
+    """
+    match event:
+        case Accepted():
+            clock = event.acceptance.epoch
+        case Signed() | RevisionAnswered():
+            clock = event.answer.epoch
+        case _:
+            clock = now + lag
+    return max(now, min(now + lag, clock))

@@ -1,0 +1,111 @@
+"""Conditions and effects of the table of states, for extensions.
+
+The first lines of the docstrings are printed on the page ``docs/states.md``.
+"""
+
+from ...words import moment
+from ..money._shares import exceeds, is_larger, present_shares
+from ..reservation._case import Case, Step, with_fields
+from ..reservation._enums import Purpose
+from ..reservation._quorum import can_extend, quorum
+from ..reservation._terms import Answer, Request
+from . import _events as events
+from ._refusals import check_signer, refusal
+
+# Conditions
+
+
+def is_requested(case: Case, event: events.Answered, now: int) -> bool:
+    """Its customer requests an extension, and has not signed the deletion."""
+    if event.answer.number != len(case.terms.requests) + 1:
+        return False
+    check_signer(case, event, (case.reservation.customer_tid,))
+    earliest = min(map(case.end_of, case.running_farmers()))
+    if event.until < earliest:
+        raise refusal(case, f"runs until {moment(earliest)}, and cannot end earlier; delete it instead")
+    if event.until > earliest and not any(can_extend(case, each, event.until) for each in case.running_farmers()):
+        raise refusal(case, f"cannot run longer: the nodes of what ends at {moment(earliest)} are lost; order it again")
+    if event.until > earliest <= now and not quorum(case.agreed_on(agreed=()), Purpose.extend).reached:
+        raise refusal(case, "would end at once: it only runs on for the request that its co-signers agreed to")
+    return True
+
+
+def is_approved(case: Case, event: events.Answered, _now: int) -> bool:
+    """A co-signer approves the latest extension, and has not signed the deletion."""
+    requests = case.terms.requests
+    if event.answer.number != len(requests):
+        if not requests:
+            raise refusal(case, "ends as ordered: its customer has not asked for a later end")
+        raise refusal(case, f"has a newer request of its customer: to run until {moment(requests[-1].until)}")
+    check_signer(case, event)
+    return True
+
+
+def is_paid(case: Case, event: events.Answered, _now: int) -> bool:
+    """Enough co-signers approved, and a farmer confirms the payment."""
+    check_signer(case, event)
+    if not _is_asked(case, event.answer):
+        return False
+    if not (counted := quorum(case, Purpose.extend)).reached:
+        raise refusal(case, f"waits for co-signers before the payment of its later end ({counted})")
+    return True
+
+
+def is_declined(case: Case, event: events.Answered, _now: int) -> bool:
+    """A farmer declines the latest extension, and has not confirmed its payment."""
+    check_signer(case, event)
+    return _is_asked(case, event.answer)
+
+
+def _is_asked(case: Case, answer: Answer) -> bool:
+    """Return whether an answer is to the latest request, from a farmer who has not confirmed it yet.
+
+    A farmer who declined can still confirm it, unless the reservation has grown since.
+    """
+    if not 0 < answer.number == len(case.terms.requests):
+        return False
+    has_declined = answer.tid in quorum(case, Purpose.decline).signed and answer.tid in case.running_farmers()
+    return (has_declined and not _has_grown(case)) or answer.tid in quorum(case, Purpose.extend_paid).missing
+
+
+def _has_grown(case: Case) -> bool:
+    """Return whether a reservation needs more capacity than its latest request was priced for, or soon will."""
+    if (changes := case.terms.changes) is None:
+        return False
+    request, used = case.terms.requests[-1], present_shares(case)
+    if not request.shares:  # it is for the original capacity
+        return case.growth is not None or any(each.since for each in changes.growths)
+    return exceeds(used, request.shares) or (case.proposal is not None and is_larger(case, case.proposal))
+
+
+# Effects
+
+
+def keep_request(case: Case, event: events.Answered, _now: int) -> Step:
+    """Keep the request; drop the answers to earlier ones, and a waiting revision that adds capacity."""
+    answer, lost = event.answer, tuple(sorted(case.lost_nodes()))
+    request = Request(event.until, answer.signature, answer.epoch, lost, present_shares(case))
+    after = case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=())
+    if case.proposal and quorum(after, Purpose.extend_paid).missing and is_larger(case, case.proposal):
+        return Step(with_fields(after, proposal=None))
+    return Step(after)
+
+
+def count_agreement(case: Case, event: events.Answered, _now: int) -> Step:
+    """Count the signature."""
+    return Step(case.agreed_on(agreed=(*case.terms.agreed, event.answer)))
+
+
+def move_end(case: Case, event: events.Answered, _now: int) -> Step:
+    """The new end applies to the farmer's nodes, where spare capacity is released."""
+    return Step(extended(case.agreed_on(paid=(*case.terms.paid, event.answer)), event.answer.tid))
+
+
+def extended(case: Case, farmer: int) -> Case:
+    """Return a case whose latest request applies to a farmer's nodes, with the capacity that it was priced for."""
+    request, changes = case.terms.requests[-1], case.terms.changes
+    after = case.agreed_on(ends={**case.terms.ends, farmer: request.until})
+    if changes is None:
+        return after
+    kept = {node_id: share for node_id, share in request.shares.items() if case.owner_of(node_id) == farmer}
+    return after.changed(confirmed={**changes.confirmed, **kept})

@@ -1,0 +1,28 @@
+"""The refusals that all rows of the table of states have in common."""
+
+from ...errors import Conflict, PermissionDenied
+from ..reservation._case import Case
+from ..reservation._enums import Purpose
+from ..reservation._quorum import quorum, signers_of
+from . import _events as events
+
+
+def check_signer(
+    case: Case, event: events.Signed | events.Answered | events.RevisionAnswered, allowed: tuple[int, ...] = ()
+) -> None:
+    """Refuse a signer who is not ``allowed`` (by default, not listed), or who extends after signing the deletion."""
+    tid, allowed = event.answer.tid, allowed or signers_of(case, event.purpose)
+    if tid not in allowed:
+        raise PermissionDenied(
+            f"threebot {tid} may not sign reservation {case.reservation.id} for {event.purpose}; "
+            f"those who may: {', '.join(map(str, allowed)) or 'nobody'}",
+            path="tid",
+        )
+    if event.purpose is Purpose.extend and tid in quorum(case, Purpose.delete).signed:
+        raise refusal(case, f"is to be deleted, as threebot {tid} signed, who cannot ask for a later end as well")
+
+
+def refusal(case: Case, reason: str) -> Conflict:
+    """Return the error for an event that comes at the wrong time."""
+    number = case.reservation.id
+    return Conflict(f"reservation {number} {reason}", next_step=f"reservation get {number}")

@@ -1,0 +1,3 @@
+"""Prices, bills, payments and refunds."""
+
+__all__: list[str] = []

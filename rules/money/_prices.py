@@ -1,0 +1,145 @@
+"""What a reservation costs (``docs/money.md``, "Prices").
+
+Farms have prices for 30 days and one core, or one GiB of memory or disk. Amounts are rounded up to the smallest unit of
+their currency.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from decimal import ROUND_CEILING, Context, Decimal
+from types import MappingProxyType
+from typing import NamedTuple
+
+from ..reservation._case import Case, with_fields, workloads_of
+from ..reservation._resources import Resources, node_resources
+from ..reservation._terms import Price, Sites
+
+MONTH = 30 * 86400  # the seconds that the prices of a farm are for
+_NO_NAMES: Mapping[str, int] = MappingProxyType({})
+_PRECISION = Context(prec=400)  # enough digits for the largest price that a farm can have
+
+
+class Tariff(NamedTuple):
+    """A farm's prices for 30 days of each resource."""
+
+    farm_id: int
+    farmer_tid: int
+    currency: str
+    account: str  # where to pay, in the farmer's words
+    cru: Decimal  # a core
+    mru: Decimal  # a GiB of memory
+    hru: Decimal  # a GiB of hard disk
+    sru: Decimal  # a GiB of solid-state disk
+    digits: int = 2  # after the decimal point, in amounts of its currency
+    name: Decimal = Decimal(0)  # a name at a gateway; the only price that differs between the nodes of a farm
+
+    @property
+    def units(self) -> tuple[Decimal, ...]:
+        """The prices of a core, and of a GiB of memory, hard disk and SSD."""
+        return self.cru, self.mru, self.hru, self.sru
+
+
+def names_by_node(sites: Sites) -> Counter[str]:
+    """Return how many names each gateway publishes."""
+    return Counter(each.node_id for each in sites)
+
+
+def prices_of(
+    rooms: Iterable[tuple[str, Resources]],
+    tariffs: Mapping[str, Tariff],
+    seconds: int,
+    names: Mapping[str, int] = _NO_NAMES,
+) -> tuple[Price, ...]:
+    """Return what resources and public names cost at each farm, for some seconds. Free nodes have no tariff."""
+    monthly = defaultdict[Tariff, Decimal](Decimal)
+    for node_id, month in _monthly(rooms, tariffs, names).items():
+        monthly[tariffs[node_id]._replace(name=Decimal(0))] += month
+    return tuple(
+        Price(
+            one.farm_id, one.farmer_tid, _prorated(month, seconds, one.digits), one.currency, one.account, f"{month:f}"
+        )
+        for one, month in sorted(monthly.items())
+    )
+
+
+def rates_of(
+    reserved: Iterable[tuple[str, Resources]], tariffs: Mapping[str, Tariff], names: Mapping[str, int] = _NO_NAMES
+) -> dict[str, tuple[int, str]]:
+    """Return the farm and the price for 30 days of each node on which something has a price, for `Terms.rates`."""
+    monthly = _monthly(reserved, tariffs, names)
+    return {node_id: (tariffs[node_id].farm_id, f"{month:f}") for node_id, month in monthly.items()}
+
+
+def _monthly(
+    reserved: Iterable[tuple[str, Resources]], tariffs: Mapping[str, Tariff], names: Mapping[str, int]
+) -> dict[str, Decimal]:
+    """Return the price for 30 days of each node on which resources or names cost something."""
+    monthly = defaultdict[str, Decimal](Decimal)
+    for node_id in names.keys() & tariffs.keys():
+        monthly[node_id] += tariffs[node_id].name * names[node_id]
+    for node_id, resources in reserved if tariffs else ():
+        if tariff := tariffs.get(node_id):
+            monthly[node_id] += sum(monthly_parts(resources, tariff.units))
+    return {node_id: month for node_id, month in monthly.items() if month}
+
+
+def monthly_parts(resources: Resources, units: Sequence[Decimal]) -> list[Decimal]:
+    """Return the price for 30 days of cores, memory, hard disk and SSD, given `Tariff.units`."""
+    amounts = (
+        Decimal(resources.millicores) / 1000,
+        Decimal(resources.memory) / 1024,
+        Decimal(resources.hdd),
+        Decimal(resources.ssd),
+    )
+    return [unit * amount for unit, amount in zip(units, amounts, strict=True)]
+
+
+def node_rates(case: Case, price: Price) -> dict[str, Decimal]:
+    """Return how the price for 30 days at a farm is divided among its nodes.
+
+    Reservations of version 0.3.0 or earlier can lack these rates. They are estimated from each node's share of the
+    cores, memory and disk, weighted equally.
+    """
+    if rates := {node_id: Decimal(rate) for node_id, (farm, rate) in case.terms.rates.items() if farm == price.farm_id}:
+        return rates
+    nodes, amounts = case.nodes_of(price.farmer_tid), defaultdict[str, Resources](Resources)
+    for node_id, resources in current_resources(case):
+        if node_id in nodes:
+            amounts[node_id] = amounts[node_id].plus(
+                Resources(resources.millicores, resources.memory, resources.hdd + resources.ssd)
+            )
+    totals = [sum(column) for column in zip(*amounts.values(), strict=True)]
+    shares = {
+        node_id: sum(Decimal(own) / Decimal(total) for own, total in zip(resources, totals, strict=True) if total)
+        for node_id, resources in amounts.items()
+    }
+    return {node_id: Decimal(price.monthly) * share / sum(shares.values()) for node_id, share in shares.items()}
+
+
+def recovered_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
+    """Return the `Terms.rates` of a reservation that lacks them, at the farms whose prices have not changed."""
+    reserved = list(current_resources(case))
+    asked = {(each.farm_id, Decimal(each.monthly)) for each in prices_of(reserved, tariffs, 0)}
+    farms = {each.farm_id for each in case.terms.prices if (each.farm_id, Decimal(each.monthly)) in asked}
+    return {node_id: rate for node_id, rate in rates_of(reserved, tariffs).items() if rate[0] in farms}
+
+
+def current_resources(case: Case) -> Iterator[tuple[str, Resources]]:
+    """Yield the node and the resources of each workload of the current revision."""
+    found = workloads_of(case.reservation.data_reservation, case.options)
+    return node_resources(each for each in found if each.workload.workload_id not in case.removed)
+
+
+def priced_at(price: Price, month: Decimal, seconds: int) -> Price:
+    """Return a copy of a price for another monthly rate and another duration."""
+    return with_fields(price, amount=_prorated(month, max(seconds, 0), digits_of(price)), monthly=f"{month:f}")
+
+
+def digits_of(price: Price) -> int:
+    """Return the number of decimal places of a price's currency."""
+    return len(price.amount.partition(".")[2])
+
+
+def _prorated(month: Decimal, seconds: int, digits: int) -> str:
+    """Return the price for some seconds, given that for 30 days."""
+    return f"{(month * seconds / MONTH).quantize(Decimal(1).scaleb(-digits), ROUND_CEILING, _PRECISION):f}"

@@ -1,0 +1,278 @@
+"""A reservation with what the server knows about it, and where its workloads run."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple, Self, TypeVar
+
+import msgspec
+
+from ...errors import PermissionDenied
+from ...models.documents import Data, Reservation, Result
+from ...released import with_released
+from ._enums import NextAction, ResultState, WorkloadKind
+from ._formats import format_gwid
+from ._options import Options, WorkloadOptions
+from ._terms import Answer, Growth, Sites, Stamp, Terms
+
+GRACE = 3 * 86400
+"""The grace period in seconds: workloads run on this long if their farmer has not answered an extension."""
+
+Document = TypeVar("Document")
+
+_FAMILIES = {
+    "containers": WorkloadKind.container,
+    "volumes": WorkloadKind.volume,
+    "zdbs": WorkloadKind.zdb,
+    "networks": WorkloadKind.network,
+    "kubernetes": WorkloadKind.kubernetes,
+}
+"""The fields of the data that hold workloads, in the order of the model."""
+
+_STATES = tuple(NextAction)  # the states by their numbers, as calling `NextAction` is much slower
+
+_UNCHANGED = Stamp(1, 0, is_pending=False)
+
+QueueRow = tuple[str, int]
+"""A row of a node's pending queue: ``(node_id, workload_id)`` of the case's reservation."""
+
+
+class Placement(NamedTuple):
+    """One workload on one node; a network has one placement per network resource."""
+
+    workload_id: int  # the id within the reservation, 1 or more
+    kind: int  # the number of its `WorkloadKind`
+    node_id: str
+
+    @property
+    def row(self) -> QueueRow:
+        """Its row in the queue of its node."""
+        return self.node_id, self.workload_id
+
+
+class Progress(NamedTuple):
+    """A node's progress message for a workload that it has not reported on yet."""
+
+    workload_id: int  # the id within the reservation
+    node_id: str
+    message: str
+
+
+class WorkloadRef(msgspec.Struct, frozen=True):
+    """A workload, with its kind and its path in the data."""
+
+    kind: WorkloadKind
+    path: str  # its path, such as ``data_reservation.zdbs[0]``
+    workload: Any
+    node_ids: tuple[str, ...] = ()  # the nodes that it runs on; only networks have several
+    options: WorkloadOptions | None = None  # its entry in the options, if it has one
+
+    def __post_init__(self) -> None:
+        located = self.workload.network_resources if self.kind is WorkloadKind.network else (self.workload,)
+        msgspec.structs.force_setattr(self, "node_ids", tuple([each.node_id for each in located]))
+
+    def node_path(self, place: int) -> str:
+        """Return the path of the field that holds ``node_ids[place]``."""
+        resource = f".network_resources[{place}]" if self.kind is WorkloadKind.network else ""
+        return f"{self.path}{resource}.node_id"
+
+
+class Proposal(msgspec.Struct, frozen=True):
+    """A revision that waits for signatures. Its text is stored separately."""
+
+    number: int
+    digest: str  # of its text
+    epoch: int  # when its customer signed it
+    data: Data
+    options: Options = ()
+    delete_data: tuple[int, ...] = ()  # the workloads whose data may be deleted
+    agreed: tuple[Answer, ...] = ()  # of co-signers
+    sites: Sites = ()
+
+
+@with_released
+class Case(msgspec.Struct, frozen=True, gc=False):
+    """A reservation, with what the server knows about it. The rules are functions of a case."""
+
+    reservation: Reservation  # immutable; it has the data of the current revision
+    farmers: tuple[int, ...] = ()  # the threebot ids of the farmers whose nodes it uses, as they were at registration
+    placements: tuple[Placement, ...] = ()  # every workload on every node it runs on
+    reporters: tuple[str, ...] = ()  # the node that sent each result: ``reporters[i]`` sent ``reservation.results[i]``
+    progress: tuple[Progress, ...] = ()  # the progress messages of pending workloads
+    terms: Terms = Terms()  # what was agreed on since its registration
+    options: Options = ()  # of the current revision
+    proposal: Proposal | None = None
+
+    @property
+    def state(self) -> NextAction:
+        """The state of the reservation."""
+        return _STATES[self.reservation.next_action]
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the reservation is invalid or deleted."""
+        return self.state in (NextAction.invalid, NextAction.deleted)
+
+    @property
+    def holds(self) -> bool:
+        """Whether it holds capacity, names and ports: until it is over, or has been unpaid for too long."""
+        return not self.is_over and not (self.terms.is_released and self.state < NextAction.deploy)
+
+    @property
+    def revision(self) -> int:
+        """The number of the current revision; 1 if it was never changed."""
+        return self.terms.changes.current if self.terms.changes else 1
+
+    @property
+    def growths(self) -> tuple[Growth, ...]:
+        """The capacity that each revision added or asked for, oldest first."""
+        return self.terms.changes.growths if self.terms.changes else ()
+
+    @property
+    def growth(self) -> Growth | None:
+        """The capacity that the waiting revision adds; None if no revision waits, or it adds none."""
+        growths = self.growths
+        return growths[-1] if self.proposal and growths and growths[-1].revision == self.proposal.number else None
+
+    @property
+    def removed(self) -> tuple[int, ...]:
+        """The workloads that a revision has removed. They stay in the data until their nodes have deleted them."""
+        return self.terms.changes.removed if self.terms.changes else ()
+
+    def stamp_of(self, node_id: str, workload_id: int) -> Stamp:
+        """Return which revision last changed a workload on a node."""
+        return self.terms.changes.stamps.get((node_id, workload_id), _UNCHANGED) if self.terms.changes else _UNCHANGED
+
+    def changed(self, **changes: object) -> Self:
+        """Return a copy with some fields of `Terms.changes` replaced. That must not be None."""
+        return self.agreed_on(changes=with_fields(self.terms.changes, **changes))
+
+    def holding(self, reservation: Reservation) -> Self:
+        """Return a copy with another reservation in it."""
+        return with_fields(self, reservation=reservation)
+
+    def agreed_on(self, **terms: object) -> Self:
+        """Return a copy with some fields of its terms replaced."""
+        return with_fields(self, terms=with_fields(self.terms, **terms))
+
+    def with_results(self, results: Mapping[tuple[str, str], Result]) -> Self:
+        """Return a copy with other results, in the form that `results` returns."""
+        reservation = with_fields(self.reservation, results=list(results.values()))
+        return with_fields(self, reservation=reservation, reporters=tuple([node_id for _, node_id in results]))
+
+    def check_placed(self, workload_id: int, node_id: str, *, path: str) -> None:
+        """Raise `PermissionDenied`, with the given path, if a workload does not run on a node."""
+        if not any(each.row == (node_id, workload_id) for each in self.placements):
+            gwid = format_gwid(self.reservation.id, workload_id)
+            raise PermissionDenied(f"workload {gwid} does not run on node {node_id!r}", path=path)
+
+    def results(self) -> dict[tuple[str, str], Result]:
+        """Return the results in their order, by the global id of the workload and the node that sent it."""
+        pairs = zip(self.reservation.results, self.reporters, strict=True)
+        return {(result.workload_id, node_id): result for result, node_id in pairs}
+
+    def reports(self) -> list[tuple[Placement, Result | None]]:
+        """Return each placement with its node's last result; None if there is none yet."""
+        results, number = self.results(), self.reservation.id
+        return [(each, results.get((format_gwid(number, each.workload_id), each.node_id))) for each in self.placements]
+
+    def is_pending(self, placement: Placement, result: Result | None) -> bool:
+        """Return whether a node still has to run or delete a workload, given its last report on it."""
+        if self.state not in (NextAction.deploy, NextAction.delete):
+            return False
+        if self.is_ending(*placement.row):
+            return not is_deletion(result)
+        return result is None or self.stamp_of(*placement.row).is_pending
+
+    def is_ending(self, node_id: str, workload_id: int) -> bool:
+        """Return whether a node has to delete a workload, if it has not done so yet."""
+        is_dropped = self.owner_of(node_id) in self.terms.stopped or node_id in self.terms.dropped
+        is_removed = (node_id, workload_id) in self.terms.retries or workload_id in self.removed
+        return self.state > NextAction.deploy or is_dropped or is_removed
+
+    def not_yet_deleted(self) -> list[Placement]:
+        """Return the placements that their nodes have not reported as deleted."""
+        return [each for each, result in self.reports() if not is_deletion(result)]
+
+    def failed(self) -> list[Placement]:
+        """Return the placements that failed, and can be retried."""
+        errors = [each for each, result in self.reports() if result is not None and result.state == ResultState.error]
+        errors = [each for each in errors if not self.stamp_of(*each.row).is_pending]
+        return [each for each in errors if not self.is_ending(*each.row) and each.node_id not in self.terms.lost]
+
+    # For each farmer
+
+    def owner_of(self, node_id: str) -> int:
+        """Return the threebot id of the farmer of a node, as it was at the registration."""
+        return self.terms.owners.get(node_id, self.farmers[0] if self.farmers else 0)
+
+    def running_farmers(self) -> list[int]:
+        """Return the farmers whose nodes are not told to delete everything."""
+        return [farmer for farmer in self.farmers or (0,) if farmer not in self.terms.stopped]
+
+    def nodes_of(self, farmer: int) -> set[str]:
+        """Return the nodes of a farmer that the reservation uses."""
+        return {each.node_id for each in self.placements if self.owner_of(each.node_id) == farmer}
+
+    def lost_nodes(self) -> set[str]:
+        """Return the nodes that are marked as lost, and those that were when the customer confirmed their refund."""
+        return {*self.terms.lost, *self.terms.dropped}
+
+    @property
+    def first_end(self) -> int:
+        """Its end without extensions, in Unix time: the signed end, plus the time that it waited to be deployed."""
+        return self.reservation.data_reservation.expiration_reservation + self.terms.delay
+
+    @property
+    def ends(self) -> int:
+        """Until when it runs, in Unix time: the earliest of its farmers' ends; 0 if everything is deleted."""
+        farmers = self.running_farmers() if self.state <= NextAction.deploy else ()
+        return min(map(self.end_of, farmers), default=0)
+
+    def end_of(self, farmer: int) -> int:
+        """Return until when the workloads at a farmer's nodes are paid, in Unix time."""
+        return self.terms.ends.get(farmer, self.first_end)
+
+    def end_of_workload(self, workload_id: int, node_id: str = "") -> int:
+        """Return until when a workload is paid on a node, or on the last of its nodes."""
+        nodes = [each.node_id for each in self.placements if each.workload_id == workload_id]
+        return max([self.end_of(self.owner_of(each)) for each in nodes if node_id in ("", each)], default=0)
+
+
+class Step(msgspec.Struct, frozen=True):
+    """The result of an event. It is written in one transaction."""
+
+    case: Case  # the reservation afterwards
+    changed: bool = True  # whether there is anything to write; repeating a call changes nothing
+    moves: tuple[NextAction, ...] = ()  # the states that were entered, in order; one event may move several steps
+    enqueue: tuple[QueueRow, ...] = ()  # the rows to add to the nodes' queues
+    dequeue: tuple[QueueRow, ...] = ()  # the rows to remove from them
+
+
+def with_fields(document: Document, **fields: object) -> Document:
+    """Return a copy of a document with some fields replaced."""
+    generated: Any = document  # the types are created at start, so type checkers only know the protocols
+    changed: Document = msgspec.structs.replace(generated, **fields)
+    return changed
+
+
+def is_deletion(result: Result | None) -> bool:
+    """Return whether a result says that its workload is deleted; False without a result."""
+    return result is not None and result.state == ResultState.deleted
+
+
+def workloads_of(data: Data, options: Options = ()) -> list[WorkloadRef]:
+    """Return every workload of a reservation's data with its options, in the order of the model."""
+    found = [
+        WorkloadRef(kind, f"data_reservation.{family}[{position}]", workload)
+        for family, kind in _FAMILIES.items()
+        for position, workload in enumerate(getattr(data, family))
+    ]
+    if not options:
+        return found
+    by_id = {each.workload_id: each for each in options}
+    return [with_fields(each, options=by_id.get(each.workload.workload_id)) for each in found]
+
+
+def placements_of(data: Data, workloads: Sequence[WorkloadRef] = ()) -> tuple[Placement, ...]:
+    """Return each pair of a workload and its node, in the order of the model. Pass ``workloads`` if you have them."""
+    found = workloads or workloads_of(data)
+    return tuple([Placement(each.workload.workload_id, int(each.kind), on) for each in found for on in each.node_ids])

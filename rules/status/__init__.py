@@ -1,0 +1,3 @@
+"""How workloads and public names are doing."""
+
+__all__: list[str] = []

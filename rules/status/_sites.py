@@ -1,0 +1,47 @@
+"""How the published names of a reservation are doing (``docs/publish.md``)."""
+
+from collections.abc import Mapping, Sequence
+
+import msgspec
+
+from ..hosting._offers import AVAILABLE, Availability
+from ..hosting._sites import is_below, proof_of, target_of
+from ..reservation._case import Case
+from ..reservation._formats import format_gwid
+from ..reservation._reports import urls_of
+from ._workloads import WorkloadStatus
+
+
+class SiteStatus(msgspec.Struct, frozen=True):
+    """The status of a published name."""
+
+    name: str
+    url: str
+    port: int
+    workload_id: str  # the global id of its container; only the id within the reservation before the registration
+    node_id: str  # its gateway
+    status: str  # ok once the gateway serves it with a certificate; else the status of the network there
+    message: str  # of the gateway, while it is not ok
+    cname: str  # the CNAME target for a custom domain; empty for a name below the gateway's domain
+
+
+def site_statuses(
+    case: Case, workloads: Sequence[WorkloadStatus], nodes: Mapping[str, Availability]
+) -> list[SiteStatus]:
+    """Return the status of each name, given that of the workloads and the offers of the gateways."""
+    reservation, results, found = case.reservation, case.results(), []
+    networks = {(each.workload_id, each.node_id): each for each in workloads}
+    for site in case.terms.sites:
+        number, _ = target_of(site, reservation.data_reservation) or (0, "")
+        key = format_gwid(reservation.id, number), site.node_id
+        network, url, domain = networks[key], f"https://{site.name}", nodes.get(site.node_id, AVAILABLE).gateway
+        status, message = network.status, network.message
+        if status in ("ok", "error", "pending") and not case.is_ending(site.node_id, number):
+            if url in (urls_of(results.get(key)) or ()):
+                status, message = "ok", ""
+            elif status == "ok":
+                status, message = "error", message or "its gateway does not serve it"
+        cname = proof_of(reservation.customer_tid, domain) if domain and not is_below(site.name, domain) else ""
+        gwid = format_gwid(reservation.id, site.workload_id) if reservation.id else str(site.workload_id)
+        found.append(SiteStatus(site.name, url, site.port, gwid, site.node_id, status, message, cname))
+    return found

@@ -1,0 +1,3 @@
+"""The checks and warnings of a registration."""
+
+__all__: list[str] = []

@@ -1,0 +1,217 @@
+"""What a reservation refers to: users, nodes and their offers, and other reservations' volumes and networks."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+import msgspec
+
+from ...errors import InputError, Problem
+from ...models.documents import Container, Data, Reservation
+from ...released import warn
+from ...schema import NOT_SET
+from ..hosting._networks import Member, in_subnet, members_of
+from ..hosting._offers import Availability
+from ..lifecycle._accept_rules import AcceptRule
+from ..money._prices import Tariff, names_by_node, rates_of
+from ..reservation._case import WorkloadRef, placements_of, workloads_of
+from ..reservation._formats import Address, Cidr, Gwid, format_gwid, read_address, read_cidr, read_gwid
+from ..reservation._options import Options
+from ..reservation._resources import Hardware, Resources, node_resources, root_resources
+from ..reservation._settings import Settings
+from ..reservation._terms import Price, Sites, Terms
+
+
+class Lookups(msgspec.Struct, frozen=True):
+    """The workloads of a registration, and the users, nodes and reservations that it refers to."""
+
+    workloads: Sequence[WorkloadRef] = ()  # all workloads, in the order of the model
+    tids: frozenset[int] = frozenset()  # threebot ids to look up in the phonebook: customer, signers, declared farmers
+    node_ids: frozenset[str] = frozenset()  # nodes to look up in the directory
+    reservation_ids: frozenset[int] = frozenset()  # other reservations whose volumes it mounts
+    network_nodes: frozenset[str] = frozenset()  # nodes on which it uses networks of other reservations
+    options: Options = ()  # as sent, not validated yet
+    sites: Sites = ()  # likewise
+
+
+class KnownEntries(msgspec.Struct, frozen=True):
+    """What the phonebook and the directory know about a registration."""
+
+    needs: Lookups = Lookups()  # what was looked up
+    keys: Mapping[int, bytes] = {}  # the public keys of the threebot ids that the phonebook has
+    farmers: Mapping[str, int] = {}  # the threebot id of the farmer of each node that the directory has
+    hardware: Mapping[str, Hardware] = {}  # the capacity of the nodes; nodes that did not report it are absent
+    availability: Mapping[str, Availability] = {}  # what the nodes accept; absent ones accept everything
+    tariffs: Mapping[str, Tariff] = {}  # the prices, by node id; free nodes are absent
+    ports: Mapping[str, Collection[int]] = {}  # the UDP ports that nodes report as taken
+    known_tids: frozenset[int] = frozenset()  # deprecated: the threebot ids that the phonebook has
+    volumes: Mapping[str, object] = {}  # deprecated: `check_other_reservations` checks volumes
+    free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
+    accept_rules: Mapping[str, AcceptRule] = {}  # by node id; absent if its farm has none
+
+    def __post_init__(self) -> None:
+        """Accept the fields of earlier versions."""
+        if self.known_tids or self.volumes:
+            warn("Surroundings(known_tids=…, volumes=…)", "needs and keys", 3)
+            msgspec.structs.force_setattr(self, "keys", {**dict.fromkeys(self.known_tids, b""), **self.keys})
+
+    def roots(self) -> dict[str, Resources]:
+        """Return the disk space of a container's root, for each node that counts it."""
+        return {
+            node_id: root_resources(offer.root_size, self.hardware[node_id].sru)
+            for node_id, offer in self.availability.items()
+            if offer.root_size and node_id in self.hardware
+        }
+
+
+def needs(reservation: Reservation, options: Options = (), sites: Sites = ()) -> Lookups:
+    """Return what has to be looked up to check a reservation with the options and names of its signed text."""
+    data = reservation.data_reservation
+    found = workloads_of(data, options)
+    tids = {reservation.customer_tid, *data.signing_request_provision.signers, *data.signing_request_delete.signers}
+    tids.update([each.workload.farmer_tid for each in found])
+    node_ids = {node_id for each in found for node_id in each.node_ids}
+    return Lookups(
+        workloads=found,
+        tids=frozenset(tids - {NOT_SET}),
+        node_ids=frozenset(node_ids - {""}),
+        reservation_ids=frozenset(gwid.reservation_id for _, _, gwid in mounted_gwids(data)),
+        network_nodes=frozenset(member.node_id for member in foreign_members(data)),
+        options=options,
+        sites=sites,
+    )
+
+
+def farmers_of(data: Data, surroundings: KnownEntries, settings: Settings) -> tuple[int, ...]:
+    """Return the threebot ids of the farmers of a reservation, each once, in rising order.
+
+    With ``unknown_nodes = "declared"``, the ``farmer_tid`` of a workload counts for nodes that the directory does not
+    know. A node without a farmer is an `InputError`; `check_registration` finds it before.
+    """
+    known = surroundings  # the parameter's name is released
+    wanted = known.needs.node_ids or {each.node_id for each in placements_of(data)}
+    farmers = {known.farmers[node_id] for node_id in wanted if node_id in known.farmers}
+    if unknown := wanted - known.farmers.keys():
+        if settings.unknown_nodes != "declared":
+            raise InputError(f"{', '.join(sorted(unknown))}: not in the directory", path="data_reservation")
+        farmers |= {each.workload.farmer_tid for each in workloads_of(data) if not unknown.isdisjoint(each.node_ids)}
+    return tuple(sorted(farmers))
+
+
+def owners_of(data: Data, known: KnownEntries) -> dict[str, int]:
+    """Return the threebot id of the farmer of each node: the declared one if the directory does not know the node."""
+    declared = {node_id: each.workload.farmer_tid for each in workloads_of(data) for node_id in each.node_ids}
+    return {node_id: known.farmers.get(node_id, farmer) for node_id, farmer in declared.items()}
+
+
+def first_terms(
+    data: Data, known: KnownEntries, settings: Settings, farmers: Sequence[int], prices: tuple[Price, ...], now: int
+) -> Terms:
+    """Return the terms of a new reservation with the prices that count from ``now``."""
+    holds_until = now + settings.unpaid_hold
+    if min(data.expiration_provisioning, data.expiration_reservation) <= holds_until:
+        holds_until = 0
+    is_of_one_farmer = len(farmers) == 1
+    if is_of_one_farmer and not (known.tariffs or known.free_nodes):
+        return Terms(holds_until=holds_until, sites=known.needs.sites)
+    owners = owners_of(data, known)
+    by_agreement = {owners[node_id] for node_id in owners.keys() - {*known.tariffs, *known.free_nodes}}
+    return Terms(
+        owners={} if is_of_one_farmer else owners,
+        prices=prices,
+        rates=rates_of(node_resources(known.needs.workloads), known.tariffs, names_by_node(known.needs.sites)),
+        priced=now if prices else 0,
+        free=tuple(sorted({*owners.values()} - by_agreement - {each.farmer_tid for each in prices})),
+        holds_until=holds_until,
+        tariffs={each.farm_id: tuple([f"{unit:f}" for unit in each.units]) for each in known.tariffs.values()},
+        sites=known.needs.sites,
+    )
+
+
+def check_other_reservations(data: Data, others: Mapping[int, Data]) -> list[Problem]:
+    """Check the use of other reservations. Call it in the transaction that stores the reservation.
+
+    ``others`` has the customer's reservations that are not over, by id: at least those that it `needs`.
+    """
+    return [*_volumes(data, others), *_networks(data, others)]
+
+
+def continued_networks(data: Data, other: Data, node_id: str) -> set[str]:
+    """Return the names of the networks on a node that ``data`` repeats from ``other``, to add nodes or peers.
+
+    Both have the same key, port and subnet there, and different addresses for their workloads.
+    """
+    taken = {(each.network_id, each.node_id, each.ipaddress) for each in members_of(other)}
+    shared = {each.network_id for each in members_of(data) if (each.network_id, each.node_id, each.ipaddress) in taken}
+    return {name for name, *_ in _ends_on(node_id, data) & _ends_on(node_id, other)} - shared
+
+
+def _ends_on(node_id: str, data: Data) -> set[tuple[str, str, int, str]]:
+    """Return the name, key, port and subnet of each network on a node, if it has a key."""
+    return {
+        (network.name, each.wireguard_public_key, each.wireguard_listen_port, each.iprange)
+        for network in data.networks
+        for each in network.network_resources
+        if each.node_id == node_id and each.wireguard_public_key
+    }
+
+
+def mounted_gwids(data: Data) -> Iterator[tuple[str, Container, Gwid]]:
+    """Yield the volumes of other reservations that containers mount, with the path of the field."""
+    for position, container in enumerate(data.containers):
+        for index, mount in enumerate(container.volumes):
+            if gwid := read_gwid(mount.volume_id):
+                yield f"data_reservation.containers[{position}].volumes[{index}].volume_id", container, gwid
+
+
+def foreign_members(data: Data) -> list[Member]:
+    """Return the containers and machines that are in a network of another reservation."""
+    own = {network.name for network in data.networks} | {""}
+    return [member for member in members_of(data) if member.network_id not in own]
+
+
+def _volumes(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
+    for path, container, gwid in mounted_gwids(data):
+        volumes = others[gwid.reservation_id].volumes if gwid.reservation_id in others else []
+        nodes = [volume.node_id for volume in volumes if volume.workload_id == gwid.workload_id]
+        volume_id = format_gwid(*gwid)
+        if not nodes:
+            yield Problem(f"this customer has no volume {volume_id}", path)
+        elif nodes[0] != container.node_id:
+            message = f"volume {volume_id} is on node {nodes[0]!r}, but the container is on node {container.node_id!r}"
+            yield Problem(message, path)
+
+
+def _networks(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
+    """Check that each address is in the subnet of its node in a network with that name, and unused.
+
+    A customer can have several networks with the same name, for example after ordering the same twice.
+    """
+    foreign = foreign_members(data)
+    subnets, owners = _taken(others) if foreign else ({}, {})
+    for member in foreign:
+        key, address = (member.network_id, member.node_id), read_address(member.ipaddress)
+        if key not in subnets:
+            message = f"this customer has no network {member.network_id!r} on node {member.node_id!r}"
+            yield Problem(message, f"{member.path}.network_id")
+        elif address is not None:
+            reasons = [in_subnet(address, subnet) for subnet in subnets[key]]
+            if all(reasons):
+                yield Problem(reasons[0], f"{member.path}.ipaddress")
+            elif owner := owners.get((*key, address)):
+                message = f"{address} is the address of a workload of reservation {owner} already"
+                yield Problem(message, f"{member.path}.ipaddress")
+
+
+def _taken(
+    others: Mapping[int, Data],
+) -> tuple[dict[tuple[str, str], list[Cidr]], dict[tuple[str, str, Address | None], int]]:
+    """Return the subnets by network and node, and the reservations by network, node and address."""
+    subnets: dict[tuple[str, str], list[Cidr]] = {}
+    owners: dict[tuple[str, str, Address | None], int] = {}
+    for reservation_id, other in others.items():
+        for network in other.networks:
+            for resource in network.network_resources:
+                if subnet := read_cidr(resource.iprange):
+                    subnets.setdefault((network.name, resource.node_id), []).append(subnet)
+        for member in members_of(other):
+            owners[member.network_id, member.node_id, read_address(member.ipaddress)] = reservation_id
+    return subnets, owners

@@ -1,0 +1,173 @@
+"""Warnings about what can lose data or end a reservation early (``docs/registration.md``, "Warnings")."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from types import MappingProxyType
+
+from ...schema import brief
+from ...words import moment
+from ..hosting._offers import AVAILABLE, Availability
+from ..reservation._case import Case, is_deletion
+from ..reservation._enums import NextAction
+from ..reservation._formats import Gwid, format_gwid, local_workload_id, read_gwid
+from ..reservation._reports import report_of
+from ._known import foreign_members, mounted_gwids
+
+
+class Wording:
+    """The nouns and labels in warnings, as the API has them. The dashboard has a subclass with its own."""
+
+    def noun(self, word: str) -> str:
+        """Return the word for ``container``, ``volume``, ``machine``, ``node`` or ``interactive``."""
+        return word
+
+    def label(self, case: Case, workload_id: int) -> str:
+        """Return what follows the noun of a workload."""
+        return label_of(case, workload_id)
+
+    def disk(self, gwid: Gwid) -> str:
+        """Return what follows the noun of a volume."""
+        return format_gwid(*gwid)
+
+    def node(self, node_id: str, name: str) -> str:
+        """Return what follows the noun of a node. Its name may be empty."""
+        return name or node_id
+
+    def person(self, tid: int) -> str:
+        """Return what a farmer is called."""
+        return f"threebot {tid}"
+
+    def time(self, seconds: int) -> str:
+        """Format a Unix time."""
+        return moment(seconds)
+
+
+_PROTOCOL = Wording()
+_Lent = Gwid | str  # a volume, or the name of a network
+
+
+def warnings_of(
+    case: Case,
+    others: Iterable[Case],
+    *,
+    ran_before: bool = False,
+    nodes: Mapping[str, Availability] = MappingProxyType({}),
+    offline: Mapping[str, int] = MappingProxyType({}),
+    wording: Wording = _PROTOCOL,
+) -> list[str]:
+    """Return warnings about what can lose a reservation's data, end it early, or has no effect.
+
+    ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
+    is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes, ``offline`` the
+    last poll of those that are offline. ``wording`` says what things are called.
+    """
+    if case.state > NextAction.deploy:
+        return []
+    others = list(others)
+    found = [*_shared_volumes(case, others, wording), *_borrowed(case, others, wording)]
+    found += [*_image_volumes(case, wording), *_terminals(case, nodes, wording)]
+    for answer in case.terms.declined:
+        reason = f" ({answer.reason})" if answer.reason else ""
+        found.append(f"{wording.person(answer.tid)} declined the extension{reason}")
+    for node, seen in offline.items():
+        which = f"{wording.noun('node')} {node}"
+        found.append(f"{which} has been offline since {wording.time(seen)}; its farmer has to look after it")
+    if not case.holds:
+        found.append(
+            f"it has held no capacity, names or ports since {wording.time(case.terms.holds_until)}, as it is unpaid: "
+            "it can be signed only while they are free"
+        )
+    if ran_before:
+        first_end = wording.time(case.reservation.data_reservation.expiration_reservation)
+        found.append(f"a {wording.noun('node')} of 2019 or 2020 deletes it at {first_end}, even if it is extended")
+    return list(dict.fromkeys(found))
+
+
+def label_of(case: Case, workload_id: int) -> str:
+    """Return the id of a workload with its name, as ``7-2 (db)``; as ``2 (db)`` before the registration."""
+    number = format_gwid(case.reservation.id, workload_id) if case.reservation.id else str(workload_id)
+    name = next((each.name for each in case.options if each.workload_id == workload_id), "")
+    return f"{number} ({name})" if name else number
+
+
+def _shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
+    """Yield a warning for each container that mounts a volume which a container of another reservation mounts."""
+    theirs = {volume: (other, workload_id) for other in others for volume, workload_id in _writers(other)}
+    for volume, workload_id in _writers(case) if theirs else ():
+        if volume in theirs:
+            labels = f"{wording.label(case, workload_id)} and {wording.label(*theirs[volume])}"
+            both = f"{wording.noun('container')}s {labels}"
+            noun = wording.noun("volume")
+            yield f"{both} both write to {noun} {wording.disk(volume)}; two databases on one {noun} lose data"
+
+
+def _writers(case: Case) -> Iterator[tuple[Gwid, int]]:
+    """Yield the volumes that containers mount, each with the id of the container, unless it is done or deleted."""
+    ended = {each.workload_id for each, result in case.reports() if is_deletion(result) or report_of(result).done}
+    for container in case.reservation.data_reservation.containers:
+        for mount in container.volumes if container.workload_id not in ended else ():
+            local = local_workload_id(mount.volume_id)
+            if volume := Gwid(case.reservation.id, local) if local else read_gwid(mount.volume_id):
+                yield volume, container.workload_id
+
+
+def _image_volumes(case: Case, wording: Wording) -> Iterator[str]:
+    noun = wording.noun("container")
+    for placement, result in case.reports():
+        if folders := report_of(result).image_volumes:
+            who, where = wording.label(case, placement.workload_id), brief(", ".join(folders), 200)
+            yield (
+                f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: "
+                f"there is little space for it, and it is deleted with the {noun}"
+            )
+
+
+def _terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:
+    """Yield one warning for the containers that ask for a terminal, as the model does by default, and get none."""
+    labels = [
+        wording.label(case, each.workload_id)
+        for each in case.reservation.data_reservation.containers
+        if each.interactive and nodes.get(each.node_id, AVAILABLE).images == ("docker",)
+        if "ssh" not in nodes[each.node_id].features
+    ]
+    if labels:
+        who = f"{wording.noun('container')}{'s' * (len(labels) > 1)} {brief(', '.join(labels), 200)}"
+        field = wording.noun("interactive")
+        yield f"{field} gives {who} no terminal: the image's program runs as usual, and you can read its logs"
+
+
+def _borrowed(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
+    """Yield who uses a reservation's volumes and networks, and which borrowed ones end before it does."""
+    lent, ends = set(_lends(case)), dict[tuple[_Lent, str], int]()
+    for other in others:
+        for kind, number, what, node_id in _uses(other):
+            if (what, node_id) in lent:
+                yield f"{wording.noun(kind)} {wording.label(other, number)} uses its {_named(what, wording)}"
+        for what, node_id in _lends(other):
+            ends[what, node_id] = max(ends.get((what, node_id), 0), other.end_of(other.owner_of(node_id)))
+    for kind, number, what, node_id in _uses(case):
+        end = ends.get((what, node_id), 0)
+        if end < case.end_of(case.owner_of(node_id)):
+            fate = f"ends before it, at {wording.time(end)}" if end else "is deleted"
+            yield f"{wording.noun(kind)} {wording.label(case, number)} uses {_named(what, wording)}, which {fate}"
+
+
+def _named(lent: _Lent, wording: Wording) -> str:
+    return f"network {lent}" if isinstance(lent, str) else f"{wording.noun('volume')} {wording.disk(lent)}"
+
+
+def _lends(case: Case) -> Iterator[tuple[_Lent, str]]:
+    """Yield the volumes and networks of a reservation, each with its node."""
+    data = case.reservation.data_reservation
+    for volume in data.volumes:
+        yield Gwid(case.reservation.id, volume.workload_id), volume.node_id
+    for network in data.networks:
+        yield from ((network.name, resource.node_id) for resource in network.network_resources)
+
+
+def _uses(case: Case) -> Iterator[tuple[str, int, _Lent, str]]:
+    """Yield each use of another reservation's volume or network: the user's kind and id, what it uses, the node."""
+    data = case.reservation.data_reservation
+    for _, container, gwid in mounted_gwids(data):
+        yield "container", container.workload_id, gwid, container.node_id
+    for member in foreign_members(data):
+        yield member.kind, member.workload_id, member.network_id, member.node_id

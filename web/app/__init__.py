@@ -1,0 +1,3 @@
+"""The pages of an app."""
+
+__all__: list[str] = []

@@ -1,0 +1,64 @@
+"""The page "Apps", where users begin: a user's tasks, and the list of her apps."""
+
+from itertools import islice
+
+from ...bcdb import Filter
+from ...rules import SIGNING, Case, NextAction, ends_soon
+from ..page._labels import title_of
+from ..page._site import PageData, PageRequest, Redirect
+from ..page._state import CHANGING, RUNNING, app_state
+from ..page._waiting import waiting_for
+
+_PAGE_SIZE = 50
+_MAX_ADDRESSES = 3
+_ENDED = tuple(map(int, (NextAction.delete, NextAction.deleted, NextAction.invalid)))
+_PRESENT = tuple(map(int, (*SIGNING, NextAction.deploy)))
+
+
+def start_of(page: PageRequest) -> str:
+    """Return the path of a user's home page: Apps, or Farm for a farmer without apps."""
+    return "/farm" if page.is_farmer and not _ids(page, _PRESENT, 1) else "/apps"
+
+
+def apps_page(page: PageRequest) -> PageData:
+    """Return the data of the page. With the parameter ``ended``, it lists the apps that have ended.
+
+    Raises:
+        Redirect: to the login for a guest, and to the list of all reservations for the operator.
+    """
+    if not (tid := page.caller.tid):
+        raise Redirect("/login?next=/apps" if page.caller.role == "guest" else "/reservations")
+    is_ended = "ended" in page.request.query_params
+    ids = _ids(page, _ENDED if is_ended else _PRESENT, _PAGE_SIZE + 1, page.number("cursor"))
+    return {
+        "is_ended": is_ended,
+        "waiting": None if is_ended else waiting_for(page, tid, of_farm=False),
+        "apps": [_row(page, case) for case in page.cases(ids[:_PAGE_SIZE])],
+        "older": ids[_PAGE_SIZE] if len(ids) > _PAGE_SIZE else 0,
+        "has_ended": bool(_ids(page, _ENDED, 1)),
+        "offers_mail": bool(page.site.context.services) and not page.call("users_get_notifications", tid=tid).service,
+    }
+
+
+def _ids(page: PageRequest, states: tuple[int, ...], limit: int, first: int = 0) -> list[int]:
+    """Return the ids of the user's newest apps in some states."""
+    wanted = Filter(customer_tid=page.caller.tid, states=states, to_id=first, newest=True)
+    with page.site.context.store.read() as reader:
+        return list(islice(reader.find_ids(wanted), limit))
+
+
+def _row(page: PageRequest, case: Case) -> PageData:
+    state, runs = app_state(page, case), case.state is NextAction.deploy
+    names = list(dict.fromkeys(each.name for each in case.terms.sites)) if case.state in _PRESENT else []
+    ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, case.ends)
+    return {
+        "id": case.reservation.id,
+        "name": title_of(case),
+        "state": state,
+        "addresses": names[:_MAX_ADDRESSES],
+        "more": max(len(names) - _MAX_ADDRESSES, 0),
+        "answers": state.word in (RUNNING, CHANGING),
+        "has_services": bool(case.reservation.data_reservation.containers),
+        "ends": case.ends if runs else 0,
+        "ends_soon": runs and ending.begins <= page.deadline_time,
+    }

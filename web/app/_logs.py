@@ -1,0 +1,89 @@
+"""The card "Logs and shell" of an app. The browser fetches logs directly from the node, through WireGuard."""
+
+from collections.abc import Iterator, Sequence
+from itertools import islice
+
+from ... import rules
+from ...actors import Role
+from ...address import is_loopback
+from ...bcdb import Filter
+from ...rules import Case, Data, NextAction, WorkloadStatus
+from ..page._parts import Item
+from ..page._site import PageData, PageRequest
+from ..page._state import FAILED, RUNNING
+
+_MAX_ORIGINS = 20  # with more nodes, the page has only links, to keep its header short
+_MAX_OTHERS = 50  # reservations that are searched for the network of a container
+
+
+def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
+    """Return the services with logs, and the links and commands for the chosen one. Only the customer gets any.
+
+    ``frames`` has the origins for the content security policy. They are set before anything runs, because live updates
+    cannot change that header. Without a device, the page fetches nothing: Chrome would ask for access to the local
+    network in vain.
+    """
+    is_own = page.caller.role is Role.guest or 0 < page.caller.tid == case.reservation.customer_tid
+    found = [each for each in items if each.kind == "container" and each.number not in case.removed]
+    containers = found if is_own and case.state <= NextAction.deploy else []
+    origins = {each.id: _origin(page, case, each) for each in containers}
+    frames = sorted({each for each in origins.values() if each and "[" not in each})  # a policy cannot name IPv6
+    frames = frames if len(frames) <= _MAX_ORIGINS else []
+    begun = [each for each in containers if _has_begun(case, each.status)]
+    offers = page.site.context.parties((), {each.node_id for each in begun}).availability if begun else {}
+    tid, data = case.reservation.customer_tid, case.reservation.data_reservation
+    has_commands = not page.command("", tid)["is_near"] or is_loopback(page.request.url.hostname or "")
+    with_ssh = {node_id for node_id, offer in offers.items() if "ssh" in offer.features and has_commands}
+    logged = [each for each in begun if origins[each.id] or each.node_id in with_ssh]
+    if not logged:
+        return {"frames": frames, "logged": []}
+    chosen = _chosen(page, case, logged)
+    has_ssh = chosen.node_id in with_ssh
+    follow = page.command(f"workload logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid)
+    has_shell, reservation = has_ssh and chosen.state.word == RUNNING, case.reservation
+    number = chosen.ref.workload.workload_id
+    is_open = rules.gives_shell(reservation.data_reservation, reservation.customer_tid, number)
+    return {
+        "frames": frames,
+        "logged": logged,
+        "chosen": chosen,
+        "origin": origins[chosen.id],
+        "is_framed": origins[chosen.id] in frames and bool(rules.client_peers(data) or not data.networks),
+        "has_ssh": has_ssh,
+        "follow": follow if has_commands else None,
+        "shell": page.command(f"workload exec {chosen.id} --key KEY", tid) if has_shell and is_open else None,
+        "is_shut": has_shell and not is_open,
+    }
+
+
+def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
+    """Return the service in the URL; else one that failed, one with a web address, or the first."""
+    asked, public = page.request.query_params.get("service"), {each.workload_id for each in case.terms.sites}
+    return max(
+        logged,
+        key=lambda each: (each.id == asked, each.state.word == FAILED, each.status.reverted, each.number in public),
+    )
+
+
+def _origin(page: PageRequest, case: Case, container: Item) -> str:
+    """Return where a container's node serves logs, as ``http://10.20.1.1``; empty if it is in no network."""
+    for connection in container.ref.workload.network_connection[:1]:
+        for data in _orders_on(page, case, container.node_id):
+            if address := rules.node_address_beside(data, container.node_id, connection.ipaddress):
+                return f"http://[{address}]" if ":" in address else f"http://{address}"
+    return ""
+
+
+def _has_begun(case: Case, status: WorkloadStatus) -> bool:
+    has_run = status.revision > 1 and (status.workload_id, status.node_id) in case.results()  # in an earlier version
+    is_starting = status.status == "pending" and bool(status.message or has_run) and case.state is NextAction.deploy
+    return is_starting or status.status in ("ok", "error")
+
+
+def _orders_on(page: PageRequest, case: Case, node_id: str) -> Iterator[Data]:
+    """Yield the reservation, then its customer's others on the same node, as one of them can own the network."""
+    yield case.reservation.data_reservation
+    wanted = Filter(node_id=node_id, states=(int(NextAction.deploy),), customer_tid=case.reservation.customer_tid)
+    with page.site.context.store.read() as reader:
+        ids = list(islice(reader.find_ids(wanted), _MAX_OTHERS))
+    yield from (other.reservation.data_reservation for other in page.cases(ids))

@@ -1,0 +1,179 @@
+"""The page of an app: its state, notices, addresses and buttons. The other ``_app_`` modules fill its cards."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from ... import rules
+from ...actors import Role, sees_secrets
+from ...rules import SIGNING, Case, NextAction, Purpose
+from ...words import DAY, as_sentence, count, date
+from ..change._devices import devices_of
+from ..page._history import lines_of, merged_lines
+from ..page._labels import title_of
+from ..page._money import costs_nothing, once_accepted, without_proposal
+from ..page._parts import Item, items_of, part_data
+from ..page._signatures import describe_deletion, signatures_wanted, signings_of
+from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
+from ..page._state import CHANGING, SILENT, STARTING, app_state, can_extend, can_retry
+from ..page._warnings import warnings_in
+from ._logs import log_data
+from ._payments import payment_data
+from ._versions import revision_data
+
+
+def app_page(page: PageRequest) -> PageData:
+    """Return the data of the page."""
+    case, reservation_id = page.case, page.case.reservation.id
+    reply = page.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
+    ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
+    data, ahead = case.reservation.data_reservation, case if rules.awaited_farmers(case) else once_accepted(page, case)
+    items, title = items_of(page, case), title_of(case)
+    locations = dict.fromkeys(_location(page, each.node_id) for each in items if each.kind != "network")
+    return {
+        "id": reservation_id,
+        "case": case,
+        "title": title,
+        "description": data.description.strip() if data.description.strip() != title else "",
+        "customer": (case.reservation.customer_tid, page.person(case.reservation.customer_tid)),
+        "doing": app_state(page, case),
+        "is_signing": case.state in SIGNING,
+        "is_running": case.state is NextAction.deploy,
+        "never_ran": bool(ended_from & {state.name for state in SIGNING}),
+        "locations": list(locations or dict.fromkeys(_location(page, each.node_id) for each in items)),
+        "location_of": lambda node_id: _location(page, node_id),
+        "left": _left(page, case),
+        "notices": list(_notices(page, case, items)),
+        "warnings": [as_sentence(each) for each in warnings_in(page, case)] if reply.status.warnings else [],
+        "quoted": _quoted,
+        "can_retry": lambda item: can_retry(page, case, item.number),
+        "items": items,
+        "devices": devices_of(page, case),
+        **_addresses(case, items, reply.status.sites),
+        **_may(page, case),
+        **part_data(page, case, items),
+        **payment_data(page, case, ahead),
+        **revision_data(page, case, ahead, items),
+        **log_data(page, case, items),
+        "signings": signings_of(page, case, ahead, reply.history),
+        "deletion": describe_deletion(page, case),
+        "lines": merged_lines(lines_of(page, case, reply.history))[::-1],
+    }
+
+
+def _location(page: PageRequest, node_id: str) -> str:
+    """Return where a node is, as ``mill in Ghent``."""
+    return " in ".join(filter(None, page.location(node_id)[:2])) or f"the machine {page.node(node_id)}"
+
+
+def _left(page: PageRequest, case: Case) -> str:
+    """Return how long a running app has left; empty if its end has passed."""
+    seconds = case.ends - page.deadline_time
+    if seconds >= 2 * DAY:
+        return count(round(seconds / DAY), "more day")
+    return f"{page.left(case.ends)} left" if seconds > 0 else ""
+
+
+def _quoted(message: str) -> tuple[str, list[str]]:
+    """Split a node's error message into the reason and the log lines that it quotes."""
+    reason, logs = rules.split_log_lines(message.strip())
+    first, *more = reason.splitlines() or ["its machine gave no reason"]
+    return first, more + logs
+
+
+def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> PageData:
+    """Return the published names, the public addresses, and the private addresses with their services."""
+    data, is_over = case.reservation.data_reservation, case.state > NextAction.deploy
+    answers = [(each.name, rules.answers_at(data, [each.status])) for each in items if each.status.address]
+    return {
+        "sites": [] if is_over else sites,
+        "outside": [address for _, each in answers for address in each.outside],
+        "inside": [(name, address) for name, each in answers for address in each.inside],
+    }
+
+
+def _notices(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:
+    """Yield the notices at the top: what the app waits for, why it ended, or what is wrong."""
+    if case.state in SIGNING:
+        left = page.left(rules.next_deadline(case))
+        note = f"Unless that happens within {left}, it never starts."
+        yield _notice(f"Waits for {rules.who_signs(case, page.person)}", note)
+    elif case.state is NextAction.invalid:
+        yield _notice("It never started", as_sentence(app_state(page, case).reason))
+    elif case.state is NextAction.deleted:
+        yield _notice("It is deleted", _what_is_left(page, items))
+    elif case.state is NextAction.delete:
+        nodes = dict.fromkeys(page.node(each.node_id) for each in items if each.status.status == "pending")
+        yield _notice("It is being deleted", f"Waits for {_machines(list(nodes))} to remove it.")
+    else:
+        yield from _while_running(page, case, items)
+
+
+def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:
+    for node_id, state in {each.node_id: each.state for each in items if each.state.word == SILENT}.items():
+        lost = "Nobody waits for it any more. If it comes back, it goes on."
+        note = lost if node_id in case.terms.lost else "What runs on it may have stopped."
+        yield _notice(as_sentence(state.reason).removesuffix("."), note, node_id, is_bad=True)
+    if starting := [each for each in items if each.state.word in (STARTING, CHANGING)]:
+        is_change = any(each.state.word == CHANGING for each in starting)
+        nodes = list(dict.fromkeys(page.node(each.node_id) for each in starting))
+        notes = [f"{each.name}: {each.state.reason}." for each in starting if each.state.reason]
+        headline = f"Version {case.revision} is starting" if is_change else "It is starting"
+        yield _notice(headline, "\n".join(notes) or f"Waits for {_machines(nodes)} to report.")
+    for tid, at in case.terms.stopped.items():
+        yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")
+    if case.ends <= page.deadline_time:
+        awaited, left = "an answer" if costs_nothing(case) else "the payment", page.left(rules.next_deadline(case))
+        yield _notice("Its end has passed", f"Without {awaited}, it is deleted in {left}.", is_bad=True)
+
+
+def _notice(headline: str, note: str, node_id: str = "", *, is_bad: bool = False) -> PageData:
+    return {"headline": headline, "note": note, "node_id": node_id, "is_bad": is_bad}
+
+
+def _machines(names: Sequence[str]) -> str:
+    return f"the machine {names[0]}" if len(names) == 1 else count(len(names), "machine")
+
+
+def _what_is_left(page: PageRequest, items: Sequence[Item]) -> str:
+    """Describe what may remain of a deleted reservation on lost nodes."""
+    if lost := dict.fromkeys(page.node(each.node_id) for each in items if each.status.status == "lost"):
+        return f"Its data may still be on machines that were marked as lost: {', '.join(lost)}."
+    return "Nothing of it is left on any machine."
+
+
+def _may(page: PageRequest, case: Case) -> PageData:
+    """Return which buttons the user gets. A guest gets all whose action a key in the browser can sign."""
+    tid, number, asked = page.caller.tid, case.reservation.id, signatures_wanted(case)
+    is_customer, is_guest = 0 < tid == case.reservation.customer_tid, page.caller.role is Role.guest
+    signers, delete = rules.can_sign(case, Purpose.delete, page.deadline_time), ""
+    if signers and page.may_delete:
+        delete = f"/reservations/{number}/delete"
+    elif signers and (is_guest or tid in signers):
+        delete = sign_path(number, Purpose.delete, tid or signers[0])
+    may_change = is_customer and case.state is NextAction.deploy and _takes_changes(page, case)
+    return {
+        "is_customer": is_customer,
+        "is_own": is_customer or is_guest,
+        "decides": is_customer or is_guest or page.may_delete,
+        "may_change": may_change,
+        "may_extend": (is_customer or is_guest) and can_extend(case),
+        "of_order": _buttons(page, case, [each for each in asked if each[1] not in REVISING]),
+        "of_revision": _buttons(page, case, [each for each in asked if each[1] in REVISING]),
+        "answers": rules.who_signs(without_proposal(case), page.person) if case.state is NextAction.deploy else "",
+        "delete": delete,
+    }
+
+
+def _takes_changes(page: PageRequest, case: Case) -> bool:
+    offers = page.site.context.parties((), {each.node_id for each in case.placements}).availability
+    return any("change" in each.features for each in offers.values())
+
+
+def _buttons(page: PageRequest, case: Case, asked: Sequence[tuple[int, Purpose]]) -> PageData:
+    """Return which of the missing signatures the user can give, and whether she can remind the other signers."""
+    caller = page.caller
+    own = [each for each in asked if caller.role is Role.guest or caller.tid == each[0]]
+    return {
+        "own": [(page.person(tid), page.key(tid), task_path(case, purpose, tid)) for tid, purpose in own],
+        "remind": any(tid != caller.tid for tid, _ in asked) and sees_secrets(caller, case),
+    }

@@ -1,0 +1,85 @@
+"""The price and the payments on the page of an app."""
+
+from collections.abc import Sequence
+
+from ... import rules
+from ...actors import Role
+from ...rules import SIGNING, Acceptance, Case, NextAction, Payment, PaymentState, Purpose
+from ..page._farm_access import contact_of
+from ..page._money import PAID_DAYS, amount_of, costs_nothing, key_of, monthly_price, parts_of, payments_in, sum_of
+from ..page._site import PageData, PageRequest, sign_path
+
+
+def payment_data(page: PageRequest, case: Case, ahead: Case) -> PageData:
+    """Return the payments, the refunds, and a sentence about a price that is not due yet.
+
+    ``ahead`` is the result of `once_accepted`.
+    """
+    payments = payments_in(page, ahead)
+    context, farms = page.site.context, dict[int, int]()
+    for node_id in dict.fromkeys(each.node_id for each in case.placements):
+        farms.setdefault(context.farm_of(node_id), case.owner_of(node_id))
+    contacts = {farm_id: contact_of(page, farm_id) if farm_id else "" for farm_id in farms}
+    of_farmer = {tid: contacts[farm_id] for farm_id, tid in farms.items() if contacts[farm_id]}
+    rows = [
+        _row(page, case, each) | {"contact": contacts.get(each.farm_id) or of_farmer.get(each.farmer_tid, "")}
+        for each in payments
+    ]
+    references = {key_of(each): each.reference for each in payments}
+    cost = ""
+    if case.state in SIGNING:
+        price = "" if any(row["is_asked"] for row in rows) else sum_of(payments)
+        cost = "It is free." if costs_nothing(ahead) else f"It costs {price}." if price else ""
+        cost = f"{cost} {PAID_DAYS}".lstrip() if case.terms.prices else cost
+    return {
+        "payments": rows,
+        "monthly": monthly_price(case),
+        "is_free": costs_nothing(ahead),
+        "farmers": [(page.person(tid), of_farmer.get(tid, "")) for tid in case.farmers],
+        "contact_at": lambda node_id: of_farmer.get(case.owner_of(node_id), ""),
+        "has_paid_days": any(each.state is PaymentState.paid and each.ends > page.deadline_time for each in payments),
+        "cost": cost,
+        "refunds": [(each, references.get(key_of(each), "")) for each in rules.refunds_of(case)],
+    }
+
+
+def _row(page: PageRequest, case: Case, payment: Payment) -> PageData:
+    """Return the row of a payment. ``is_asked`` is whether the customer should pay it now."""
+    key, state = (payment.farmer_tid, payment.number), payment.state
+    if state is PaymentState.credit:
+        is_accepted = key in [(each.tid, each.number) for each in _acceptances(case, payment.revision)]
+        is_asked = is_accepted and (case.state not in SIGNING) and bool(amount_of(payment))
+        word = "on credit"
+    elif state is PaymentState.due:
+        is_asked = key in rules.awaited_farmers(case)
+        word = "due" if is_asked else "not due yet" if case.state <= NextAction.deploy else "not paid"
+    else:
+        is_asked, word = False, state.value
+    is_free = state is PaymentState.free
+    return {
+        "payment": payment,
+        "farmer": page.person(payment.farmer_tid),
+        "amount": "" if is_free else amount_of(payment) or "the agreed price",
+        "is_asked": is_asked,
+        "is_credit": state is PaymentState.credit,
+        "has_begun": case.state not in SIGNING and rules.quorum(case, Purpose.farmer).reached,
+        "title": "Change" if payment.revision else "Extension" if payment.number else "Order",
+        "word": word,
+        "parts": parts_of(payment),
+        "confirm": _confirm_path(page, case, payment) if is_asked and state is PaymentState.credit else "",
+    }
+
+
+def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
+    """Return the acceptances by rule of a revision; for 0, those of the order and its extensions."""
+    if not revision:
+        return case.terms.accepted
+    return [one for each in rules.changes_of(case).growths if each.revision == revision for one in each.accepted]
+
+
+def _confirm_path(page: PageRequest, case: Case, payment: Payment) -> str:
+    """Return the page on which the farmer confirms a payment on credit; empty for other users."""
+    purpose, tid = Purpose.extend_paid if payment.number else Purpose.farmer, payment.farmer_tid
+    path = sign_path(case.reservation.id, Purpose.change_paid if payment.revision else purpose, tid, payment.revision)
+    path += f"&request={payment.number}" * bool(payment.number)
+    return path if page.caller.role is Role.guest or page.caller.tid == tid else ""

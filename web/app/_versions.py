@@ -1,0 +1,98 @@
+"""The card "Versions" of an app, its pending revision, and the workloads that were reverted."""
+
+import json
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from ... import rules
+from ...actors import sees_secrets
+from ...rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
+from ..change._diff import in_short, losses_of
+from ..page._labels import as_typed
+from ..page._money import payments_in, sum_of
+from ..page._parts import Item
+from ..page._site import PageData, PageRequest, sign_path
+
+_OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did not finish", "reverted": "failed"}
+"""The outcomes that pages word differently."""
+_BAD = ("declined", "reverted", "failed")
+
+
+def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[Item]) -> PageData:
+    """Return the pending revision, and all revisions, newest first. Only parties see what they change.
+
+    ``ahead`` is the result of `once_accepted`.
+    """
+    is_party, revisions = sees_secrets(page.caller, case), []
+    if is_party and case.state not in SIGNING and case.state is not NextAction.invalid:
+        revisions = page.call("reservation_revisions", reservation_id=case.reservation.id).revisions
+    is_running = case.state is NextAction.deploy
+    proposal, reverted = case.proposal if is_running else None, [each for each in items if each.status.reverted]
+    counted = [each for each in revisions if each.number < case.revision and (each.since or each.number == 1)]
+    good = max((each.number for each in counted if each.outcome == "ok"), default=0)
+    runs = good if any(each.status.revision == case.revision for each in reverted) else case.revision
+    return {
+        "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),
+        "versions": [_listed(case, each, runs if is_running else 0) for each in reversed(revisions)],
+        "reverted": reverted if is_running else [],
+        "earlier_images": dict(_earlier_images(page, counted, reverted)),
+        "has_earlier": bool(counted),
+        "last_good": good,
+    }
+
+
+def _earlier_images(page: PageRequest, counted: Sequence[Any], reverted: Sequence[Item]) -> Iterator[tuple[str, str]]:
+    """Yield the image that each reverted container runs, if the revisions determine it."""
+    texts = dict[int, Any]()
+    for item in reverted:
+        for revision in reversed(counted):
+            touched = [step.workload_id for step in revision.plan] or [item.number] * (revision.number == 1)
+            if revision.number >= item.status.revision or item.number not in touched:
+                continue
+            if revision.outcome == "reverted" and touched == [item.number]:
+                continue
+            if revision.outcome == "ok" and item.kind == "container":
+                if revision.number not in texts:
+                    reply = page.call("reservation_revisions", reservation_id=page.path_id, number=revision.number)
+                    texts[revision.number] = json.loads(reply.revisions[0].json)
+                for each in texts[revision.number].get("containers") or ():
+                    if each.get("workload_id") == item.number:
+                        yield item.id, as_typed(str(each.get("flist")))
+            break
+
+
+def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:
+    """Return what a revision waits for, what it does, and what it costs."""
+    payments, tid = payments_in(page, ahead, 0, revision=proposal.number), page.caller.tid
+    if price := sum_of(payments):
+        cost = f"The added room costs {price}."
+    elif any(each.state is not PaymentState.free for each in payments):
+        cost = "The added room costs what is agreed with its farmer."
+    else:
+        cost = "The added room is free." if payments else "It costs nothing more."
+    may_decline = case.growth and tid in rules.quorum(case, Purpose.change_paid).missing
+    return {
+        "number": proposal.number,
+        "waits_for": rules.who_signs(case.agreed_on(requests=()), page.person),
+        "cost": cost,
+        "plan": [in_short(each.kind, str(each), each.fields) for each in rules.plan_of(case, proposal) if is_party],
+        "losses": losses_of(case, proposal) if is_party else [],
+        "decline": sign_path(case.reservation.id, Purpose.decline, tid, proposal.number) if may_decline else "",
+    }
+
+
+def _listed(case: Case, revision: Any, runs: int) -> PageData:  # noqa: ANN401 - an object of a model
+    """Return a revision for the list. ``runs`` is the number of the one that runs."""
+    outcome = revision.outcome
+    word = ("runs" if revision.number == runs else "") if outcome == "ok" else _OUTCOMES.get(outcome, outcome)
+    if outcome == "waiting" and case.state > NextAction.deploy:
+        word = "never counted"
+    lines = [in_short(each.kind, each.text, each.fields) for each in revision.plan]
+    lines = lines or ["the order" if revision.number == 1 else "no part changes"]
+    return {
+        "number": revision.number,
+        "at": revision.epoch,
+        "style": "bad" if outcome in _BAD else "moved" if revision.number == runs else "",
+        "word": word,
+        "lines": lines + [f"The farmer's reason: {revision.reason}"] * bool(revision.reason),
+    }

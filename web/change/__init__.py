@@ -1,0 +1,3 @@
+"""Changing an app."""
+
+__all__: list[str] = []

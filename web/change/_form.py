@@ -1,0 +1,177 @@
+"""The form that changes an app. A field that is submitted as it was shown changes nothing."""
+
+import json
+import re
+import shlex
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from starlette.datastructures import QueryParams
+
+from ... import drafts
+from ...amounts import millicores_in
+from ...drafts import Edit, Edits, Entry, Present, Publication
+from ...errors import InputError, Problem, WorkloadManagerError
+from ...rules import container_resources
+from ...words import as_sentence
+from ..order._form import size_of
+from ..page._labels import as_typed
+
+_FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "command": "command"}
+_FIELDS |= {"cpu": "cpu", "millicores": "cpu", "memory": "memory", "size": "size"}
+"""The form field that shows the errors of each workload field."""
+
+
+class ChangeForm:
+    """The current revision as form fields, the submitted values, and their validation errors.
+
+    Attributes:
+        services: the containers of the current revision, by workload id.
+        disks: the same for its volumes.
+        values: the fields by name, as ``image-4``. After `edits`, new passwords are sealed in ``sealed-4``.
+        errors: the validation errors by field name; "all" for those without a field.
+    """
+
+    def __init__(self, manager: Any, present: Present, given: QueryParams) -> None:  # noqa: ANN401 - as drafts take it
+        self._manager, self._present = manager, present
+        self.services, self.disks = present.current.of("containers"), present.current.of("volumes")
+        self._shown = {f"size-{number}": str(each.fields["size"]) for number, each in self.disks.items()}
+        for number, each in self.services.items():
+            self._shown |= {f"{name}-{number}": text for name, text in _fields_of(each).items()}
+            rows = [(site.name, str(site.port)) for site in present.current.sites if site.workload_id == number]
+            for row, (name, port) in enumerate([*rows, ("", "")], 1):
+                self._shown |= {f"address-{number}-{row}": name, f"port-{number}-{row}": port}
+        self.values = {name: given.get(name, text) for name, text in self._shown.items()}
+        self.errors = defaultdict[str, str](str)
+
+    def rows(self, number: int) -> list[str]:
+        """Return the suffixes of a service's address and port fields, as ``4-1``. The last one is for a new address."""
+        return [name.removeprefix("address-") for name in self._shown if name.startswith(f"address-{number}-")]
+
+    def unshown(self, number: int) -> list[str]:
+        """Return the names of a service's variables that cannot be edited as ``NAME=value`` lines."""
+        fields = self.services[number].fields
+        names = [name for name, value in fields["environment"].items() if not _fits(name, value)]
+        return names + [name for name in fields["secret_environment"] if not _fits(name)]
+
+    def has_command(self, number: int) -> bool:
+        """Return whether the form shows a service's command. It does not if the command may be sealed."""
+        service = self.services[number]
+        return "command" in service.options or not drafts.may_be_sealed(service, "command")
+
+    def typed_anew(self, number: int) -> dict[str, str]:
+        """Return the new secrets of a service from an earlier submission of the form, sealed, by name."""
+        with suppress(ValueError, AttributeError, RecursionError):
+            return {name: str(text) for name, text in json.loads(self.values[f"sealed-{number}"]).items()}
+        return {}
+
+    def is_touched(self, *names: str) -> bool:
+        """Return whether any of some fields was edited. Line endings are ignored, as browsers change them."""
+        return any(self.values[name].strip().splitlines() != self._shown[name].strip().splitlines() for name in names)
+
+    @contextmanager
+    def _field(self, name: str) -> Iterator[str]:
+        """Yield the value of a field, and record an error of the ``with`` block as that field's error."""
+        try:
+            yield self.values[name].strip()
+        except WorkloadManagerError as error:
+            self.errors[name] = as_sentence(error.message)
+
+    def note(self, error: WorkloadManagerError) -> None:
+        """Record the problems of a refused change, each at its field if it has one."""
+        data = self._present.current.data
+        for each in error.problems:
+            found = re.search(r"(containers|volumes)\[(\d+)\]\.(?:capacity\.)?([a-z_]+)", each.path)
+            name = f"{_FIELDS.get(found[3])}-{data[found[1]][int(found[2])]['workload_id']}" if found else each.path
+            name = name if name in self.values else "all"
+            self.errors[name] = f"{self.errors[name]} {as_sentence(each.message)}".strip()
+
+    def edits(self) -> Edits:
+        """Return what the customer wants to change."""
+        edits = Edits({number: self._edit(number) for number in self.services})
+        for number, disk in self.disks.items():
+            with self._field(f"size-{number}") as text:
+                edits.sizes[number] = size_of(text, "GiB") if self.is_touched(f"size-{number}") else disk.fields["size"]
+                if edits.sizes[number] < disk.fields["size"]:
+                    raise InputError(f"a disk cannot shrink: type {disk.fields['size']} or more")
+        return edits
+
+    def _edit(self, number: int) -> Edit:
+        edit, fields = Edit(), self.services[number].fields
+        readers: dict[str, tuple[str, Callable[[str], object]]] = {
+            "image": ("image", drafts.image_address),
+            "cpu": ("millicores", _millicores),
+            "memory": ("memory", lambda text: size_of(text, "MiB")),
+            "command": ("command", lambda text: drafts.split_command("\n".join(text.splitlines()))),
+        }
+        for name, (field, read) in readers.items():
+            with self._field(f"{name}-{number}") as text:
+                if self.is_touched(f"{name}-{number}") and (name != "command" or self.has_command(number)):
+                    setattr(edit, field, read(text))
+        with self._field(f"variables-{number}") as text:
+            kept = {name: value for name, value in fields["environment"].items() if not _fits(name, value)}
+            edit.environment = kept | drafts.variables_of(("", line) for line in _lines(text))
+        with self._field(f"secrets-{number}") as text:
+            edit.secret_environment = self._secrets(number, text)
+            before = fields["environment"].keys() & fields["secret_environment"].keys()
+            if twice := ((edit.environment or {}).keys() & edit.secret_environment.keys()) - before:
+                raise InputError(f"{min(twice)} is a setting above, too; delete one of its lines")
+        if self.is_touched(*(f"{name}-{row}" for row in self.rows(number) for name in ("address", "port"))):
+            edit.publish = [each for row in self.rows(number) for each in self._publication(row)]
+        return edit
+
+    def _secrets(self, number: int, text: str) -> dict[str, str]:
+        """Return all secrets of a service, sealed. New values are removed from the form, and kept only sealed."""
+        service, anew = self.services[number], self.typed_anew(number)
+        old = service.fields["secret_environment"]
+        typed = drafts.variables_of(("", f"{line}=" if line in old | anew else line) for line in _lines(text))
+        anew |= {name: drafts.seal_for(self._manager, service, value) for name, value in typed.items() if value}
+        anew = {name: value for name, value in anew.items() if name in typed}
+        self.values[f"secrets-{number}"] = "\n".join(f"{name}=" for name in typed)
+        self.values[f"sealed-{number}"] = json.dumps(anew) if anew else ""
+        if empty := [name for name in typed if name not in old | anew]:
+            raise InputError(f"{empty[0]} is new, and has no value")
+        return {name: value for name, value in (old | anew).items() if name in typed or not _fits(name)}
+
+    def _publication(self, row: str) -> Iterator[Publication]:
+        port = 0
+        with self._field(f"port-{row}") as text:
+            port = drafts.port_in(text)
+        with self._field(f"address-{row}") as text:
+            if text:
+                yield Publication(text, port, origin=Problem("", f"address-{row}"))
+            elif port and not self._shown[f"address-{row}"]:
+                raise InputError("type the address that leads to this port")
+
+
+def _fields_of(service: Entry) -> dict[str, str]:
+    """Return the fields of a service as the form shows them."""
+    fields, options = service
+    resources = container_resources(fields["capacity"], options.get("millicores", 0))
+    return {
+        "image": as_typed(fields["flist"]),
+        "cpu": f"{resources.cpu:g}",
+        "memory": f"{resources.memory / 1024:g}",
+        "command": shlex.join(options.get("command", ())),
+        "variables": "\n".join(f"{name}={text}" for name, text in fields["environment"].items() if _fits(name, text)),
+        "secrets": "\n".join(f"{name}=" for name in fields["secret_environment"] if _fits(name)),
+        "sealed": "",
+    }
+
+
+def _fits(name: str, value: str = "") -> bool:
+    """Return whether a variable survives the round trip through a ``NAME=value`` line."""
+    is_plain = f"{name}{value}".isprintable() and value == value.strip()
+    return is_plain and re.fullmatch(r"[^\s=]+", name) is not None
+
+
+def _millicores(text: str) -> int:
+    if millicores := millicores_in(text):
+        return millicores
+    raise InputError("type a number above 0, such as 0.5 or 2")
+
+
+def _lines(text: str) -> list[str]:
+    return [line.strip() for line in text.splitlines() if line.strip()]

@@ -1,0 +1,125 @@
+"""The pages on which a customer changes an app, or rolls it back. Nothing is stored before she signs."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from starlette.datastructures import QueryParams
+
+from ... import drafts, rules
+from ...actors import Role
+from ...drafts import Present
+from ...errors import Conflict, PermissionDenied, WorkloadManagerError
+from ...rules import NextAction
+from ...words import as_sentence
+from ..page._draft_manager import calls_of
+from ..page._labels import title_of
+from ..page._site import PageData, PageRequest
+from ._diff import in_short, name_of
+from ._form import ChangeForm
+from ._review import own_review
+
+_MAX_VERSIONS = 20
+_OUTCOMES = {"ok": "ran", "reverted": "failed, and went back", "failed": "failed", "unfinished": "was not finished"}
+"""The label for each outcome of a revision that took effect."""
+
+
+def may_change(page: PageRequest) -> bool:
+    """Return whether the user is the app's customer, or a guest, who may hold the customer's key."""
+    return page.caller.role is Role.guest or page.caller.tid == page.case.reservation.customer_tid
+
+
+def changeable(page: PageRequest) -> tuple[Any, Present]:
+    """Return the manager for drafts, and the current revision of the app.
+
+    Raises:
+        PermissionDenied: the user is not its customer.
+        Conflict: it has not started, or has ended.
+    """
+    case, manager = page.case, calls_of(page)
+    if not may_change(page):
+        raise PermissionDenied(f"only {page.person(case.reservation.customer_tid)} can change this app")
+    if case.state < NextAction.deploy:
+        raise Conflict("this app can change once it is signed and paid; until then, cancel it and order it again")
+    if case.state > NextAction.deploy:
+        raise Conflict("this app has ended, so it cannot change")
+    return manager, drafts.read_present(manager, case.reservation.id, None)
+
+
+def about(page: PageRequest) -> PageData:
+    """Return the template variables that all forms for a change share."""
+    case = page.case
+    return {"id": case.reservation.id, "title": title_of(case), "waiting": case.proposal and case.proposal.number}
+
+
+def change_page(page: PageRequest) -> PageData:
+    """Return the data of the form, or of the review if the submitted form is valid."""
+    manager, present = changeable(page)
+    given, shown = page.form or QueryParams(), str(present.current.number)
+    is_stale = given.get("version", shown) != shown
+    form, is_sent = ChangeForm(manager, present, QueryParams() if is_stale else given), given.get("do") == "review"
+    if is_stale:
+        form.errors["all"] = f"The app was changed meanwhile. The form now has version {shown}: type your change again."
+    elif is_sent:
+        try:
+            edits = form.edits()
+            if not form.errors and (change := drafts.edit(manager, present, edits, page.now)).text:
+                return own_review(page, change, "Change", [*form.values.items(), ("version", shown)])
+        except WorkloadManagerError as error:
+            form.note(error)
+        if not form.errors:
+            same = f"Version {present.waiting.number} says the same" if present.waiting else "Nothing differs"
+            form.errors["all"] = f"{same}, so there is nothing to sign."
+    statuses = {rules.parse_gwid(each.workload_id).workload_id: each for each in present.reply.status.workloads}
+    return {
+        **about(page),
+        "form": form,
+        "version": shown,
+        "errors": form.errors,
+        "is_sent": is_sent,
+        "names": {number: name_of(page.case, number) for number in (*form.services, *form.disks)},
+        "failures": {number: statuses[number] for number in present.unsuccessful()},
+        "domains": _domains(page),
+    }
+
+
+def _domains(page: PageRequest) -> list[str]:
+    """Return the domains of the gateways in the networks of an app."""
+    networks = page.case.reservation.data_reservation.networks
+    known = page.site.context.parties((), {each.node_id for one in networks for each in one.network_resources})
+    return sorted({each.gateway for each in known.availability.values()} - {""})
+
+
+def rollback_page(page: PageRequest) -> PageData:
+    """Return the list of earlier revisions, or the review of a rollback to one of them."""
+    manager, present = changeable(page)
+    versions, to, problem = list(_versions(manager, present)), page.number("to", page.form), ""
+    if page.form and page.form.get("do") == "review":
+        try:
+            problem = "Choose one of these versions."
+            if any(each["number"] == to for each in versions):
+                _, change = drafts.rollback(manager, present, None, page.now, to=to)
+                if change.text:
+                    return own_review(page, change, "Roll back", [("to", str(to))], back_to=to)
+                problem = f"The services of version {to} run or wait already, so there is nothing to sign."
+        except WorkloadManagerError as error:
+            problem = " ".join(as_sentence(each.message) for each in error.problems)
+            if any(each.path == drafts.DELETE_DATA for each in error.problems):
+                problem = f"Version {to} lacks a service that keeps data now. Going back would delete that data."
+    numbers = [each["number"] for each in sorted(versions, key=lambda each: not each["has_run"])]
+    chosen = to if to in numbers else next(iter(numbers), 0)
+    return {**about(page), "versions": versions, "chosen": chosen, "problem": problem, "version": page.case.revision}
+
+
+def _versions(manager: Any, present: Present) -> Iterator[PageData]:  # noqa: ANN401 - as drafts take it
+    """Yield the earlier revisions that took effect, newest first."""
+    found = manager.reservation_revisions(reservation_id=present.id).revisions
+    earlier = [each for each in found if each.number < present.current.number and (each.since or each.number == 1)]
+    for each in reversed([*earlier[:1], *earlier[1:][-_MAX_VERSIONS:]]):
+        lines = [in_short(step.kind, step.text, step.fields) for step in each.plan]
+        yield {
+            "number": each.number,
+            "at": each.epoch,
+            "has_run": each.outcome == "ok",
+            "outcome": _OUTCOMES.get(each.outcome, ""),
+            "lines": lines or ["the order"] * (each.number == 1),
+        }

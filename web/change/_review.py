@@ -1,0 +1,315 @@
+"""The review of a revision: the customer signs, co-signers agree, and farmers confirm or decline added resources."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from markupsafe import Markup
+
+from ... import drafts, rules
+from ...actors import sees_secrets
+from ...errors import Conflict, WorkloadManagerError
+from ...rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, Purpose, Resources, RevisionAnswered
+from ...words import date, span
+from ..page._draft_manager import calls_of
+from ..page._labels import line_of, title_of
+from ..page._money import amount_of, extension_price, once_accepted, payments_in
+from ..page._sign_summary import signing
+from ..page._site import PageData, PageRequest, Redirect, sign_path
+from ._diff import Change, Row, changes_in, describe_resources, losses_of, name_of, what_stays
+
+_QUESTIONS = {
+    Purpose.change: ("Do you agree to this change?", "Agree"),
+    Purpose.change_paid: ("Were you paid for the added room?", "Confirm the payment"),
+    Purpose.decline: ("Decline the added room?", "Decline"),
+}
+_FREE_QUESTION = ("Give this more room, for free?", "Accept")
+_NO_WAY_BACK = Markup("<strong>Data does not go back</strong>")
+
+
+def own_review(
+    page: PageRequest,
+    change: drafts.Change,
+    verb: str,
+    typed: Sequence[tuple[str, str]],
+    *,
+    after: str = "",
+    back_to: int = 0,
+) -> PageData:
+    """Return the data of the page on which a customer signs a revision that is not stored yet.
+
+    ``typed`` has the fields of the form before it. ``after`` is the path to open after signing. ``back_to`` is the
+    target of a rollback.
+    """
+    case, text, number, now = page.case, change.text, change.present.next, page.deadline_time
+    tid, data = case.reservation.customer_tid, drafts.data_in(calls_of(page), text)
+    proposal = Proposal(number, rules.digest_of(text), now, data, rules.options_of(text), sites=rules.sites_of(text))
+    known = page.site.context.parties((), {each.node_id for each in case.placements})
+    ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
+    unpaid = " Do not pay for that one." * bool(case.growth)
+    remarks = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
+    like = f", with the services of version {back_to}" * bool(back_to)
+    return {
+        **_review(page, ahead, number, (Purpose.change, tid), text, proposal),
+        "question": f"{verb} {line_of(case)}?",
+        "lead": f"From version {case.revision} to version {number}{like}. Nothing changes before everybody has signed.",
+        "remarks": remarks,
+        "afterwards": list(_afterwards(case, proposal, is_rollback=bool(back_to))),
+        "button": "Sign the change",
+        "typed": typed,
+        "after": (after or f"/reservations/{case.reservation.id}").removeprefix("/"),
+    }
+
+
+def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
+    """Return the data of the page on which one person signs one revision. The text of a revision never changes.
+
+    Raises:
+        Redirect: the reservation, if this signature is not needed; or this page with signer and revision in its
+            URL, as a reload must not ask for another signature.
+    """
+    case, reservation_id = page.case, page.case.reservation.id
+    tid, number, after = _asked(page, case, purpose)
+    proposal = case.proposal if case.proposal and case.proposal.number == number else None
+    waits = proposal is not None and case.state is NextAction.deploy and not _is_accepted(case, purpose, tid)
+    growth, text = _growth(case, number), text_of(page, case, number)
+    is_free = purpose is Purpose.change_paid and growth is not None and tid in growth.free
+    question, button = _FREE_QUESTION if is_free else _QUESTIONS[purpose]
+    shown = proposal if text and purpose is Purpose.change else None
+    data = _review(page, case, number, (purpose, tid), text, shown)
+    if not waits:
+        closing = list(_too_late(page, growth, tid))
+    elif purpose is Purpose.decline:
+        closing = [f"Nothing changes: version {after.revision} stays."]
+    else:
+        closing = (
+            list(_afterwards(case, shown)) if shown else ["Once all have signed, its machines change what differs."]
+        )
+    others = [each for each in rules.can_sign(case, purpose, page.deadline_time) if each != tid and waits]
+    verb, customer = "decline" if purpose is Purpose.decline else f"sign {purpose}", case.reservation.customer_tid
+    return {
+        **data,
+        "question": question,
+        "lead": f"{page.person(customer)} changes {line_of(case)} to version {number}."
+        + " Nothing changes before everybody has signed." * waits,
+        "remarks": _remarks(page, purpose, number),
+        "afterwards": closing,
+        "button": "Agree, and delete the data" if data["losses"] else button,
+        "others": [(page.person(other), sign_path(reservation_id, purpose, other, number)) for other in others],
+        "waits": waits,
+        "can_decline": waits and purpose is Purpose.change_paid,
+        **({} if waits else {"signers": []}),
+        **page.command(f"reservation {verb} {reservation_id} --revision {number} --key KEY", tid),
+    }
+
+
+def _review(
+    page: PageRequest, ahead: Case, number: int, who: tuple[Purpose, int], text: str, shown: Proposal | None
+) -> PageData:
+    """Return the data that all reviews share.
+
+    ``ahead`` is the reservation with the revision. The page has the diff of ``shown``, or only the added resources if
+    that is None.
+    """
+    case, (purpose, tid), growth = page.case, who, _growth(ahead, number)
+    about = {"json": text, "purpose": purpose, "reservation_id": case.reservation.id, "tid": tid, "number": number}
+    farmer = 0 if purpose is Purpose.change else tid
+    if shown:
+        before = drafts.devices_in(case.reservation.data_reservation, text_of(page, case, case.revision))
+        changes = changes_in(case, shown, (before, drafts.devices_in(shown.data, text)))
+    else:
+        changes = list(_added_resources(page, growth, farmer)) if growth else []
+    return {
+        **signing(page, purpose, tid, rules.signed_bytes("bound", **about) if text else b""),  # type: ignore[arg-type]
+        "template": "change_review",
+        "id": case.reservation.id,
+        "title": title_of(case),
+        "revision": number,
+        "changes": changes,
+        "stays": what_stays(case, shown, changes) if shown else "",
+        "losses": losses_of(case, shown) if shown else [],
+        "price": _price_of(page, ahead, growth, tid, farmer),
+        "signers": list(_signers_of(page, ahead, growth, tid, farmer)),
+        "can_decline": False,
+    }
+
+
+def _growth(case: Case, number: int) -> Growth | None:
+    return next((each for each in rules.changes_of(case).growths if each.revision == number), None)
+
+
+def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, Case]:
+    """Return who signs on this page, which revision, and the reservation as it is with this signature."""
+    reservation_id, now, named = case.reservation.id, page.deadline_time, page.number("revision")
+    done, asked = Redirect(f"/reservations/{reservation_id}"), rules.can_sign(case, purpose, now)
+    tid = page.number("as") or (page.caller.tid if page.caller.tid in asked else next(iter(asked), 0))
+    growths = case.terms.changes.growths if case.terms.changes and purpose is Purpose.change_paid else ()
+    costs = any(each.revision == named and tid in each.ends and tid not in each.free for each in growths)
+    number = named if costs else case.proposal.number if case.proposal else 0
+    if not (tid and number):
+        raise done
+    try:
+        after = rules.apply(case, RevisionAnswered(purpose, Answer(tid, number, "?", now)), now).case
+    except Conflict as error:
+        raise done from error
+    if after is case:
+        raise done
+    if named != number or not {"purpose", "as"} <= page.request.query_params.keys():
+        raise Redirect(sign_path(reservation_id, purpose, tid, number) + f"&was={named}" * (0 < named < number))
+    return tid, number, after
+
+
+def _is_accepted(case: Case, purpose: Purpose, tid: int) -> bool:
+    """Return whether a farmer's rule has accepted the pending revision."""
+    accepted = case.growth.accepted if case.growth and purpose is Purpose.change_paid else ()
+    return any(each.tid == tid for each in accepted)
+
+
+def text_of(page: PageRequest, case: Case, number: int) -> str:
+    """Return the text of a revision; empty for users who are not a party."""
+    if not sees_secrets(page.caller, case):
+        return ""
+    if number == 1:
+        return str(case.reservation.json)
+    return str(page.call("reservation_revisions", reservation_id=case.reservation.id, number=number).revisions[0].json)
+
+
+def _added_resources(page: PageRequest, growth: Growth, farmer: int) -> Iterator[Change]:
+    """Yield the added resources of each node. A farmer gets only her nodes, with their new published names."""
+    case = page.case
+    sites = case.proposal.sites if farmer and case.proposal and case.proposal.number == growth.revision else ()
+    for node_id, share in growth.shares.items():
+        if farmer in (0, case.owner_of(node_id)):
+            names = [each.name for each in sites if each.node_id == node_id and each not in case.terms.sites]
+            rows = [Row("room", after=describe_resources(Resources.of(share.resources), share.names), note="added")]
+            rows += [Row("public at", after=f"https://{name}", note="added") for name in names]
+            yield Change("node", f"Machine {page.node(node_id)}", "", rows)
+
+
+def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:
+    """Return a remark if the link was for an earlier revision, which the signer may have read, or been paid for."""
+    if 1 < (was := page.number("was")) < number:
+        return [f"Version {was} no longer waits. This page is about version {number}."]
+    if purpose is Purpose.change_paid and page.case.growth and page.case.growth.revision == number:
+        earlier = [each for each in rules.changes_of(page.case).growths[-2:-1] if each.prices and not each.since]
+        return [f"Version {each.revision} asked for room before. Check the reference." for each in earlier]
+    return []
+
+
+def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) -> Iterator[str]:
+    """Yield what happens once everybody has signed a revision."""
+    plan, failed = rules.plan_of(case, proposal), {each.workload_id for each in case.failed()}
+    changed = [each for each in plan if (each.kind, each.action) == ("container", "change")]
+    if is_rollback:
+        yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
+    if running := [each for each in changed if each.workload_id not in failed]:
+        fetched = "The new image is fetched while the old one serves. " * any(
+            "flist" in each.fields for each in running
+        )
+        names = [name_of(case, each.workload_id) for each in running]
+        yield f"{fetched}Then {' and '.join(names)} {'are' if names[1:] else 'is'} away for a moment."
+        yield "If the new version fails to start, the old one starts again by itself. " + _NO_WAY_BACK + "."
+    yield from (f"Then {name_of(case, each.workload_id)} starts anew." for each in changed if each not in running)
+    keys = [
+        {each.public_key for each in rules.client_peers(data)}
+        for data in (case.reservation.data_reservation, proposal.data)
+    ]
+    if keys[1] - keys[0]:
+        yield "A new device reaches all services in the private network, with its WireGuard file."
+    if keys[0] - keys[1]:
+        yield "The file of a removed device stops working."
+    if not changed:
+        yield "No service restarts." if plan else "Everything runs on as it is."
+
+
+def _too_late(page: PageRequest, growth: Growth | None, tid: int) -> Iterator[str]:
+    """Yield the effect of confirming a payment that no revision waits for."""
+    if growth and (growth.since or growth is page.case.growth) and any(each.tid == tid for each in growth.accepted):
+        yield "It no longer counts as credit. Nothing else changes."
+    else:
+        customer = page.person(page.case.reservation.customer_tid)
+        yield f"This version no longer waits, so its payment comes too late to count. Return the money to {customer}."
+
+
+# The price and the signers
+
+
+class _Cost(NamedTuple):
+    """The price of a revision."""
+
+    amounts: list[tuple[str, str]]  # who pays whom, and how much
+    lines: list[str]
+
+
+class _Signer(NamedTuple):
+    """Somebody who has signed a revision, or has to."""
+
+    mark: str
+    name: str
+    when: str
+
+
+def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> _Cost:
+    """Return the amount due and the new price. A farmer gets only her share."""
+    later = _new_price(page, ahead, farmer) if growth is ahead.growth else []
+    if growth is None:
+        return _Cost([("Nothing to pay", "")], ["It needs no more room, so no farmer has to sign.", *later])
+    payments = payments_in(page, ahead if farmer else once_accepted(page, ahead), 0, farmer, growth.revision)
+    if farmer and not payments:  # nobody asks for it any more, so only its confirmation makes it a payment
+        payments = payments_in(
+            page, _signed(page, ahead, Purpose.change_paid, tid, growth.revision), 0, farmer, growth.revision
+        )
+    customer, amounts, details = ahead.reservation.customer_tid, [], []
+    payer = "You pay" if tid == customer else f"{page.person(customer)} pays"
+    for each in payments:
+        payee = "you" if farmer else page.person(each.farmer_tid)
+        if each.state is PaymentState.free:
+            amounts.append((f"Added room from {payee}", "free"))
+            continue
+        amounts.append((f"{payer} {payee} once", amount_of(each) or "as agreed"))
+        credit = "On credit: it is paid afterwards. " * (each.state is PaymentState.credit)
+        details.append(f"{credit}Reference “{each.reference}”{f', account {each.account}' * bool(each.account)}.")
+    shares = [each for node_id, each in growth.shares.items() if farmer in (0, ahead.owner_of(node_id))]
+    added = ", ".join(describe_resources(Resources.of(each.resources), each.names) for each in shares)
+    ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
+    times = " and ".join(f"{span(end - growth.begins)}, until {date(end)}" for end in ends)
+    return _Cost(amounts, [" ".join((f"For the added {added}, over the remaining {times}.", *later)), *details])
+
+
+def _signed(page: PageRequest, case: Case, purpose: Purpose, tid: int, number: int) -> Case:
+    now = page.deadline_time
+    return rules.apply(case, RevisionAnswered(purpose, Answer(tid, number, "?", now)), now).case
+
+
+def _new_price(page: PageRequest, ahead: Case, farmer: int) -> list[str]:
+    """Return what 30 more days cost once everybody has signed, if that differs."""
+    with suppress(WorkloadManagerError):  # it can no longer take effect
+        for purpose in (Purpose.change, Purpose.change_paid):
+            for tid in rules.quorum(ahead, purpose).missing:
+                if ahead.proposal and not rules.quorum(ahead, purpose).reached:
+                    ahead = _signed(page, ahead, purpose, tid, ahead.proposal.number)
+        before, after = (extension_price(each, [farmer] if farmer else each.farmers) for each in (page.case, ahead))
+        if before != after:
+            return [f"After that, 30 days cost {after or 'nothing'} instead of {before or 'nothing'}."]
+    return []
+
+
+def _signers_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Iterator[_Signer]:
+    """Yield the signers of a revision. ``tid`` signs now; ``farmer`` equals it if she signs as a farmer."""
+    customer, consent = ahead.reservation.customer_tid, rules.quorum(ahead, Purpose.change)
+    you = _Signer("wait", "You" if tid == page.caller.tid else page.person(tid), "now")
+    short = consent.needed - len(consent.signed)
+    role = "as co-signer" + f", {short} of {len(consent.missing)} needed" * (short < len(consent.missing))
+    for each in dict.fromkeys((customer, *consent.signed, *consent.missing)):
+        mark, when = ("open", role) if each in consent.missing else ("ok", "has signed")
+        yield you if each == tid and not farmer else _Signer(mark, page.person(each), when)
+    missing = rules.quorum(once_accepted(page, ahead), Purpose.change_paid).missing
+    for each in growth.ends if growth else ():
+        if each == farmer:
+            yield you
+        elif growth and each in missing:
+            when = "gives the room" if each in growth.free else "when the payment arrives"
+            yield _Signer("open", page.person(each), when)
+        else:
+            has_signed = growth and any(paid.tid == each for paid in growth.paid)
+            yield _Signer("ok", page.person(each), "has signed" if has_signed else "accepts it by a rule")

@@ -1,0 +1,3 @@
+"""The pages of a farmer."""
+
+__all__: list[str] = []

@@ -1,0 +1,165 @@
+"""The form for a farm's name, location, prices, account and contact."""
+
+import re
+from collections.abc import Mapping
+from decimal import Decimal
+from typing import Any
+
+from ...amounts import money_in
+from ...directory import MAX_TEXT_LENGTH, MODEL_CURRENCIES, FarmEntry, digits_of
+from ...errors import Conflict, InputError
+from ...rules import Resources, Tariff, prices_of
+from ...schema import to_dict
+from ...words import DAY
+from ..page._farm_access import own_farm, town_of, unit_price
+from ..page._labels import sentence_of
+from ..page._site import PageData, PageRequest, Redirect
+
+_PRICES = ("cru", "mru", "sru", "hru")
+_FIELDS = ("name", "town", "currency", *_PRICES, "account", "contact", "no_account", "free")
+_FIELD_OF = {"name": "name", "location": "town", "wallet_addresses": "account", "contact": "contact"}
+"""The form field for each argument of the calls."""
+_SIGNS = {"€": "EUR", "EURO": "EUR", "£": "GBP"}
+_EXAMPLE = Resources(cpu=1, memory=1024, ssd=5)
+_LIKE_THOUSANDS = re.compile(r"[1-9][0-9]*\.[0-9]{3}")
+
+
+class FarmForm:
+    """The submitted values for a new or an existing farm, and their validation errors.
+
+    Attributes:
+        typed: the text of each field, in one line.
+        errors: the validation errors by field name; that of the whole form has the key ``""``.
+    """
+
+    def __init__(self, page: PageRequest, farm: FarmEntry | None = None) -> None:
+        self._page = page
+        stored = _texts_of(page, farm) if farm else {"currency": "EUR", "free": "on"}
+        sent: Mapping[str, str] = stored if page.form is None else page.form
+        self.typed = {name: " ".join(sent.get(name, "").split()) for name in _FIELDS}
+        self.errors: dict[str, str] = {}
+        self.is_sent = page.form is not None and page.form.get("do") != "look"
+        self._may_lack_prices = farm is not None and not stored.get("cru")
+        self._tariff = self._read_tariff()
+
+    def page_data(self) -> PageData:
+        """Return what the template ``farm_fields.html`` needs."""
+        tariff = self._tariff
+        example = prices_of([("", _EXAMPLE)], {"": tariff}, 30 * DAY) if tariff else ()
+        return {
+            "typed": self.typed,
+            "errors": self.errors if self.is_sent else {},
+            "is_sent": self.is_sent,
+            "example": "".join(f"{each.amount} {each.currency}" for each in example) or ("nothing" if tariff else ""),
+            "asks_for_account": self.is_sent and self._lacks_account,
+            "may_lack_prices": self._may_lack_prices,
+        }
+
+    @property
+    def _lacks_account(self) -> bool:
+        return bool(self._tariff and any(self._tariff.units) and not self.typed["account"])
+
+    def _read_tariff(self) -> Tariff | None:
+        """Return the prices; None if there are none, or they are invalid."""
+        if self._may_lack_prices and not any(self.typed[name] for name in _PRICES):
+            return None
+        currency = _SIGNS.get(code := self.typed["currency"].upper(), code)
+        amounts, digits = dict[str, Decimal](), 2
+        try:
+            digits = digits_of(currency, "currency")
+        except InputError as error:
+            self.errors["currency"] = sentence_of(f"this {error.message}")
+        for name in _PRICES if self.typed["hru"] else _PRICES[:-1]:
+            try:
+                amounts[name] = _amount(self.typed[name], currency, digits)
+            except InputError as error:
+                self.errors[name] = sentence_of(error.message)
+        if self.errors:
+            return None
+        hard_disk = amounts.get("hru", amounts["sru"])
+        return Tariff(0, 0, currency, "", amounts["cru"], amounts["mru"], hard_disk, amounts["sru"], digits)
+
+    def save(self, farm: FarmEntry | None) -> int:
+        """Update a farm, or create one for the user. Return its id, or 0 after validation errors."""
+        typed, page = self.typed, self._page
+        if not typed["name"]:
+            self.errors["name"] = "Give the farm a name."
+        for name in ("town", "account", "contact"):
+            if len(typed[name]) > MAX_TEXT_LENGTH or not typed[name].isprintable():
+                self.errors[name] = f"Type at most {MAX_TEXT_LENGTH} characters, and no invisible ones."
+        if self._lacks_account and not typed["no_account"]:
+            self.errors["account"] = "With prices and no account, your customers cannot see where to pay."
+        if self.errors:
+            return 0
+        try:
+            if farm is None:
+                new = {"name": typed["name"], "threebot_id": page.caller.tid}
+                farm = own_farm(page, page.call("farms_register", farm=new).farm_id)
+            page.call("farms_edit", farm_id=farm.id, **self._changes(farm))
+        except (InputError, Conflict) as error:
+            self._note(error)
+            return 0
+        return farm.id
+
+    def _changes(self, farm: FarmEntry) -> dict[str, Any]:
+        """Return the arguments of `farms_edit`. Further accounts and prices, which the form does not show, are kept."""
+        typed, tariff = self.typed, self._tariff
+        accounts = [typed["account"], *farm.wallet_addresses[1:]] if typed["account"] else []
+        changes: dict[str, Any] = {"contact": typed["contact"], "wallet_addresses": accounts}
+        if typed["name"] != farm.name:
+            changes["name"] = typed["name"]
+        if typed["town"] != town_of(farm):
+            city, _, country = typed["town"].rpartition(",") if "," in typed["town"] else (typed["town"], "", "")
+            changes["location"] = {"city": city.strip(), "country": country.strip()}
+        if tariff:
+            price = {"currency": tariff.currency, **{name: float(getattr(tariff, name)) for name in _PRICES}}
+            others = [to_dict(each) for each in farm.resource_prices[1:] if str(each.currency) != tariff.currency]
+            changes["resource_prices"] = [price, *others] if tariff.currency in MODEL_CURRENCIES else [price]
+        return changes
+
+    def _note(self, error: InputError | Conflict) -> None:
+        """Record the problems of a refused call at their fields.
+
+        The message for a taken name is replaced, because it suggests a command of the operator.
+        """
+        for problem in error.problems:
+            field = _FIELD_OF.get(re.split(r"[.\[]", problem.path.removeprefix("farm."))[0], "")
+            self.errors[field] = sentence_of(problem.message)
+            if field == "name" and isinstance(error, Conflict):
+                self.errors[field] = "This name is taken, or looks like one that is. Choose another one."
+
+
+def _texts_of(page: PageRequest, farm: FarmEntry) -> dict[str, str]:
+    """Return the field values for a stored farm."""
+    terms = page.call("farms_terms", farm_id=farm.id)
+    texts = {"name": farm.name, "town": town_of(farm), "account": terms.account, "contact": terms.contact}
+    for name in (_PRICES if terms.hru != terms.sru else _PRICES[:-1]) if terms.currency else ():
+        price = unit_price(getattr(terms, name), terms.digits)
+        texts[name] = f"{price}0" if _LIKE_THOUSANDS.fullmatch(price) and terms.digits < 3 else price
+    return texts | {"currency": terms.currency or "EUR"}
+
+
+def _amount(text: str, currency: str, digits: int) -> Decimal:
+    """Parse a unit price. It may have more decimals than its currency, so ``1,250`` is refused as ambiguous."""
+    if not text:
+        raise InputError("type a price, or 0")
+    text = f"0{text}" if text[0] in ".," else text
+    (amount, named), (fine, _) = money_in(text, digits), money_in(text, 9)
+    if named not in ("", currency):
+        raise InputError(f"this is in {named}, but the currency is {currency or 'missing'}")
+    if amount != fine:
+        raise InputError(f"this is ambiguous: write {amount} or {fine}0")
+    return amount
+
+
+def edit_page(page: PageRequest) -> PageData:
+    """Return the data of the page on which a farmer edits her farm, or store it.
+
+    Raises:
+        Redirect: the farm, after it was stored.
+    """
+    farm = own_farm(page, page.path_id)
+    form = FarmForm(page, farm)
+    if form.is_sent and form.save(farm):
+        raise Redirect(f"/farms/{farm.id}")
+    return {"farm": farm, **form.page_data()}

@@ -1,0 +1,129 @@
+"""A farmer's nodes: the state of each, and the pages that approve, pause and remove one."""
+
+from typing import Any
+
+from ...directory import NodeCapacity
+from ...errors import Conflict
+from ...words import as_sentence, span
+from ..page._farm_access import ask_to_manage
+from ..page._site import PageData, PageRequest, Redirect, node_path
+from ..page._state import SILENT
+
+_UNAPPROVED, _PAUSED, _ONLINE = "Waiting for approval", "Paused", "Online"
+_MARKS = {_UNAPPROVED: "wait", SILENT: "bad", _PAUSED: "open", _ONLINE: "ok"}
+"""The states of a machine with their symbols, the most urgent first."""
+_GIB = 1024  # in MiB
+
+
+def liveness_of(page: PageRequest, node: NodeCapacity) -> str:
+    """Return ``offline``, ``never`` (seen), or "" for a node that polls."""
+    if node.node_id in page.poll_ages:
+        return "offline" if page.offline_for(node.node_id) else ""
+    if not any(node.total):
+        return "never"
+    return "offline" if node.is_silent else ""
+
+
+def _word(page: PageRequest, node: NodeCapacity) -> str:
+    if node.availability.waits:
+        return _UNAPPROVED
+    return SILENT if liveness_of(page, node) else _PAUSED if node.availability.paused else _ONLINE
+
+
+def urgency(page: PageRequest, node: NodeCapacity) -> int:
+    """Return a sort key that puts unapproved and offline nodes first. Pausing a node does not move it."""
+    return min(list(_MARKS).index(_word(page, node)), 2)
+
+
+def machine_of(page: PageRequest, node: NodeCapacity) -> PageData:
+    """Return a node's row on the page of its farm: state, notes, and reserved capacity."""
+    offer, liveness, word = node.availability, liveness_of(page, node), _word(page, node)
+    notes = [
+        {"never": "has not reported yet", "offline": f"last heard {span(page.now - node.seen)} ago"}.get(liveness),
+        offer.paused and ("no new orders" if word == _PAUSED else "paused"),
+        offer.gateway and f"serves *.{offer.gateway}",
+    ]
+    total, ordered = node.total, node.reserved
+    amounts = (
+        ("Cores", ordered.cpu, total.cpu, ""),
+        ("Memory", ordered.memory / _GIB, total.memory / _GIB, " GiB"),
+        ("SSD", ordered.ssd, total.ssd, " GiB"),
+        ("Hard disk", ordered.hdd, total.hdd, " GiB"),
+    )
+    return {
+        "id": node.node_id,
+        "path": node_path(node.node_id),
+        "state": {"word": word, "mark": _MARKS[word]},
+        "notes": list(filter(None, notes)),
+        "offer": offer,
+        "usage": [
+            (title, min(round(100 * part / whole), 100), f"{_number(part)} of {_number(whole)}{unit}")
+            for title, part, whole, unit in amounts
+            if whole
+        ],
+    }
+
+
+def _number(amount: float) -> str:
+    return f"{amount:,.2f}".rstrip("0").rstrip(".") if amount < 10 else f"{amount:,.0f}"
+
+
+def _own_node(page: PageRequest) -> Any:  # noqa: ANN401 - an object of a schema
+    """Return the node in the URL if the user may manage it; otherwise raise as `ask_to_manage` does."""
+    node_id = page.call("nodes_resolve", name=page.request.path_params["id"]).node_id
+    ask_to_manage(page, page.location(node_id).farmer_tid)
+    return page.call("nodes_get", node_id=node_id)
+
+
+def pause_page(page: PageRequest, *, paused: bool) -> PageData:
+    """Pause or resume a machine, if a form was sent.
+
+    Raises:
+        Redirect: to the page of the node, or to that of its farm if the parameter ``page`` is set.
+    """
+    node = _own_node(page)
+    if page.form is not None:
+        page.call("nodes_pause", node_id=node.node_id, paused=paused)
+    page_number = page.number("page")
+    raise Redirect(
+        f"/farms/{node.farm_id}{f'?page_number={page_number}' * (page_number > 1)}"
+        if page_number
+        else node_path(node.node_id)
+    )
+
+
+def approve_page(page: PageRequest) -> PageData:
+    """Return the data of the page on which a farmer approves a machine, or approve it.
+
+    Raises:
+        Redirect: its farm, once it is approved.
+    """
+    node, problem = _own_node(page), ""
+    try:
+        if page.form is not None:
+            page.call("nodes_approve", node_id=node.node_id)
+    except Conflict as error:
+        problem = as_sentence(error.message)
+    (found,) = page.call("nodes_find", node_id=node.node_id).nodes
+    if found.approved:
+        raise Redirect(f"/farms/{node.farm_id}")
+    return {"node": node, "path": node_path(node.node_id), "problem": problem}
+
+
+def remove_page(page: PageRequest) -> PageData:
+    """Return the data of the page on which a farmer removes a node, or remove it.
+
+    A node with reservations has to be marked as lost, which takes a second confirmation.
+
+    Raises:
+        Redirect: its farm, once it is removed.
+    """
+    node, has_apps = _own_node(page), False
+    if page.form is not None:
+        try:
+            page.call("nodes_remove", node_id=node.node_id, lost="lost" in page.form)
+        except Conflict:
+            has_apps = True
+        else:
+            raise Redirect(f"/farms/{node.farm_id}")
+    return {"node": node, "path": node_path(node.node_id), "has_apps": has_apps}

@@ -1,0 +1,77 @@
+"""The page "Offer a machine": a farm, then one command with a token (``docs/farmer.md``)."""
+
+from shlex import quote
+
+from ...address import parse_address, server_beside
+from ...directory import FarmEntry, same_name
+from ...errors import NotFound, PermissionDenied
+from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm
+from ..page._site import PageData, PageRequest
+from ._form import FarmForm
+
+_INSTALL = """\
+sudo apt-get install podman catatonit wireguard-tools nftables python3-venv
+sudo python3 -m venv /opt/workloadmanager
+sudo /opt/workloadmanager/bin/pip install '.[server]'
+sudo ln -s /opt/workloadmanager/bin/workloadmanager /usr/local/bin/"""
+
+
+def offer_page(page: PageRequest) -> PageData:
+    """Return the data of the page. A token is only in the response to a POST, so no URL or cache has it."""
+    ask_to_log_in(page)
+    if farm_id := page.number("farm"):
+        farm = own_farm(page, farm_id)
+        return _second_step(page, farm, farms_of_farmer(page, farm.threebot_id))
+    if not page.caller.tid:
+        raise PermissionDenied("a farm belongs to a user; log out, and join with a name")
+    farms = farms_of_farmer(page, page.caller.tid)
+    if farms and "new" not in page.request.query_params:
+        return _second_step(page, farms[0], farms)
+    form = FarmForm(page)
+    if form.is_sent and (farm_id := _create(page, form, farms)):
+        return _second_step(page, own_farm(page, farm_id), farms)
+    return {"farm": None, "farms": farms, **form.page_data()}
+
+
+def _create(page: PageRequest, form: FarmForm, farms: list[FarmEntry]) -> int:
+    """Create the farm and return its id; 0 after validation errors. Submitting twice creates one farm."""
+    known = next((each for each in farms if same_name(each.name) == same_name(form.typed["name"])), None)
+    if known and page.call("nodes_list", farm_id=known.id, limit=1).nodes:
+        form.errors["name"] = "You have a farm with this name already. Choose another one."
+    if farm_id := form.save(known):
+        page.call("farms_accept", farm_id=farm_id, everybody=bool(form.typed["free"]))
+    return farm_id
+
+
+def _second_step(page: PageRequest, farm: FarmEntry, farms: list[FarmEntry]) -> PageData:
+    """Return the join command if a form was submitted, and the progress of the node that uses its token."""
+    address, _ = page.site.command_address(page.request)
+    command, number = "", page.number("number")
+    if address and page.form is not None:
+        made, origin = page.call("farms_token", farm_id=farm.id), str(page.request.base_url).rstrip("/")
+        url = origin if server_beside(origin) == address else address
+        command, number = f"sudo workloadmanager node join {quote(url)} {made.token}", made.number
+    return {
+        "farm": farm,
+        "farms": farms,
+        "install": _INSTALL,
+        "has_address": bool(address),
+        "is_near": bool(address) and parse_address(address).is_local,
+        "join": command,
+        "arrival": _arrival(page, farm, number) if number else None,
+    }
+
+
+def _arrival(page: PageRequest, farm: FarmEntry, number: int) -> PageData:
+    """Return the ``step`` of the machine with a token: ``waits``, ``ended``, ``joined`` or ``online``."""
+    data: PageData = {"path": f"/offer?farm={farm.id}&number={number}", "step": "ended"}
+    try:
+        token = page.call("farms_joined", farm_id=farm.id, number=number)
+        found = page.call("nodes_find", node_id=token.node_id).nodes if token.node_id else ()
+    except NotFound:
+        return data
+    if token.node_id:
+        data["step"] = "online" if any(each.kinds for each in found) else "joined"
+    elif page.now < token.until:
+        data["step"] = "waits"
+    return data | {"node_id": token.node_id, "until": token.until}

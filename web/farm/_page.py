@@ -1,0 +1,166 @@
+"""The page "Farm": a farmer's tasks, machines, apps, earnings and terms (``docs/farmer.md``)."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from decimal import Decimal
+from functools import partial
+from itertools import islice
+from typing import Any
+
+from ...bcdb import Filter
+from ...directory import Earnings, FarmEntry, NodeCapacity, capacity_of_nodes
+from ...rules import NextAction, PaymentState
+from ...text_files import csv_of
+from ..app._payments import payment_data
+from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm, unit_price
+from ..page._labels import line_of
+from ..page._site import Download, PageData, PageRequest, Redirect
+from ..page._state import app_state
+from ..page._waiting import Task, waiting_for
+from ._accept import describe_limits
+from ._machines import machine_of, urgency
+
+_MAX_MACHINES = 50
+"""The machines on one page."""
+_MAX_APPS = 10
+_MAX_MONTHS = 12
+_MAX_CREDITS = 20
+_MAX_COUNTED = 1000
+"""The apps that are counted on each machine."""
+_MAX_READ = 200
+"""Earnings need all reservations of a farm. Beyond this many reservations or nodes, only on request."""
+
+
+def first_farm_page(page: PageRequest) -> PageData:
+    """Return the data of the page of the user's first farm.
+
+    Raises:
+        Redirect: to "Offer a machine" for a user without a farm, and to all nodes for the operator.
+    """
+    ask_to_log_in(page)
+    for farm in farms_of_farmer(page, page.caller.tid):
+        return _farm_data(page, farm)
+    raise Redirect("/offer" if page.caller.tid else "/nodes")
+
+
+def farm_page(page: PageRequest) -> PageData:
+    """Return the data of the page of a farm."""
+    return _farm_data(page, own_farm(page, page.path_id))
+
+
+def _farm_data(page: PageRequest, farm: FarmEntry) -> PageData:
+    nodes = sorted(capacity_of_nodes(page.site.context, farm.id), key=partial(urgency, page))
+    pages = max(-(-len(nodes) // _MAX_MACHINES), 1)
+    page_number = min(max(page.number("page"), 1), pages)
+    shown = nodes[(page_number - 1) * _MAX_MACHINES :][:_MAX_MACHINES]
+    page.nodes([each.node_id for each in shown])  # one query is much faster than one for each node
+    running = _running(page, shown)
+    apps = sorted(set[int]().union(*running.values()), reverse=True)
+    is_asked = "earnings" in page.request.query_params
+    earnings = _read_earnings(page, farm) if is_asked or _is_small(page, nodes) else None
+    waiting = waiting_for(page, farm.threebot_id, of_farm=True)
+    credit = list(_on_credit(page, farm, earnings)) if earnings else []
+    terms = page.call("farms_terms", farm_id=farm.id)
+    return {
+        "farm": farm,
+        "farms": farms_of_farmer(page, farm.threebot_id),
+        "waiting": waiting._replace(tasks=[*waiting.tasks, *credit], number=waiting.number + len(credit)),
+        "machines": [machine_of(page, each) | {"apps": len(running[each.node_id])} for each in shown],
+        "number_of_machines": len(nodes),
+        "page_number": page_number,
+        "pages": pages,
+        "apps": [(case, line_of(case), app_state(page, case)) for case in page.cases(apps[:_MAX_APPS])],
+        "number_of_apps": len(apps),
+        "max_counted": _MAX_COUNTED,
+        "earnings": earnings and _earnings(page, earnings),
+        "is_still": is_asked,  # no live updates, as the earnings are slow to compute
+        "terms": terms,
+        "prices": list(_prices(terms, nodes)),
+        "costs": any((terms.cru, terms.mru, terms.hru, terms.sru)),
+        "limits": describe_limits(terms),
+    }
+
+
+def _running(page: PageRequest, nodes: Sequence[NodeCapacity]) -> Mapping[str, list[int]]:
+    """Return the ids of the newest reservations that run on each of some nodes."""
+    wanted = partial(Filter, states=(int(NextAction.deploy),), newest=True)
+    with page.site.context.store.read() as reader:
+        found = ((each.node_id, reader.find_ids(wanted(node_id=each.node_id))) for each in nodes)
+        return {node_id: list(islice(ids, _MAX_COUNTED)) for node_id, ids in found}
+
+
+def _is_small(page: PageRequest, nodes: Sequence[NodeCapacity]) -> bool:
+    """Return whether a farm is small enough to compute its earnings for every page view."""
+    with page.site.context.store.read() as reader:
+        ids = (number for each in nodes for number in reader.find_ids(Filter(node_id=each.node_id)))
+        return len(nodes) < _MAX_READ and len(list(islice(ids, _MAX_READ))) < _MAX_READ
+
+
+def _read_earnings(page: PageRequest, farm: FarmEntry, *, with_payments: bool = False) -> Earnings:
+    return Earnings.read(partial(page.call, "farms_earnings"), farm_id=farm.id, with_payments=with_payments)
+
+
+def _earnings(page: PageRequest, earnings: Earnings) -> PageData:
+    """Return the last months, newest first, and the sums."""
+    today = datetime.fromtimestamp(page.now, UTC)
+    this = f"{today:%Y-%m}"
+    months = [(_first_day(each), each) for each in earnings.months]
+    return {
+        "month": f"{today:%B}",
+        "earned": " and ".join(f"{each.earned} {each.currency}" for _, each in months if each.month == this),
+        "months": [
+            (f"{first:%B}" if first.year == today.year else f"{first:%B %Y}", each.month == this, each)
+            for first, each in reversed(months[-_MAX_MONTHS:])
+        ],
+        "has_older": len(months) > _MAX_MONTHS,
+        "year": earnings.sums(f"{today:%Y}"),
+        "open": [
+            (f"{total[name]} {total['currency']}", label)
+            for total in earnings.sums()
+            for name, label in (("credit", "more is on credit"), ("owed", "of it has to be returned"))
+            if Decimal(total[name])
+        ],
+    }
+
+
+def _first_day(month: Any) -> datetime:  # noqa: ANN401 - an object of a schema
+    return datetime.strptime(month.month, "%Y-%m").replace(tzinfo=UTC)
+
+
+def _on_credit(page: PageRequest, farm: FarmEntry, earnings: Earnings) -> Iterator[Task]:
+    """Yield a task for each of the oldest unconfirmed payments on credit. Their apps run already."""
+    oldest = next((each for each in earnings.months if Decimal(each.credit)), None)
+    if oldest is None:
+        return
+    payments = page.call("farms_earnings", farm_id=farm.id, since=int(_first_day(oldest).timestamp())).payments
+    ids = dict.fromkeys(each.reservation_id for each in payments if each.state == PaymentState.credit.value)
+    for case in page.cases(islice(ids, _MAX_CREDITS)):
+        link, customer = f"/reservations/{case.reservation.id}", page.person(case.reservation.customer_tid)
+        rows: Any = payment_data(page, case, case)["payments"]
+        for row in rows:
+            if row["confirm"] and row["payment"].farm_id == farm.id:
+                head = f"Did {row['amount']} from {customer} arrive?"
+                note = f"Look for “{row['payment'].reference}” on the statement. It is for {line_of(case)}."
+                yield Task("pay", head, note, "Confirm…", row["confirm"], link, "on credit")
+
+
+def _prices(terms: Any, nodes: Sequence[NodeCapacity]) -> Iterator[tuple[str, str]]:  # noqa: ANN401 - the reply of a call
+    """Yield each unit with its price; nothing for a farm without prices."""
+    disks = [("GiB of SSD", terms.sru), ("GiB of hard disk", terms.hru)]
+    units = [("Core", terms.cru), ("GiB of memory", terms.mru)]
+    units += disks if terms.sru != terms.hru else [("GiB of disk", terms.sru)]
+    names = {Decimal(each.availability.name_price or 0) for each in nodes if each.availability.gateway}
+    for unit, price in (*units, *[("Web address", str(each)) for each in sorted(names)]) if terms.currency else ():
+        yield unit, f"{unit_price(price, terms.digits)} {terms.currency}" if float(price) else "free"
+
+
+def earnings_file(page: PageRequest) -> PageData:
+    """Send the earnings of a farm by month, or with ``by=payment`` by payment.
+
+    Raises:
+        Download: what ``farm earnings --csv`` writes.
+    """
+    farm, by_payment = own_farm(page, page.path_id), page.request.query_params.get("by") == "payment"
+    columns, rows = _read_earnings(page, farm, with_payments=by_payment).table(by_payment=by_payment)
+    text = csv_of([columns, *([cell(row) for cell in columns.values()] for row in rows)])
+    raise Download(f"farm-{farm.id}-{'payments' if by_payment else 'earnings'}.csv", text)

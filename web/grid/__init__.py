@@ -1,0 +1,3 @@
+"""The pages about the whole grid."""
+
+__all__: list[str] = []

@@ -1,0 +1,51 @@
+"""The pages for notification preferences, and for confirming an address (``docs/notifications.md``)."""
+
+from starlette.datastructures import QueryParams
+
+from ...actors import Caller, Request, Role
+from ...directory import KINDS
+from ...errors import InputError, PermissionDenied, WorkloadManagerError
+from ...words import as_sentence
+from ..page._site import PageData, PageRequest, Redirect, Site, is_number
+
+
+def notify_page(page: PageRequest) -> PageData:
+    """Return the data of the form for notification preferences, or store them.
+
+    Raises:
+        PermissionDenied: only users have messages.
+        Redirect: this page, after it was stored.
+    """
+    tid, form, problem = page.caller.tid, page.form, ""
+    if not tid:
+        raise PermissionDenied("messages are for users; log in as one")
+    preferences = page.call("users_get_notifications", tid=tid)
+    if form is not None:
+        about = [kind for kind in KINDS if kind in form]
+        chosen = {"service": form.get("service", "") if about else "", "address": form.get("address", "").strip()}
+        try:
+            page.call("users_set_notifications", tid=tid, about=about, **chosen)
+        except InputError as error:
+            preferences = {**chosen, "about": about, "services": preferences.services}
+            problem = f"The address {error.message}."
+        else:
+            raise Redirect("/notifications")
+    return {"preferences": preferences, "problem": problem}
+
+
+def confirm_page(site: Site, link: QueryParams, *, is_pressed: bool) -> PageData:
+    """Return the data of the page behind a confirmation link. It needs no login.
+
+    Only the button confirms the address, because mail scanners follow links.
+    """
+    tid, token = link.get("tid", "").strip(), link.get("token", "")
+    data: PageData = {"tid": tid, "token": token, "problem": "", "confirmed": None}
+    if not (is_number(tid) and token):
+        return data | {"problem": "This link is incomplete. Copy all of it from the message."}
+    if not is_pressed:
+        return data
+    try:
+        request = Request({"tid": int(tid), "token": token}, Caller(Role.stranger))
+        return data | {"confirmed": site.ask("users_confirm_notifications", request)}
+    except WorkloadManagerError as error:
+        return data | {"problem": as_sentence(error.message)}

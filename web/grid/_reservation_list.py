@@ -1,0 +1,158 @@
+"""The page "Reservations", the rows of all lists of reservations, and the search."""
+
+import re
+from contextlib import suppress
+from itertools import islice
+from typing import NamedTuple
+from urllib.parse import quote
+
+from ... import rules
+from ...bcdb import Filter
+from ...errors import InputError, NotFound
+from ...rules import SIGNING, Case, NextAction, Purpose
+from ...words import count, span
+from ..page._labels import STATES, kinds_of, title_of
+from ..page._money import state_word
+from ..page._site import PageData, PageRequest, Redirect
+
+_PAGE_SIZE = 50
+_MAX_READ = 1000
+_URGENT = "look"
+_RESERVATION = re.compile(r"#?\s*([0-9]{1,18})(-[0-9]{1,9})?")
+
+
+class Progress(NamedTuple):
+    """The progress of a reservation."""
+
+    part: str = ""  # progress in this state, such as ``1 of 2``
+    waits_for: str = ""  # whom or what it waits for; empty for nothing
+    is_stuck: bool = False  # whether there is a problem with its workloads
+    problem: str = ""  # what went wrong, if waiting does not help
+    all_run: bool = False
+
+
+def _progress_of(page: PageRequest, case: Case) -> Progress:
+    """Return the progress of a reservation."""
+    tasks = rules.tasks_of(case)
+    if case.state in SIGNING:
+        return Progress(f"{tasks[0].done} of {tasks[0].needed}", rules.who_signs(case, page.person))
+    if case.state is NextAction.invalid:
+        return Progress(problem=f"it {rules.why_invalid(case, page.person) or 'was not signed in time'}")
+    if case.state is NextAction.deleted:
+        return Progress()
+    statuses, is_running = [each.status for each in rules.statuses_of(case)], case.state is NextAction.deploy
+    done, failed = statuses.count("ok" if is_running else "deleted"), statuses.count("error") * is_running
+    open_nodes, lost = [task.who for task in tasks if not task.is_of_person], case.terms.lost
+    used = [each.node_id for each in case.placements if each.node_id not in lost and not case.is_ending(*each.row)]
+    offline = next(filter(page.offline_for, [*open_nodes, *used]), "")  # what it reported before may no longer be true
+    all_run = is_running and done == len(statuses) and not offline
+    went_back = len(rules.reverted(case)) * is_running
+    part = "all run" if all_run and not went_back else f"{done} of {len(statuses)}"
+    if failed:
+        return Progress(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
+    if lost and is_running:
+        return Progress(part, is_stuck=True, problem=f"node {page.node(next(iter(lost)))} was marked as lost")
+    if went_back and not offline:
+        return Progress(part, is_stuck=True, problem=f"{count(went_back, 'part')} went back")
+    if offline:
+        return Progress(
+            part, f"node {page.node(offline)}, offline for {span(page.offline_for(offline))}", is_stuck=True
+        )
+    if not open_nodes:
+        return Progress(part, rules.who_signs(case, page.person), all_run=all_run)
+    first = page.node(open_nodes[0])
+    others = f" and {count(len(open_nodes) - 1, 'other node')}" if len(open_nodes) > 1 else ""
+    return Progress(part, f"node {first}{others} to report", is_stuck=case.reservation.id in page.urgent)
+
+
+def row_of(page: PageRequest, case: Case) -> PageData:
+    """Return the data of a reservation for a list."""
+    reservation, state = case.reservation, case.state.name
+    return {
+        "id": reservation.id,
+        "title": title_of(case),
+        "customer": page.person(reservation.customer_tid),
+        "kinds": kinds_of(case),
+        "state": state,
+        "state_word": state_word(case, state),
+        "step": STATES.index(state) if state in STATES else -1,  # the index of its state; -1 if it has ended
+        "progress": _progress_of(page, case),
+        "is_urgent": reservation.id in page.urgent,
+        "due": f"in {page.left(rules.next_deadline(case))}" if case.state in SIGNING else "",
+        "ends": case.ends if case.state is NextAction.deploy else 0,
+    }
+
+
+def reservations_page(page: PageRequest) -> PageData:
+    """Return the data of the page."""
+    counts, state = page.attention.counts, page.request.query_params.get("state", "")
+    numbers = {each.name: getattr(counts, each.name) for each in NextAction}
+    known = {"": ("all", sum(numbers.values())), _URGENT: ("need a look", page.attention.urgent)}
+    known |= {name: (name, number) for name, number in numbers.items()}
+    if state not in known:
+        raise InputError(f"must be one of {', '.join(filter(None, known))}", path="state")
+    buttons = [
+        {"title": title, "number": number, "is_on": name == state, "link": page.link(state=name, cursor=None)}
+        for name, (title, number) in known.items()
+    ]
+    customer, node = page.number("customer") or None, page.request.query_params.get("node", "")
+    states = (int(NextAction[state]),) if state in numbers else ()
+    signer, cursor = page.number("signer") or None, page.number("cursor")
+    wanted = Filter(states=states, node_id=node, customer_tid=customer, to_id=cursor, newest=True)
+    rows, older = list_rows(page, wanted, only_urgent=state == _URGENT, signer=signer)
+    people = {"customer": customer, "signer": signer}
+    filters = [(name, page.person(tid)) for name, tid in people.items() if tid is not None]
+    return {
+        "state": state,
+        "buttons": buttons,
+        "filters": [*filters, *([("node", page.node(node))] if node else [])],
+        "rows": rows,
+        "older": older,
+        "total": known[state][1] if not (filters or node) else None,
+    }
+
+
+def list_rows(
+    page: PageRequest, wanted: Filter, *, only_urgent: bool = False, signer: int | None = None
+) -> tuple[list[PageData], int]:
+    """Return one page of reservations, newest first, and the cursor of the next page or 0.
+
+    There is no index by signer, so that filter scans up to `_MAX_READ` reservations for each page.
+    """
+    size = _PAGE_SIZE if signer is None else _MAX_READ
+    urgent = page.urgent if only_urgent else frozenset[int]()
+    with page.site.context.store.read() as reader:
+        if not only_urgent:
+            ids = list(islice(reader.find_ids(wanted), size + 1))
+        elif wanted.node_id or wanted.customer_tid is not None:
+            ids = [each for each in reader.find_ids(wanted) if each in urgent]
+        else:
+            ids = sorted((each for each in urgent if each <= (wanted.to_id or each)), reverse=True)
+    cases, older = page.cases(ids[:size]), ids[size] if len(ids) > size else 0
+    if signer is not None:
+        cases = [case for case in cases if any(signer in rules.signers_of(case, purpose) for purpose in Purpose)]
+        cases, older = cases[:_PAGE_SIZE], cases[_PAGE_SIZE].reservation.id if len(cases) > _PAGE_SIZE else older
+    return [row_of(page, case) for case in cases], older
+
+
+def find(page: PageRequest) -> PageData:
+    """Redirect to what matches the search, keeping the chosen state; return the search text if nothing does.
+
+    Raises:
+        Redirect: the page of the match.
+    """
+    text, state = (page.request.query_params.get(name, "").strip(" \u2068\u2069") for name in ("q", "state"))
+    lists = f"/reservations?{f'state={quote(state)}&' if state else ''}"
+    if not text:
+        raise Redirect(lists.rstrip("?&"))
+    if match := _RESERVATION.fullmatch(text.replace(",", "")):
+        raise Redirect(f"/reservations/{int(match[1])}")
+    for user in page.call("users_list", name=text).users:
+        raise Redirect(f"{lists}customer={user.id}" if state else f"/people/{user.id}")
+    for farm in page.call("farms_list").farms:
+        if farm.name.casefold() == text.casefold():
+            raise Redirect(f"/nodes?farm={farm.id}")
+    with suppress(NotFound):
+        node_id = quote(page.call("nodes_resolve", name=text).node_id, safe="")
+        raise Redirect(f"{lists}node={node_id}" if state else f"/nodes/{node_id}")
+    return {"text": text}

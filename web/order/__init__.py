@@ -1,0 +1,3 @@
+"""Ordering an app."""
+
+__all__: list[str] = []

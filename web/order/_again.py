@@ -1,0 +1,291 @@
+"""Ordering again: fills in the form from an earlier reservation, and copies what the form has no fields for.
+
+Each part of the form has a field ``like`` with the id of the workload that it copies. So parts can be edited, added and
+removed.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import Any, NamedTuple
+
+import msgspec
+from starlette.datastructures import QueryParams
+
+from ...errors import InputError, NotFound, Problem
+from ...rules import (
+    LIVE,
+    Site,
+    WorkloadKind,
+    WorkloadRef,
+    container_resources,
+    extras_of,
+    format_gwid,
+    options_of,
+    sites_of,
+    workloads_of,
+)
+from ...schema import to_dict
+from ...words import DAY, HOUR
+from ..page._labels import as_typed, noun_of, option_lines
+from ..page._site import PageRequest
+
+_DATA = "/data"  # where the form mounts the first disk of a container
+_COPIED = {
+    "containers": ("entrypoint", "hub_url", "interactive", "stats_aggregator"),
+    "volumes": ("stats_aggregator",),
+    "zdbs": ("mode", "public", "stats_aggregator"),
+}
+"""Model fields that the form lacks, and that are valid on any node."""
+
+_Fields = dict[str, Any]
+
+
+class Copy(NamedTuple):
+    """The link from a part of the form to the earlier workload that it copies."""
+
+    like: str  # the earlier workload id; empty for a new part
+    secrets: Sequence[str] = ()  # the sealed variables that it keeps
+
+
+class Earlier:
+    """The current revision of an earlier reservation, as far as the user may read it.
+
+    Attributes:
+        id: its number.
+        name: what its customer calls it.
+    """
+
+    def __init__(self, page: PageRequest, reservation_id: int) -> None:
+        self._page = page
+        self._reservation = page.call("reservation_get", reservation_id=reservation_id, current=True)
+        self._data, text = self._reservation.data_reservation, self._reservation.json
+        if text:  # only parties get the text, and it is that of revision 1
+            text = page.call("reservation_revisions", reservation_id=reservation_id, current=True).revisions[0].json
+        workloads, self._sites = workloads_of(self._data, options_of(text)), sites_of(text)
+        self.id, self.name = (
+            reservation_id,
+            self._data.description or extras_of(text).name,
+        )
+        self._refs = {str(each.workload.workload_id): each for each in workloads}
+        self._volumes = {
+            name: str(each.workload_id)
+            for each in self._data.volumes
+            for name in (f"-{each.workload_id}", format_gwid(reservation_id, each.workload_id))
+        }
+
+    # The form
+
+    def fields(self) -> QueryParams:
+        """Return the fields of the form."""
+        rows = [self._general(), *self._workloads(), *self._signers(), *({"node": each} for each in self._pinned())]
+        return QueryParams([(name, str(value)) for row in rows for name, value in row.items()])
+
+    def _general(self) -> _Fields:
+        data, reservation, context = self._data, self._reservation, self._page.site.context
+        seconds = data.expiration_reservation - reservation.epoch
+        unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
+        fields = {"again": reservation.id, "time": max(round(seconds / length), 1), "unit": unit}
+        fields |= {"name": self.name, "customer": context.name_of(reservation.customer_tid)}
+        try:
+            return fields | {"farm": context.directory.get_node(next(iter(self._nodes()), "")).farm_id}
+        except NotFound:  # the node is gone, so any farm will do
+            return fields
+
+    def _workloads(self) -> Iterator[_Fields]:
+        sizes = {str(each.workload_id): each.size for each in self._data.volumes}
+        for index, one in enumerate(self._data.containers, 1):
+            resources = container_resources(to_dict(one.capacity))
+            mounted = [(each.mountpoint, self._volumes.get(each.volume_id, "")) for each in one.volumes]
+            mounts = {path: (like, sizes.pop(like)) for path, like in mounted if like in sizes}
+            data_like, disk = mounts.pop(_DATA, ("", 0))
+            variables = [f"{name}={value}" for name, value in one.environment.items() if _fits_a_line(value)]
+            options, site = self._refs[str(one.workload_id)].options, self._free_sites().get(one.workload_id)
+            cores = Decimal(options.millicores) / 1000 if options and options.millicores else resources.cpu
+            yield {"web": site.name if site else "", "port": site.port if site else ""}
+            yield {"image": as_typed(one.flist), "cpu": cores, "memory": Decimal(resources.memory) / 1024, "disk": disk}
+            yield {"variables": "\n".join(variables), "like": one.workload_id, "data_like": data_like}
+            yield {"secrets": "\n".join(f"{name}=" for name in one.secret_environment)}
+            for path, (like, size) in mounts.items():
+                yield {"size": size, "path": path, "user": index, "disk_like": like}
+        yield from ({"size": size, "path": "", "user": 0, "disk_like": like} for like, size in sizes.items())
+        yield from ({"room": each.size, "database_like": each.workload_id} for each in self._data.zdbs)
+        if machines := self._data.kubernetes:
+            yield {"machines": len(machines), "ssh_keys": "\n".join(machines[0].ssh_keys)}
+
+    def _free_sites(self) -> dict[int, Site]:
+        """Return the first published name of each container by workload id; none while they are still in use."""
+        return {} if self._reservation.next_action in LIVE else {each.workload_id: each for each in self._sites[::-1]}
+
+    def _signers(self) -> Iterator[_Fields]:
+        customer, to_agree, to_delete = self._reservation.customer_tid, *self._requests()
+        agree, delete = (self._present(each.signers) for each in (to_agree, to_delete))
+        others = [tid for tid in delete if tid != customer]
+        for tid in dict.fromkeys((*agree, *others)):
+            signs = "provision" if tid not in others else "both" if tid in agree else "delete"
+            yield {"signer": self._page.site.context.name_of(tid), "signs": signs}
+        if to_agree.quorum_min < len(agree):
+            yield {"agree": to_agree.quorum_min}
+        if others:
+            yield {"delete": min(to_delete.quorum_min, len(delete)), "customer_deletes": "yes" * (customer in delete)}
+
+    def _requests(self) -> tuple[Any, Any]:
+        return self._data.signing_request_provision, self._data.signing_request_delete
+
+    def _present(self, tids: list[int]) -> list[int]:
+        """Return the users among ``tids`` who are still in the phonebook, without duplicates."""
+        return [tid for tid in dict.fromkeys(tids) if self._page.key(tid)]
+
+    def _nodes(self) -> list[str]:
+        """Return the node of each part, in the order of a draft."""
+        data = self._data
+        mounted = {self._volumes.get(mount.volume_id) for each in data.containers for mount in each.volumes}
+        disks = [each for each in data.volumes if str(each.workload_id) not in mounted]
+        return [each.node_id for each in (*data.containers, *disks, *data.zdbs, *data.kubernetes)]
+
+    def _pinned(self) -> list[str]:
+        """Return the nodes to reuse because only they can unseal the secrets; none if one of them takes no orders."""
+        nodes = self._nodes()
+        if not any(map(_has_sealed, self._refs.values())):
+            return []
+        offers = self._page.site.context.parties((), set(nodes)).availability
+        if any(not self._page.location(each).farmer_tid for each in nodes):
+            return []
+        if any(each.paused or each.waits for each in offers.values()):
+            return []
+        return nodes if len(set(nodes)) > 1 else nodes[:1]
+
+    def describe(self, like: str) -> list[tuple[str, str]]:
+        """Return the options and variables that a container inherits from workload ``like``, as ``(label, text)``."""
+        if not (ref := self._container(like)):
+            return []
+        options, container = ref.options, ref.workload
+        lines = [("name", options.name)] if options and options.name else []
+        lines += option_lines(options, container.entrypoint)
+        lines += [("setting", name) for name, value in container.environment.items() if not _fits_a_line(value)]
+        return lines + [("address", "a public one, IPv6")] * _is_public(ref)
+
+    def left_out(self) -> Iterator[str]:
+        """Yield a line for each thing that cannot be copied."""
+        if not self._reservation.json:
+            yield "its settings and options, which only those who take part in it can read"
+        in_use = ", which the earlier app still has" * (self._reservation.next_action in LIVE)
+        copied = {each.name for each in self._free_sites().values()}
+        yield from (f"the web address {each.name}{in_use}" for each in self._sites if each.name not in copied)
+        own, is_pinned = {each.name for each in self._data.networks}, bool(self._pinned())
+        for ref in self._refs.values():
+            workload, lacks = ref.workload, list[str]()
+            if ref.kind is WorkloadKind.container:
+                mounts = [each.volume_id for each in workload.volumes]
+                names = [each.network_id for each in workload.network_connection]
+                lacks += [f"disk {each} of another order" for each in mounts if each not in self._volumes]
+                lacks += [f"network {name}" for index, name in enumerate(names) if index or name not in own]
+                lacks += ["what is sealed for its machine, which takes no orders"] * (
+                    _has_sealed(ref) and not is_pinned
+                )
+            elif ref.kind is WorkloadKind.kubernetes and workload.size != 1:
+                lacks.append(f"size {workload.size}; it gets size 1")
+            if lacks:
+                yield f"{_title(ref)}: {', '.join(lacks)}"
+        for tid in dict.fromkeys(tid for each in self._requests() for tid in each.signers):
+            if not self._page.key(tid):
+                yield f"co-signer {tid}, who is no longer in this grid"
+
+    # The draft
+
+    def _container(self, like: str) -> WorkloadRef | None:
+        ref = self._refs.get(like)
+        return ref if ref and ref.kind is WorkloadKind.container else None
+
+    def has_options(self, *likes: str) -> bool:
+        """Return whether any of some workloads has options, which not every node supports."""
+        return any(self._refs[like].options for like in likes if like in self._refs)
+
+    def secrets(self, like: str) -> list[str]:
+        """Return the names of the sealed variables of a container."""
+        return list(ref.workload.secret_environment) if (ref := self._container(like)) else []
+
+    def copy(self, data: _Fields, copies: Mapping[str, Sequence[Copy]], customer_tid: int) -> list[str]:
+        """Add to a draft's data what the form has no fields for. Return remarks on what could not be copied.
+
+        ``copies`` has an entry for each of the draft's containers, volumes and zdbs.
+
+        Raises:
+            InputError: a password was not typed again, and the earlier one cannot be used.
+        """
+        pairs = [
+            (kind, index, new, copy, ref)
+            for kind in _COPIED
+            for index, (new, copy) in enumerate(zip(data[kind], copies[kind], strict=True))
+            if (ref := self._refs.get(copy.like)) and f"{ref.kind.name}s" == kind
+        ]
+        volumes = {copy.like: new for kind, _, new, copy, _ in pairs if kind == "volumes"}
+        nodes = {ref.options.name: new["node_id"] for _, _, new, _, ref in pairs if ref.options}
+        remarks, problems = list[str](), list[Problem]()
+        for kind, index, new, copy, ref in pairs:
+            old, options = to_dict(ref.workload), msgspec.to_builtins(ref.options) or {}
+            new |= {name: old[name] for name in _COPIED[kind]}
+            if kind == "containers":
+                # Never copy secrets for another customer: she could choose an image that prints them.
+                is_same = (new["node_id"], customer_tid) == (old["node_id"], self._reservation.customer_tid)
+                new["secret_environment"] |= {name: old["secret_environment"][name] for name in copy.secrets}
+                if copy.secrets and not is_same:
+                    message = f"type {', '.join(copy.secrets)} again: it is sealed for another machine or person"
+                    problems.append(Problem(message, f"containers[{index}].secret_environment"))
+                lacks = self._copy_container(new, ref, volumes)
+                lacks += _fit(options, [name for name in nodes if nodes[name] == new["node_id"]], is_same=is_same)
+                remarks += [f"Unlike before, {_title(ref)} {each}." for each in lacks]
+            if options.keys() - {"workload_id"}:
+                data.setdefault("options", []).append(options | {"workload_id": new["workload_id"]})
+        InputError.raise_if_any(problems)
+        return remarks
+
+    def _copy_container(self, new: _Fields, ref: WorkloadRef, volumes: Mapping[str, _Fields]) -> list[str]:
+        """Copy the fields that depend on other parts of the draft. Return remarks on what is missing."""
+        old, lacks = ref.workload, []
+        unlisted = {name: text for name, text in old.environment.items() if not _fits_a_line(text)}
+        new["environment"] = unlisted | new["environment"]
+        new["network_connection"][0]["public_ip6"] = _is_public(ref)
+        earlier = self._data.containers[: self._data.containers.index(old)]
+        shared = {self._volumes.get(mount.volume_id) for each in earlier for mount in each.volumes}
+        for mount in old.volumes:  # the form has a disk only at the first container that mounts it
+            if (like := self._volumes.get(mount.volume_id, "")) in shared:
+                if like in volumes and volumes[like]["node_id"] == new["node_id"]:
+                    volume_id = f"-{volumes[like]['workload_id']}"
+                    new["volumes"].append({"volume_id": volume_id, "mountpoint": mount.mountpoint})
+                else:
+                    lacks.append(f"shares no disk at {mount.mountpoint}")
+        return lacks
+
+
+def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[str]:
+    """Remove the options that a copied container cannot keep. Return remarks on what is missing."""
+    for name in ("attempt", "pull", "secrets"):  # these only distinguish the earlier revisions
+        options.pop(name, None)
+    options.pop("millicores", None)  # the form has them
+    gone = [name for name in options.get("depends_on", ()) if name not in neighbours]
+    for name in gone:
+        del options["depends_on"][name]
+    lacks = [f"does not wait for {name}" for name in gone]
+    if not is_same and options.pop("sealed", ""):
+        lacks.append("lacks the files, commands or registry login that are sealed for another machine or person")
+    return lacks
+
+
+def _title(ref: WorkloadRef) -> str:
+    name = ref.options.name if ref.options else ""
+    return f"{noun_of(ref.kind.name)} {name or ref.workload.workload_id}"
+
+
+def _fits_a_line(value: object) -> bool:
+    """Return whether the value of a variable survives the round trip through the form."""
+    return isinstance(value, str) and value.isprintable() and value == value.rstrip()
+
+
+def _has_sealed(ref: WorkloadRef) -> bool:
+    """Return whether a workload has sealed secrets that a draft cannot generate again."""
+    is_container = ref.kind is WorkloadKind.container
+    return is_container and bool(ref.workload.secret_environment or (ref.options and ref.options.sealed))
+
+
+def _is_public(ref: WorkloadRef) -> bool:
+    return any(each.public_ip6 for each in ref.workload.network_connection)

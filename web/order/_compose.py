@@ -1,0 +1,203 @@
+"""The form for a pasted Compose file. Its fields follow from the file: variables, a web address and sizes."""
+
+import re
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, nullcontext
+from decimal import Decimal
+from typing import Any, NamedTuple
+
+from starlette.datastructures import QueryParams
+
+from ...drafts import Container, Draft, Pasted, Project, ProjectDraft, Publication, label_from, port_in, read_pasted
+from ...errors import InputError, Problem
+from ...words import count, size
+from ._form import Fields, OrderForm, at_line, number_of, size_of
+from ._secrets import VARIABLE
+
+_SMALL = Container(cpu=0.25)  # prices are shown for this until a file is pasted
+_LIKE_A_PASSWORD = re.compile("pass|secret|key|token|salt|pw|auth|credential", re.IGNORECASE)
+_MAX_PORTS = 8  # of a service, to choose from
+_SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Disk", "GiB")}
+_BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form overrides
+
+
+class Field(NamedTuple):
+    """A form field that is derived from the Compose file."""
+
+    name: str
+    label: str
+    example: str  # the default
+    unit: str = ""
+    hint: str = ""
+    is_masked: bool = False
+
+
+class ComposeForm(OrderForm):
+    """The form with a Compose file.
+
+    Attributes:
+        pasted: the parsed file with its problems, after `read`.
+        sizes: a field for each size, after `read`.
+    """
+
+    def __init__(self, given: QueryParams, calls: Any, now: int) -> None:  # noqa: ANN401 - the manager of drafts
+        super().__init__(given)
+        self.once |= {name: given.get(name, "") for name in ("file", "web", "to", "port")}
+        self.pasted, self.sizes = Pasted(None, [], []), list[Field]()
+        self._calls, self._now = calls, now
+        self._values = {name[len(VARIABLE) :]: value for name, value in given.items() if name.startswith(VARIABLE)}
+        self._draft: ProjectDraft | None = None
+
+    @property
+    def project(self) -> Project | None:
+        """The parsed file; None if it is malformed."""
+        return self.pasted.project
+
+    @property
+    def usual_name(self) -> str:
+        """The name in the file, or else that of its first service."""
+        return (self.project.name or label_from(next(iter(self.project.services))) if self.project else "") or "app"
+
+    @property
+    def is_named(self) -> bool:
+        """Whether the customer typed a name, or her file has one."""
+        return super().is_named or bool(self.project and self.project.name)
+
+    def secrets(self) -> QueryParams:
+        """Return the values of the variables."""
+        return QueryParams({f"{VARIABLE}{name}": value for name, value in self._values.items()})
+
+    def read(self) -> None:
+        """Parse the file, and apply the fields beside it."""
+        super().read()
+        self.requirements.containers, self.needs = [_SMALL], [_SMALL.part()]
+        if not self.once["file"].strip():
+            self.errors["file"] = "Paste your Compose file here."
+            return
+        self.pasted = read_pasted(self.once["file"], {name: text for name, text in self._values.items() if text})
+        if self.pasted.problems:
+            self.errors["file"] = "Correct what is listed below."
+        if (project := self.project) is None:
+            # Keep the typed sizes while the file is malformed.
+            self.sizes = [_size_field(name) for name in self.given if name.startswith(("cpu.", "memory.", "size."))]
+            return
+        self.requirements.nodes = self.requirements.nodes or [*filter(None, [project.defaults.get("node")])]
+        self.requirements.gateway = project.defaults.get("gateway", "")
+        self._read_sizes(project)
+        self._read_web_address(project)
+        self.names = [name for each in project.services.values() for name in each.publish]
+        if any(each.name in self.errors for each in self.sizes):
+            self.needs = []
+            return
+        project.readings = [each for each in project.readings if not each.refusal]  # which are listed already
+        try:
+            self._draft = ProjectDraft(self._calls, project, self._now)
+            self.needs = [self._draft.part]
+        except InputError as error:
+            self.note(error)
+
+    def _read_sizes(self, project: Project) -> None:
+        for name, service in project.services.items():
+            if typed := self._size(f"cpu.{name}", Decimal(service.millicores) / 1000):
+                with self.field(f"cpu.{name}"):
+                    service.millicores = number_of(typed, unit=1000)
+            if typed := self._size(f"memory.{name}", Decimal(service.memory) / 1024):
+                with self.field(f"memory.{name}"):
+                    service.memory = size_of(typed, "MiB")
+        for name, volume in project.volumes.items():
+            if typed := self._size(f"size.{name}", Decimal(volume.size)):
+                with self.field(f"size.{name}"):
+                    volume.size = size_of(typed, "GiB")
+
+    def _size(self, name: str, amount: Decimal) -> str:
+        """Add the field for a size, and return what was typed into it."""
+        self.sizes.append(_size_field(name, f"{round(amount, 3).normalize():f}"))
+        return self.given.get(name, "").strip()
+
+    def targets(self) -> list[tuple[str, str]]:
+        """Return the ports that a web address can lead to, as ``(value, label)``. Declared ports come first."""
+        services = self.project.services if self.project else {}
+        ports = {name: [each[:-4] for each in one.ports if each.endswith("/tcp")] for name, one in services.items()}
+        known = [(f"{name}:{port}", f"{name}, port {port}") for name in ports for port in ports[name][:_MAX_PORTS]]
+        return known + [(f"{name}:", f"{name}, {'another' if ports[name] else 'a'} port…") for name in ports]
+
+    @property
+    def target(self) -> str:
+        """The chosen target as ``SERVICE:PORT``. If the port is empty, the field ``port`` has it."""
+        targets = dict(self.targets())
+        return self.once["to"] if self.once["to"] in targets else next(iter(targets), "")
+
+    def _read_web_address(self, project: Project) -> None:
+        if not self.once["web"].strip():
+            return
+        name, _, typed = self.target.rpartition(":")
+        port = 0
+        with self.field("port"):
+            if not (port := port_in(typed or self.once["port"])):
+                raise InputError(f"type the port on which {name} listens, such as 80 or 8000")
+        with self.field("web"):
+            project.services[name].publish.append(Publication(self.once["web"], port, origin=Problem("", "web")))
+            project.notes = project.notes_without_ports([name])
+
+    def variables(self) -> Iterator[Field]:
+        """Yield a field for each variable of the file. The fields never show values."""
+        readings = self.project.readings if self.project else ()
+        sealed = {name for each in readings for name in (*each.given, *each.unset)}
+        hints = {
+            name: f"Line {line} asks for it{', and has a default' * has_default}."
+            for name, line, has_default in self.pasted.variables
+        }
+        for name in (
+            hints if self.project else dict.fromkeys([*hints, *self._values])
+        ):  # keep them while the file is malformed
+            hint = hints.get(name, "") + " It is sealed for the machine." * (name in sealed)
+            example = "as you typed it" * bool(self._values.get(name))
+            yield Field(f"{VARIABLE}{name}", name, example, "", hint, bool(_LIKE_A_PASSWORD.search(name)))
+
+    def problems(self) -> list[str]:
+        """Return why the file cannot be ordered, each with its line."""
+        return [at_line(each) for each in self.pasted.problems]
+
+    def notes(self) -> list[str]:
+        """Return the differences from Docker Compose, each with its line."""
+        if not self.project:
+            return []
+        beside = [
+            f"“{key}” in the file is ignored: “{_BESIDE[key]}” counts."
+            for key in self.project.defaults
+            if key in _BESIDE
+        ]
+        return [*map(at_line, self.project.notes), *beside]
+
+    def summary(self) -> tuple[str, str]:
+        """Describe the file's services and volumes, and their total size."""
+        if not self.project:
+            return "", ""
+        services, disks = self.project.services.values(), self.project.volumes.values()
+        cores, memory = sum(each.millicores for each in services) / 1000, sum(each.memory for each in services)
+        has = count(len(services), "service") + f" and {count(len(disks), 'disk')}" * bool(disks)
+        sizes = [count(cores if cores % 1 else int(cores), "core"), f"{size(memory, 'MiB')} of memory"]
+        sizes += [f"{size(sum(each.size for each in disks), 'GiB')} of disk"] * bool(disks)
+        return f"{self.project.name or 'The file'} has {has}", ", ".join(sizes)
+
+    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:  # noqa: ARG002 - it needs such a node
+        """Return the order with complete and sealed data."""
+        if self._draft is None:
+            raise InputError("correct the file first")
+        draft = self._draft.make(tid, self.requirements, more)
+        name = self.requirements.network
+        is_renamed = self.project and self.project.name != name
+        finding = [f"To change it from your file later, write name: {name} at its top."] if is_renamed else []
+        return draft._replace(remarks=[*self.notes(), *draft.remarks, *finding])
+
+    def locating(self) -> AbstractContextManager[None]:
+        """Add line numbers to the validation errors that a ``with`` block raises."""
+        return self._draft.locating() if self._draft else nullcontext()
+
+    def _field_of(self, problem: Problem) -> str:
+        return "web" if problem.path == "web" else "file" if problem.source else "all"
+
+
+def _size_field(name: str, example: str = "") -> Field:
+    kind, _, owner = name.partition(".")
+    return Field(name, f"{_SIZES[kind][0]} {owner}", example, _SIZES[kind][1])

@@ -1,0 +1,237 @@
+"""The form for one image, to which further services, disks and databases can be added."""
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from math import ceil
+from typing import Any, ClassVar
+
+from starlette.datastructures import QueryParams
+
+from ...drafts import (
+    DATA,
+    Container,
+    Draft,
+    Part,
+    Publication,
+    complete,
+    default_image,
+    draft_of,
+    image_address,
+    label_from,
+    port_in,
+    split_command,
+    ssh_keys_of,
+    variables_of,
+)
+from ...errors import InputError, Problem, WorkloadManagerError
+from ...rules import MAX_NAME, name_problem
+from ._again import Copy, Earlier
+from ._form import Fields, OrderForm, free_name, number_of, size_of
+
+_FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "signers": "signer"}
+_FIELDS |= {"cpu": "cpu", "memory": "memory", "web": "web"}
+"""The form field that shows the errors of each reservation field."""
+
+_SIZES = {"cpu", "memory", "disk", "size", "room", "machines"}
+_MIN_MILLICORES = 10
+
+
+@dataclass(kw_only=True)
+class _Container(Container):
+    """A container with options, which may copy an earlier one."""
+
+    options: Fields = field(default_factory=dict)  # those that were typed
+    has_options: bool = False  # from the earlier one
+    likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
+
+    def part(self) -> Part:
+        """Return the resources and features that it needs of its node."""
+        part = super().part()
+        return part._replace(needs=part.needs | {"options"}) if self.has_options or self.options else part
+
+
+class ImageForm(OrderForm):
+    """The order form with separate fields for each service, disk and database.
+
+    Attributes:
+        earlier: the reservation that it copies, if any.
+    """
+
+    PARTS: ClassVar[Mapping[str, Mapping[str, str]]] = {
+        "container": {"image": "", "service": "", "web": "", "port": "", "cpu": "1", "memory": "1", "disk": "5"}
+        | {"command": "", "variables": "", "secrets": "", "like": "", "data_like": ""},
+        "disk": {"size": "10", "path": "", "user": "1", "disk_like": ""},
+        "database": {"room": "5", "database_like": ""},
+        "cluster": {"machines": "3", "ssh_keys": ""},
+        **OrderForm.PARTS,
+    }
+    """Fields that end with ``like`` name a workload of the earlier order."""
+
+    def __init__(self, given: QueryParams, calls: Any, now: int, earlier: Earlier | None) -> None:  # noqa: ANN401
+        super().__init__(given)
+        self.earlier, self._calls, self._now = earlier, calls, now
+        self._containers = list[_Container]()
+        self._copies: dict[str, list[Copy]] = {}  # of each container, volume and zdb, in the order of the draft
+
+    def suggest_image(self) -> None:
+        """Give the last service an image that this grid can run. Call it after `read`."""
+        with suppress(WorkloadManagerError):  # no node has capacity
+            self.parts["container"][-1]["image"] = default_image(self._calls, self.requirements)
+
+    @property
+    def usual_name(self) -> str:
+        """The name of its first image."""
+        return next((_stem_of(each.image) for each in self._containers), "app")
+
+    @property
+    def is_named(self) -> bool:
+        """Whether the customer typed a name other than that of the earlier reservation."""
+        return super().is_named and not (self.earlier and self.earlier.name == self.once["name"])
+
+    def secrets(self) -> QueryParams:
+        """Return the passwords of each service."""
+        return QueryParams([("secrets", each["secrets"]) for each in self.parts["container"]])
+
+    def read(self) -> None:
+        """Parse the fields into `requirements`, and record validation errors."""
+        super().read()
+        requirements, zdbs = self.requirements, list[int]()
+        self._copies = {"containers": [], "zdbs": [Copy(each["database_like"]) for each in self.parts["database"]]}
+        self._containers = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
+        requirements.containers, requirements.disks, requirements.zdbs = self._containers, self._disks(), zdbs
+        for index, typed in enumerate(self.parts["database"], 1):
+            with self.field(f"room-{index}"):
+                zdbs.append(size_of(typed["room"], "GiB"))
+        for index, typed in enumerate(self.parts["cluster"], 1):
+            with self.field(f"machines-{index}"):
+                requirements.machines += number_of(typed["machines"], maximum=250)
+            with self.field(f"ssh_keys-{index}"):
+                requirements.ssh_keys = ssh_keys_of(typed["ssh_keys"], "this")
+        self.names = [name for each in self._containers for name in each.publish]
+        self.needs = [] if any(name.partition("-")[0] in _SIZES for name in self.errors) else requirements.parts()
+
+    def _disks(self) -> list[int]:
+        """Give the services their further disks, and return the sizes of those that none mounts."""
+        containers, sizes, unmounted = self._containers, list[int](), list[str]()
+        for index, typed in enumerate(self.parts["disk"], 1):
+            with self.field(f"size-{index}"):
+                size = size_of(typed["size"], "GiB")
+                user = int(typed["user"]) if re.fullmatch("[0-9]{1,3}", typed["user"]) else 0
+                if 0 < user <= len(containers):
+                    one, path = containers[user - 1], typed["path"].strip() or f"/disk{index}"
+                    one.mounts = [*one.mounts, (size, path)]
+                    one.likes.append(typed["disk_like"])
+                else:
+                    sizes.append(size)
+                    unmounted.append(typed["disk_like"])
+            if typed["path"].strip()[:1] not in ("", "/"):
+                self.errors[f"path-{index}"] = "It begins with /, as in /data."
+        self._copies["volumes"] = [*(Copy(like) for one in containers for like in one.likes), *map(Copy, unmounted)]
+        for one in containers:
+            one.has_options |= bool(self.earlier and self.earlier.has_options(*one.likes))
+        return sizes
+
+    def _container(self, index: int, typed: Mapping[str, str]) -> _Container:
+        one = _Container(has_options=bool(self.earlier and self.earlier.has_options(typed["like"])))
+        with self.field(f"image-{index}"):
+            one.image = image_address(typed["image"])
+        if not one.image and "flist" not in typed["image"]:  # the error would mention flists
+            self.errors[f"image-{index}"] = "Type the name of an image in small letters, such as nginx:1.27."
+        with self.field(f"cpu-{index}"):
+            millicores = number_of(typed["cpu"], unit=1000)
+            if millicores < _MIN_MILLICORES:
+                raise InputError(f"type at least {_MIN_MILLICORES / 1000}")
+            one.cpu = millicores / 1000 if millicores % 1000 else millicores // 1000
+            one.options |= {"millicores": millicores} if millicores % 1000 else {}
+        with self.field(f"memory-{index}"):
+            one.memory = size_of(typed["memory"], "MiB")
+        with self.field(f"disk-{index}"):
+            size = size_of(typed["disk"].strip() or "0", "GiB", minimum=0)
+            one.mounts, one.likes = ([(size, "/data")], [typed["data_like"]]) if size else ([], [])
+        with self.field(f"command-{index}"):
+            one.options |= {"command": argv} if (argv := split_command(typed["command"])) else {}
+        if name := typed["service"].strip().lower():
+            one.options["name"] = name
+            if problem := name_problem(name, MAX_NAME):
+                self.errors[f"service-{index}"] = f"This {problem}."
+        one.publish = self._web_address(index, typed)
+        self._copies["containers"].append(Copy(typed["like"], self._environment(index, typed, one)))
+        return one
+
+    def _web_address(self, index: int, typed: Mapping[str, str]) -> list[Publication]:
+        port, names = 0, list[Publication]()
+        with self.field(f"port-{index}"):
+            if not (port := port_in(typed["port"])) and typed["web"].strip():
+                raise InputError("type the port to which the web address leads, such as 80 or 8000")
+        with self.field(f"web-{index}"):
+            if typed["web"].strip():
+                names.append(Publication(typed["web"], port, origin=Problem("", f"web[{index - 1}]")))
+        return names
+
+    def _environment(self, index: int, typed: Mapping[str, str], one: _Container) -> list[str]:
+        """Set a container's variables and secrets. Return the names of the secrets that keep their sealed value."""
+        kept = list[str]()
+        with self.field(f"variables-{index}"):
+            one.environment = variables_of(_lines(typed["variables"]))
+        with self.field(f"secrets-{index}"):
+            if not all(re.match(r"[^\s=]+=", line) for _, line in _lines(typed["secrets"])):  # never quote the line
+                raise InputError("write each password in a line of its own, as NAME=VALUE, with no space before =")
+            secrets = variables_of(_lines(typed["secrets"]))
+            kept = [
+                name
+                for name in (self.earlier.secrets(typed["like"]) if self.earlier else ())
+                if secrets.get(name) == ""
+            ]
+            one.secret_environment = {name: value for name, value in secrets.items() if name not in kept}
+            if twice := one.environment.keys() & secrets.keys():
+                raise InputError(f"{min(twice)} is a setting above, too")
+            if empty := [name for name, value in one.secret_environment.items() if not value]:
+                raise InputError(f"{empty[0]} has no value")
+        return kept
+
+    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
+        """Return the order with complete data."""
+        draft = draft_of(self._calls, tid, self.requirements)
+        for container in draft.data.get("containers", ()):  # a fraction of a core is one of its options
+            container["capacity"]["cpu"] = ceil(container["capacity"]["cpu"])
+        data = complete(self._calls.registry, {DATA: more | draft.data}, self._now)[DATA]
+        unlike = self.earlier.copy(data, self._copies, tid) if self.earlier else []
+        listed = {each["workload_id"]: each for each in data.pop("options", ())}
+        for one, container in zip(self._containers, data["containers"], strict=True):
+            listed.setdefault(number := container["workload_id"], {"workload_id": number}).update(one.options)
+        if takes_names:
+            for number, stem in self._stems(data):
+                taken = [each["name"].lower() for each in listed.values() if "name" in each]
+                listed.setdefault(number, {"workload_id": number}).setdefault("name", free_name(stem, taken))
+        options = [each for each in listed.values() if len(each) > 1]
+        return Draft(data | ({"options": options} if options else {}), draft.access, [*draft.remarks, *unlike])
+
+    def _stems(self, data: Fields) -> Iterator[tuple[int, str]]:
+        """Yield the workload id and the default name of each container and volume."""
+        for index, (one, container) in enumerate(zip(self._containers, data["containers"], strict=True)):
+            yield container["workload_id"], _stem_of(one.image) if index else "web" if one.publish else "app"
+        paths = {mount["volume_id"]: mount["mountpoint"] for each in data["containers"] for mount in each["volumes"]}
+        for number in (each["workload_id"] for each in data["volumes"]):
+            stem = label_from(paths.get(f"-{number}", "").rstrip("/").rpartition("/")[2])
+            yield number, "disk" if name_problem(stem, MAX_NAME) else stem
+
+    def _field_of(self, problem: Problem) -> str:
+        keys, number = re.findall("[a-z_]+", problem.path), int(next(iter(re.findall(r"\[(\d+)\]", problem.path)), 0))
+        if "publish" in keys and number < len(self.names):
+            return self._field_of(self.names[number].origin)
+        name = next((_FIELDS[key] for key in reversed(keys) if key in _FIELDS), "")
+        kind = next((kind for kind, fields in self.PARTS.items() if name in fields), "")
+        return f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
+
+
+def _stem_of(image: str) -> str:
+    """Return a name from an image: ``nginx`` for ``docker://docker.io/library/nginx:1.27``."""
+    stem = label_from(re.split("[:.]", image.partition("@")[0].rpartition("/")[2])[0])
+    return "app" if name_problem(stem, MAX_NAME) else stem
+
+
+def _lines(text: str) -> Iterator[tuple[str, str]]:
+    """Yield ``("", line)`` for each line that is not blank, as `variables_of` takes them."""
+    return (("", line.strip()) for line in text.splitlines() if line.strip())

@@ -1,0 +1,147 @@
+"""The review of an order before it is signed. Nothing is stored until the customer signs or keeps it."""
+
+import re
+from collections.abc import Iterable, Iterator
+from itertools import count
+from secrets import token_urlsafe
+from typing import Any
+
+from starlette.datastructures import QueryParams
+
+from ...drafts import DATA, PAYING, dns_records, label_from
+from ...rules import (
+    LIVE,
+    Case,
+    PaymentState,
+    Price,
+    Purpose,
+    Terms,
+    is_name,
+    open_case,
+    options_of,
+    placements_of,
+    signed_bytes,
+    sites_of,
+    with_signature,
+)
+from ..page._labels import in_page_words
+from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
+from ..page._site import PageData, PageRequest, sign_path
+from ..page._warnings import warnings_in
+from ._form import OrderForm, person_of
+from ._places import Offer
+from ._secrets import without_secrets
+
+_OWN = ("do", "json", "token", "tid")  # the fields of the review itself
+
+
+def review(page: PageRequest, calls: Any, form: OrderForm, offer: Offer, seconds: int) -> PageData | None:  # noqa: ANN401
+    """Make the draft, register it as a dry run, and return the data of its review; None after validation errors."""
+    context, now = page.site.context, page.deadline_time
+    tid = page.caller.tid or person_of(context, form.once["customer"])
+    more, name, typed = form.signers(context, tid), _name_of(calls, form, tid), " ".join(form.once["name"].split())
+    if form.errors:
+        return None
+    more |= {"description": "" if is_name(typed) else typed, "expiration_reservation": now + seconds}
+    more |= {"expiration_provisioning": now + min(PAYING, seconds)} if offer.price else {}
+    form.requirements.network, form.requirements.nodes = (
+        name,
+        [each.node_id for each in offer.nodes],
+    )  # the price is for these nodes
+    draft = form.draft(tid, more, takes_names=all("options" in each.features for each in offer.nodes))
+    order = {"customer_tid": tid, DATA: draft.data | {"name": name}}
+    with form.locating():
+        checked = page.call("reservation_register", reservation=order, dry_run=True, status=True)
+    made, case = checked.reservation, _case_of(page, checked)
+    after = with_signature(case, Purpose.customer, tid, now)
+    text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
+    warnings = warnings_in(page, case) if checked.status.warnings else []
+    fields = QueryParams([each for each in form.given.multi_items() if each[0] not in _OWN])
+    return {
+        "template": "review",
+        "id": 0,
+        "title": name,
+        "question": "Order this?",
+        "summary": [
+            *summary_of(page, case, is_whole=True),
+            *_records(calls, checked.status.sites),
+            *terms_of_order(page, case),
+            *keep_in_mind(warnings, [*_limits(form, offer), *_worded(page, offer, draft.remarks)]),
+            ("Afterwards", afterwards(page, after, Purpose.customer, tid)),
+        ],
+        "button": "Sign the order",
+        **signing(page, Purpose.customer, tid, text),
+        "json": made.json,
+        "token": token_urlsafe(),
+        "access": draft.access,
+        "typed": without_secrets(fields, str(page.caller)),
+    }
+
+
+def _name_of(calls: Any, form: OrderForm, tid: int) -> str:  # noqa: ANN401 - the manager of drafts
+    """Return the name of the app. A default name that is taken gets a number."""
+    typed = form.once["name"].strip().lower()
+    stem = typed if is_name(typed) else label_from(typed) or form.usual_name
+
+    def is_taken(name: str) -> bool:
+        return bool(calls.reservation_list(customer_tid=tid, state=list(LIVE), name=name).reservations)
+
+    if not is_taken(stem):
+        return stem
+    if form.is_named and (label_from(typed) or not typed):
+        form.errors["name"] = (
+            f"You have an app named {stem} already. Change that one on its page, or type another name."
+        )
+        return stem
+    # The steps grow, so that a few calls are enough for a customer with thousands of apps.
+    numbers = (step if step < 10 else int(1.5**step) for step in count(2))
+    return next(name for number in numbers if not is_taken(name := f"{stem[:48]}-{number}"))
+
+
+def _records(calls: Any, sites: Any) -> Iterator[tuple[str, list[str]]]:  # noqa: ANN401 - as above, and a status's
+    """Yield the DNS records that own domains need."""
+    lines = [
+        f"{each.name} {each.type} {each.value or f'the address of {site.cname}'}"
+        for site in sites
+        for each in dns_records(calls, site)
+    ]
+    if lines:
+        yield "DNS", ["Your domain answers once you have added this where you manage it:", *lines]
+
+
+def _limits(form: OrderForm, offer: Offer) -> Iterator[str]:
+    """Yield limits of the app that its customer may not expect."""
+    if form.requirements.containers and not form.names:
+        yield "It has no web address: only the devices that you connect to it reach it."
+    if form.requirements.containers and not all("change" in each.features for each in offer.nodes):
+        yield "Its machine has an earlier version, so you cannot change what runs there."
+
+
+def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator[str]:
+    """Yield the remarks of a draft with "machine" for nodes, and with short node ids."""
+    node_ids = {*offer.route.gateways, *(each.node_id for each in offer.nodes)}
+    for remark in map(in_page_words, remarks):
+        yield re.sub(r"\w{20,}", lambda word: page.node(word[0]) if word[0] in node_ids else word[0], remark)
+
+
+def _case_of(page: PageRequest, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
+    """Build a `Case` from the reply of a dry run."""
+    made, status = checked.reservation, checked.status
+    made.id = 0
+    placements = placements_of(made.data_reservation)
+    owners = {each.node_id: page.location(each.node_id).farmer_tid for each in placements}
+    prices = tuple(Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in status.prices)
+    free = tuple({each.farmer_tid for each in status.payments if each.state == PaymentState.free})
+    terms = Terms(owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=sites_of(made.json))
+    farmers, options = sorted(set(owners.values())), options_of(made.json)
+    return open_case(
+        made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
+    ).case
+
+
+def register(page: PageRequest, given: QueryParams) -> str:
+    """Register the reviewed order, and return the path of the page that signs it. Idempotent."""
+    tid = page.caller.tid or person_of(page.site.context, given.get("tid", ""))
+    order = {"customer_tid": tid, "json": given.get("json", "")}
+    made = page.call("reservation_register", reservation=order, idempotency_key=given.get("token", ""))
+    return sign_path(made.id, Purpose.customer, tid)

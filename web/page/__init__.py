@@ -1,0 +1,3 @@
+"""What several pages share."""
+
+__all__: list[str] = []

@@ -1,0 +1,199 @@
+"""Describes the history of reservations in sentences."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import Any, NamedTuple
+
+from ...actors import ASSUMED, HOLD_RELEASED
+from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
+from ...words import count
+from ._labels import noun_of, part_label
+from ._money import as_ordered, state_word, without_proposal
+from ._site import PageRequest
+
+_REPORT = "set_workload_result"
+_SIGNED = {
+    "sign_provision": (Purpose.provision, "agreed"),
+    "sign_farmer": (Purpose.farmer, "confirmed payment"),
+    "sign_delete": (Purpose.delete, "agreed to the deletion"),
+}
+_DID = {
+    "reservation_register": "registered it",
+    "sign_customer": "signed the order",
+    "sign_extend": "agreed to the extension",
+    "sign_extend_paid": "confirmed the payment of the extension",
+    "workload_retry": "retried a failed part",
+    "payment_returned": "has a payment back",
+    "nodes_remove": "marked a machine as lost",
+    "workloads_list": "came back after it was marked as lost",
+    HOLD_RELEASED: "passed, so this unpaid order no longer holds room, names and ports",
+    ASSUMED: "had a day to remove a part, and never reports that",
+}
+_REVISED = {
+    "reservation_change": "signed",
+    "sign_change": "agreed to",
+    "sign_change_paid": "confirmed the payment of",
+    "sign_decline": "declined",
+}
+_PASSED = {
+    "invalid": "passed before everybody had signed",
+    "deploy": "passed, and the part of one farmer ended as planned",
+    "delete": "passed, and it ended as planned",
+    "deleted": "passed, and it ended as planned",
+}
+"""What a deadline did, by the state afterwards."""
+_TOGETHER = {"ok": ("runs", "part"), "deleted": ("removed", "part"), "report": ("sent", "report")}
+"""The verb and the noun of a merged line. Several reports can be about the same part."""
+
+
+class Line(NamedTuple):
+    """An entry of the history, in words."""
+
+    at: int  # Unix time
+    who: str  # the name of the user, or the node
+    what: str  # what the user or node did
+    to: str = ""  # the new state of the reservation; empty if it did not change
+    is_bad: bool = False  # whether something failed
+    alike: str = ""  # consecutive entries with the same key of `_TOGETHER` are merged; empty for never
+
+
+def lines_of(page: PageRequest, case: Case, entries: Sequence[Any]) -> list[Line]:
+    """Return the history of a reservation as sentences, oldest first."""
+    results, signed = _results(case, entries), Counter[str]()
+    lines = []
+    for entry, revision in zip(entries, revisions_in(case, entries), strict=True):
+        signed[entry.call] += 1
+        reported = results[entry.who].pop(0) if entry.call == _REPORT and results[entry.who] else None
+        if revision:
+            what, is_bad, alike = _about_revision(case, entry, revision), entry.call == "sign_decline", ""
+        else:
+            what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
+        moved = state_word(case, entry.to_state) if entry.to_state != entry.from_state else ""
+        lines.append(Line(entry.epoch, _who(page, entry), what, moved, is_bad, alike))
+    return lines
+
+
+def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
+    """Yield the revision that each entry of a complete history is about; 0 for none.
+
+    Farmers decline or accept a revision and an extension with the same calls, but are never asked for both at once.
+    """
+    terms, latest, is_asked = case.terms, 1, False
+    growths = terms.changes.growths if terms.changes else ()
+    paid = [((str(each.tid), each.epoch), growth.revision) for growth in growths for each in growth.paid]
+    others = {(str(each.tid), each.epoch) for answers in (terms.declined, terms.accepted) for each in answers}
+    for entry in entries:
+        answer = entry.who, entry.epoch
+        if entry.call == "reservation_change":
+            latest, is_asked = latest + 1, True
+        elif entry.call == "sign_extend":
+            is_asked = False
+        if entry.call == "sign_change_paid" and (found := next((each for each in paid if each[0] == answer), None)):
+            paid.remove(found)
+            yield found[1]
+        elif entry.call == "sign_decline" or entry.call in ACCEPTED:
+            has_grown = any(each.revision == latest for each in growths)  # old ones that never took effect are gone
+            yield latest if is_asked and (has_grown or answer not in others) else 0
+        else:
+            yield latest if entry.call in _REVISED else 0
+
+
+def _about_revision(case: Case, entry: Any, revision: int) -> str:  # noqa: ANN401 - an object of a model
+    """Return what somebody did about a revision."""
+    if entry.call in ACCEPTED:
+        return f"accepted version {revision} by a rule: {ACCEPTED[entry.call]}"
+    growths = case.terms.changes.growths if case.terms.changes else ()
+    free = [str(tid) for each in growths if each.revision == revision for tid in each.free]
+    if entry.call == "sign_change_paid" and entry.who in free:
+        return f"accepted version {revision}, which is free"
+    return f"{_REVISED[entry.call]} version {revision}"
+
+
+def _results(case: Case, entries: Sequence[Any]) -> dict[str, list[Result]]:
+    """Return the results of each node in the order of its reports.
+
+    A node that reported twice on a workload is left out, because only its last result is stored.
+    """
+    reports = Counter(entry.who for entry in entries if entry.call == _REPORT)
+    results = defaultdict[str, list[Result]](list)
+    for result, reporter in zip(case.reservation.results, case.reporters, strict=True):
+        results[reporter].append(result)
+    return defaultdict(list, {who: each for who, each in results.items() if len(each) == reports[who]})
+
+
+def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tuple[str, bool, str]:  # noqa: ANN401 - an object of a model
+    """Return the fields ``what``, ``is_bad`` and ``alike`` of a line."""
+    if entry.call == "sign_extend" and entry.who == str(case.reservation.customer_tid):
+        return "asked for another end", False, ""
+    if entry.call == "sign_decline":
+        return _declined(case, entry), True, ""
+    if text := _without_payment(case, entry) or _DID.get(entry.call):
+        return text, False, ""
+    if entry.call in _SIGNED:
+        purpose, what = _SIGNED[entry.call]
+        if not entry.who.isdecimal():
+            return "deleted it", False, ""
+        return f"{what}, {number} of {max(quorum(case, purpose).needed, number)}", False, ""
+    if entry.call == "deadline":
+        return _PASSED[entry.to_state], False, ""
+    if entry.call == "workload_deleted" or entry.from_state == "delete":
+        return "removed a part", False, "deleted"
+    if result is None:
+        return "reported", False, "report"
+    if int(result.state) == ResultState.error:
+        return f"reports that {_workload(case, result)} failed", True, ""
+    return f"runs {_workload(case, result)}", False, "ok"
+
+
+def _without_payment(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
+    """Describe how a farmer accepted the order or an extension, by a rule or for free; else return ""."""
+    what = "the extension" if entry.from_state == "deploy" else "the order"
+    if entry.call in ACCEPTED:
+        return f"accepted {what} by a rule: {ACCEPTED[entry.call]}"
+    then = as_ordered(case) if entry.call == "sign_farmer" else without_proposal(case)
+    if entry.call in ("sign_farmer", "sign_extend_paid") and entry.who.isdecimal() and is_free(then, int(entry.who)):
+        return f"accepted {'the order' if entry.call == 'sign_farmer' else 'the extension'}, which is free"
+    return ""
+
+
+def _declined(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
+    """Return what a farmer declined, with the reason."""
+    what = "the extension" if entry.from_state == "deploy" else "the order"
+    reasons = [each.reason for each in case.terms.declined if (str(each.tid), each.epoch) == (entry.who, entry.epoch)]
+    return ": ".join(filter(None, (f"declined {what}", *reasons)))
+
+
+def _workload(case: Case, result: Result) -> str:
+    """Return the kind and the name or id of the workload of a result."""
+    number = parse_gwid(result.workload_id).workload_id
+    kinds = {placement.workload_id: WorkloadKind(placement.kind).name for placement in case.placements}
+    return f"{noun_of(kinds[number])} {part_label(case, number)}"
+
+
+def _who(page: PageRequest, entry: Any) -> str:  # noqa: ANN401 - an object of a model
+    if entry.call in ("deadline", HOLD_RELEASED):
+        return "A deadline"
+    if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):
+        return f"machine {page.node(entry.who)}"
+    return page.person(int(entry.who)) if entry.who.isdecimal() else f"the {entry.who or 'operator'}"
+
+
+def merged_lines(lines: Sequence[Line]) -> list[Line]:
+    """Merge each node's consecutive lines of the same kind, as in ``runs 4 parts``."""
+    merged = list[Line]()
+    for alike, group in groupby(lines, lambda line: line.alike):
+        runs = defaultdict[object, list[Line]](list)
+        for index, line in enumerate(group):
+            runs[line.who if alike else index].append(line)
+        lined = list(map(_one_line, runs.values()))
+        merged += sorted(lined, key=lambda line: (line.at, bool(line.to))) if alike else lined
+    return merged
+
+
+def _one_line(lines: Sequence[Line]) -> Line:
+    if len(lines) == 1:
+        return lines[0]
+    does, noun = _TOGETHER[lines[0].alike]
+    moved = next((line.to for line in lines if line.to), "")
+    return Line(lines[-1].at, lines[0].who, f"{does} {count(len(lines), noun)}", moved)

@@ -1,0 +1,152 @@
+"""Display names for reservations, workloads, images and nodes.
+
+Customers' pages say app, service, disk and machine for reservation, container, volume and node.
+"""
+
+import re
+from collections import Counter
+from unicodedata import bidirectional
+
+from ...rules import (
+    Case,
+    Site,
+    WorkloadKind,
+    WorkloadOptions,
+    WorkloadRef,
+    WorkloadStatus,
+    describe_options,
+    label_of,
+    without_workloads,
+    workloads_of,
+)
+from ...words import as_sentence, count
+
+_MAX_ID_LENGTH = 14
+_MAX_TITLE_LENGTH = 80
+
+ACTS = {
+    "create": "customer signs",
+    "sign": "others agree",
+    "pay": "it is paid",
+    "deploy": "nodes run it",
+    "delete": "nodes remove it",
+}
+"""What happens in each state before a reservation ends, in order."""
+STATES = tuple(ACTS)
+_NOUNS = {"container": "service", "volume": "disk", "zdb": "database", "kubernetes": "Kubernetes machine"}
+_NODE = re.compile(r"\b((?:[Aa]|[Tt]he|[Nn]o|[Ii]ts|other) )(?:node|gateway)(?=(?:s|'s)?(?:[ ,]|\.?$))")
+
+
+def noun_of(kind: str) -> str:
+    """Return the pages' noun for a kind of workload."""
+    return _NOUNS.get(kind, kind)
+
+
+def in_page_words(message: str) -> str:
+    """Return a message of the API with "machine" for the nouns "node" and "gateway"."""
+    return _NODE.sub(r"\1machine", message)
+
+
+def sentence_of(message: str) -> str:
+    """Return an error message as a sentence. A question keeps its question mark as the only end."""
+    return as_sentence(message).replace("?.", "?")
+
+
+def number_of_part(status: WorkloadStatus) -> int:
+    """Return a workload's id within its reservation. Unlike `parse_gwid`, it also works for a dry run."""
+    return int(status.workload_id.rpartition("-")[2])
+
+
+def part_name(case: Case, status: WorkloadStatus) -> str:
+    """Return the name of a service or another part of an app, or else its kind and id, as ``disk 7-2``."""
+    number = number_of_part(status)
+    kind = next(WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
+    return status.name or f"{noun_of(kind.name)} {status.workload_id}"
+
+
+def part_label(case: Case, number: int) -> str:
+    """Return the name of a workload, or else its id."""
+    return next((each.name for each in case.options if each.workload_id == number), "") or label_of(case, number)
+
+
+def short(node_id: str) -> str:
+    """Abbreviate a long node id. Commands accept its first six characters."""
+    return f"{node_id[:6]}…{node_id[-4:]}" if len(node_id) > _MAX_ID_LENGTH else node_id
+
+
+def one_line(text: str, max_length: int) -> str:
+    """Collapse the whitespace of a string, and shorten it to ``max_length`` characters."""
+    line = " ".join(text.split())
+    return line if len(line) <= max_length else f"{line[: max_length - 1]}…"
+
+
+def present(case: Case) -> Case:
+    """Return a reservation without the workloads that revisions removed, even if nodes still have them."""
+    return without_workloads(case, case.removed) if case.removed else case
+
+
+def kinds_of(case: Case) -> str:
+    """Count the workloads, as ``1 disk, 2 services``. Networks are named only if there is nothing else."""
+    counted = Counter(each.kind.name for each in workloads_of(present(case).reservation.data_reservation))
+    others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
+    return ", ".join(others) or count(counted["network"], "network")
+
+
+def image_of(ref: WorkloadRef) -> str:
+    """Return the image of a container, as people write it."""
+    return as_typed(ref.workload.flist)
+
+
+def as_typed(image: str) -> str:
+    """Return the short form of an image: ``nginx:1.27``, ``example/book:1``, ``ghcr.io/example/book:1``."""
+    if not image.startswith("docker://"):
+        return image
+    whole = image.removeprefix("docker://")
+    name = whole.removeprefix("docker.io/")
+    first, slash, rest = name.partition("/")
+    if name == whole or (slash and ("." in first or ":" in first or first == "localhost")):
+        return whole  # without docker.io, its first part would look like a registry
+    return rest if first == "library" and slash and "/" not in rest else name
+
+
+def variables_of(ref: WorkloadRef) -> list[str]:
+    """Return the environment of a container, a line for each variable."""
+    plain = [f"{name}={value}" for name, value in ref.workload.environment.items()]
+    return plain + [f"{name}, which only its machine can read" for name in ref.workload.secret_environment]
+
+
+def option_lines(options: WorkloadOptions | None, entrypoint: str) -> list[tuple[str, str]]:
+    """Return the options of a container as ``(label, text)``. What the customer typed is shown unchanged."""
+    lines = describe_options(options, entrypoint)
+    return [(label, in_page_words(text) if label == "sealed" else text) for label, text in lines]
+
+
+def contents_of(ref: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
+    """Return a container's image, options and variables as ``(label, text)``. Only parties may see them."""
+    return [
+        ("image", image_of(ref)),
+        *([("digest", digest)] if digest else []),
+        *option_lines(ref.options, ref.workload.entrypoint),
+        *[("setting", each) for each in variables_of(ref)],
+    ]
+
+
+def isolated(name: str) -> str:
+    """Wrap a right-to-left name in Unicode isolates, so that it does not reorder the sentence around it."""
+    return f"\u2068{name}\u2069" if any(bidirectional(letter) in ("R", "AL") for letter in name) else name
+
+
+def title_of(case: Case) -> str:
+    """Return the name of an app, or else its description, or its parts."""
+    description = case.reservation.data_reservation.description.strip()
+    return case.terms.name or description or f"{kinds_of(case)} without a name"
+
+
+def line_of(case: Case) -> str:
+    """Return the title of a reservation in one short line, for a sentence."""
+    return isolated(one_line(title_of(case), _MAX_TITLE_LENGTH))
+
+
+def describe_site(case: Case, site: Site) -> str:
+    """Return what a name publishes, as ``https://choir.gw.example: port 80 of service web``."""
+    return f"https://{site.name}: port {site.port} of service {part_label(case, site.workload_id)}"

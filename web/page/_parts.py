@@ -1,0 +1,142 @@
+"""The workloads of an app as rows: services, disks and networks."""
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from ... import rules
+from ...actors import sees_secrets
+from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
+from ...schema import NOT_SET
+from ...words import count
+from ._labels import contents_of, image_of, noun_of, one_line, part_name
+from ._site import PageData, PageRequest
+from ._state import FAILED, State, service_state
+
+_MAX_IMAGE_LENGTH = 120
+
+
+class Item(NamedTuple):
+    """A workload on one node."""
+
+    ref: WorkloadRef
+    status: WorkloadStatus
+    state: State
+    name: str  # its own, or else its kind and id
+    since: int  # when its node last reported on it; 0 for never
+
+    @property
+    def id(self) -> str:
+        """Its global id."""
+        return self.status.workload_id
+
+    @property
+    def number(self) -> int:
+        """Its id within the reservation."""
+        return int(self.ref.workload.workload_id)
+
+    @property
+    def kind(self) -> str:
+        """The name of its `WorkloadKind`."""
+        return self.ref.kind.name
+
+    @property
+    def node_id(self) -> str:
+        """Its node."""
+        return self.status.node_id
+
+    @property
+    def message(self) -> str:
+        """The message of its node."""
+        return self.status.message
+
+    @property
+    def word(self) -> str:
+        """Its state as a verb, such as ``failed``."""
+        return "went back" if self.status.reverted else self.state.word.lower()
+
+    @property
+    def title(self) -> str:
+        """Its kind and its own name, as ``service db``."""
+        return f"{noun_of(self.kind)} {self.status.name}".rstrip()
+
+    @property
+    def label(self) -> str:
+        """Its own name, or else its id."""
+        return self.status.name or self.id
+
+    @property
+    def what(self) -> str:
+        """Its size; for a network, its subnet on this node."""
+        workload, kind = self.ref.workload, self.ref.kind
+        if kind is WorkloadKind.network:
+            return str(next(each.iprange for each in workload.network_resources if each.node_id == self.node_id))
+        if kind is WorkloadKind.kubernetes:
+            return f"{'worker' if workload.master_ips else 'master'}, size {workload.size}"
+        if kind is not WorkloadKind.container:
+            return f"{workload.size:,} GiB"
+        cpu = rules.cores_of(self.ref.options.millicores if self.ref.options else 0) or workload.capacity.cpu
+        cores = count(cpu, "core") if 0 < cpu < NOT_SET else ""
+        memory = _memory(workload.capacity.memory) if 0 < workload.capacity.memory < NOT_SET else ""
+        return ", ".join(filter(None, (cores, memory)))
+
+
+def _memory(mebibytes: int) -> str:
+    return f"{mebibytes:,} MiB" if mebibytes % 1024 else f"{mebibytes // 1024:,} GiB"
+
+
+def items_of(page: PageRequest, case: Case) -> list[Item]:
+    """Return every workload on each of its nodes, with its status there."""
+    workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
+    found = {each.workload.workload_id: each for each in workloads}
+    items = [
+        Item(
+            found[placement.workload_id],
+            status,
+            service_state(page, case, status),
+            part_name(case, status),
+            result.epoch if result else 0,
+        )
+        for (placement, result), status in zip(case.reports(), rules.statuses_of(case), strict=True)
+    ]
+    return sorted(items, key=lambda each: each.number)
+
+
+def first_failure(items: Sequence[Item]) -> Item | None:
+    """Return the first workload that failed, or else the first that went back to its earlier version."""
+    failed = (each for each in items if each.status.status == "error")
+    return next(failed, None) or next((each for each in items if each.status.reverted), None)
+
+
+def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
+    """Return the lists of services and disks. Only parties see images, options and variables."""
+    containers = [each for each in items if each.kind == "container"]
+    seen = containers if sees_secrets(page.caller, case) else []
+    return {
+        "services": [each for each in items if each.kind not in ("network", "volume")],
+        "disks": [
+            (each, _kind_of_disk(each), _mounts(case, each, containers)) for each in items if each.kind == "volume"
+        ],
+        "images": {each.id: one_line(image_of(each.ref), _MAX_IMAGE_LENGTH) for each in seen},
+        "contents": [(each, contents_of(each.ref, _digest(each.status))) for each in seen],
+        "failed": [each for each in items if each.state.word == FAILED and case.state is NextAction.deploy],
+    }
+
+
+def _kind_of_disk(disk: Item) -> str:
+    return "SSD" if str(disk.ref.workload.type) == "SSD" else "hard disk"
+
+
+def _mounts(case: Case, disk: Item, containers: Iterable[Item]) -> list[tuple[str, str]]:
+    """Return the folders at which a disk is mounted, each with the name of its service."""
+    return [
+        (mount.mountpoint, each.name)
+        for each in containers
+        for mount in each.ref.workload.volumes
+        if mount.volume_id in (f"-{disk.number}", disk.id) and each.number not in case.removed
+    ]
+
+
+def _digest(status: WorkloadStatus) -> str:
+    """Return the digest of the running image; empty if that belongs to an earlier revision."""
+    is_earlier = status.reverted or (status.revision > 1 and status.status == "pending")
+    return "" if is_earlier else status.image_digest

@@ -1,0 +1,304 @@
+"""What all pages share: the interface to the server, and the request that a page answers."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache, cached_property
+from typing import Any, NamedTuple, TypeAlias
+from urllib.parse import quote, urlencode
+
+from starlette.datastructures import QueryParams
+from starlette.requests import Request as HttpRequest
+from starlette.responses import Response
+
+from ...actors import (
+    POLL_OFFLINE_AFTER,
+    Caller,
+    Context,
+    Request,
+    Role,
+    offline_nodes,
+    sees_queues,
+    with_visible_results,
+)
+from ...address import parse_address
+from ...bcdb import origin_name
+from ...directory import ENTRY_OFFLINE_AFTER
+from ...errors import InputError, NotFound, WorkloadManagerError
+from ...host import Health
+from ...rules import Case, Purpose, total_of
+from ...schema import brief
+from ...words import span
+from ._labels import isolated, short
+
+PageData: TypeAlias = dict[str, object]
+"""The variables of a template."""
+
+PAYMENTS = (Purpose.farmer, Purpose.extend_paid)
+"""The purposes for which farmers confirm the payment of time."""
+EXTENDING = (Purpose.extend, Purpose.extend_paid)
+"""The purposes that are about an extension."""
+REVISING = (Purpose.change, Purpose.change_paid)
+"""The purposes that are about a revision."""
+NO_LIMIT = 100_000
+"""The ``limit`` that makes `reservations_attention` return everybody."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Site:
+    """What the pages need from the server.
+
+    Attributes:
+        title: the name of the grid.
+        context: the shared context of the actors.
+        ask: makes a call, and waits for its reply.
+        who: returns the caller of a request.
+        log_in: logs in with a secret, and sets the cookie in the response; raises `PermissionDenied` if it is wrong.
+        log_out: ends the session, and removes the cookie.
+        health: returns the health of the server.
+        command_address: returns the address for the command line, and whether it has to log in there.
+        operator: who runs the grid, as plain text; may be empty.
+        contact: how to reach the operator, as plain text; may be empty.
+    """
+
+    title: str
+    context: Context
+    ask: Callable[[str, Request], Any]
+    who: Callable[[HttpRequest], Caller]
+    log_in: Callable[[HttpRequest, str, Response], Response]
+    log_out: Callable[[HttpRequest, Response], Response]
+    health: Callable[[], Health]
+    command_address: Callable[[HttpRequest], tuple[str, bool]]
+    operator: str = ""
+    contact: str = ""
+
+
+def sign_path(reservation_id: int, purpose: str, tid: int | str, revision: int = 0) -> str:
+    """Return the path of the page on which one person signs for one purpose, which can be about a revision."""
+    return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}" + f"&revision={revision}" * bool(revision)
+
+
+def task_path(case: Case, purpose: Purpose, tid: int) -> str:
+    """Return the path of the page for a signature that a reservation waits for now."""
+    revision = case.proposal.number if case.proposal and purpose in REVISING else 0
+    return sign_path(case.reservation.id, purpose, tid, revision)
+
+
+def node_path(node_id: str) -> str:
+    """Return the path of the page of a node."""
+    return f"/nodes/{quote(node_id, safe='')}"
+
+
+def path_of(request: HttpRequest) -> str:
+    """Return the raw path of a request. A node id can contain an encoded slash or question mark."""
+    return quote(request.scope.get("raw_path") or request.scope["path"], safe="/%")
+
+
+class Redirect(Exception):
+    """Raised by a page to redirect the browser to the path in its argument."""
+
+
+@dataclass
+class Download(Exception):
+    """Raised by a page to send a file instead of HTML."""
+
+    name: str
+    text: str
+    media_type: str = "text/csv"
+
+
+class Location(NamedTuple):
+    """The farm, town and farmer of a node. Unknown values are empty or 0."""
+
+    farm: str = ""
+    town: str = ""
+    farmer_tid: int = 0
+
+
+class PageRequest:
+    """A request for a page: its caller, its form, and caches that last while it is rendered.
+
+    Code and templates call it ``page``.
+    """
+
+    def __init__(self, site: Site, request: HttpRequest, form: QueryParams | None) -> None:
+        self.site = site
+        self.request = request
+        self.form = form
+        self.caller = site.who(request)
+        self.now = site.context.clock()
+        self.seen = origin_name(site.context.feed.number)  # the page shows at least the changes up to this one
+        self.person, self.location, self._age = cache(self._person), cache(self._location), cache(self._age_of)
+        self._offline = cache(self._stored_offline_for)
+        self._names: dict[str, str] = {}
+
+    @cached_property
+    def attention(self) -> Any:  # noqa: ANN401 - the reply is the call's own
+        """Who has to act next."""
+        return self.call("reservations_attention")
+
+    @cached_property
+    def tasks(self) -> Sequence[Any]:
+        """The user's own tasks, one entry for each kind."""
+        return self.call("reservations_attention", who=str(self.caller.tid)).actors if self.caller.tid else ()
+
+    @cached_property
+    def is_farmer(self) -> bool:
+        """Whether the user has a farm."""
+        tid = self.caller.tid
+        return bool(tid) and any(farm.threebot_id == tid for farm in self.call("farms_list").farms)
+
+    @cached_property
+    def urgent(self) -> frozenset[int]:
+        """The ids of the reservations that need attention."""
+        return frozenset(each.reservation_id for each in self.attention.waiting if each.urgent)
+
+    @cached_property
+    def poll_ages(self) -> Mapping[str, int]:
+        """The seconds since each node's last poll; empty if the user may not see them."""
+        if not self.sees_nodes:
+            return {}
+        return {node_id: int(silence) for silence, node_id in self.site.context.meters.polls.seconds_since_poll()}
+
+    @property
+    def path_id(self) -> int:
+        """The id of a reservation or a person in the path; 0 if there is none."""
+        text = self.request.path_params["id"]
+        return int(text) if is_number(text) else 0
+
+    @cached_property
+    def case(self) -> Case:
+        """The reservation whose id is in the path."""
+        for case in self.cases([self.path_id]):
+            return case
+        raise NotFound(f"there is no reservation {brief(self.request.path_params['id'])}")
+
+    @cached_property
+    def deadline_time(self) -> int:
+        """The time that deadlines follow; it differs from ``now`` if the clock jumped."""
+        return self.site.context.deadline_time()
+
+    def has_missed(self, seen: str) -> bool:
+        """Return whether a reservation may have changed since a page with this ``seen`` was rendered."""
+        try:
+            return seen != origin_name(self.site.context.feed.catch_up())
+        except WorkloadManagerError:  # the store is unavailable
+            return True
+
+    def connect(self, *, needs_login: bool = False) -> str:
+        """Return the shell lines that connect the operator's commands to this server; empty if it has no address."""
+        address, is_closed = self.site.command_address(self.request)
+        secret = "export WORKLOADMANAGER_SECRET=SECRET\n" * (is_closed or needs_login)  # to be replaced, as KEY is
+        return f"export WORKLOADMANAGER_CONNECT={address}\n{secret}" if address else ""
+
+    @property
+    def sets_up(self) -> bool:
+        """Whether the user may add people, farms and nodes for others."""
+        return self.caller.role in (Role.operator, Role.guest)
+
+    @property
+    def sees_nodes(self) -> bool:
+        """Whether the user may see how nodes and the server are doing."""
+        return sees_queues(self.caller)
+
+    @property
+    def may_delete(self) -> bool:
+        """Whether the user may delete reservations of others."""
+        return self.caller.role is Role.operator
+
+    def left(self, until: int) -> str:
+        """Return how much time is left until a deadline."""
+        return span(until - self.deadline_time)
+
+    def command(self, arguments: str, tid: int, *, needs_login: bool = False) -> PageData:
+        """Return the command line that does what a page does, and whether it works only on the server's machine."""
+        address, is_closed = self.site.command_address(self.request)
+        text = f"workloadmanager {arguments}{f' --connect {address}' if address else ''}"
+        text += f" --role user:{tid} --login KEY" if is_closed or (address and needs_login) else ""
+        return {"command": text, "is_near": not address or parse_address(address).is_local}
+
+    def call(self, name: str, /, **arguments: object) -> Any:  # noqa: ANN401 - as above
+        """Make a call as the user."""
+        return self.site.ask(name, Request(arguments, self.caller))
+
+    def cases(self, ids: Iterable[int]) -> list[Case]:
+        """Return reservations in the order of ``ids``, with the results that the user may read. Skips missing ones."""
+        context = self.site.context
+        with context.store.read() as reader:
+            found = map(context.documents.readable, reader.get_each(ids))
+            return [with_visible_results(self.caller, case) for case in found if case is not None]
+
+    def _person(self, tid: int) -> str:
+        """Return the name of a user."""
+        return isolated(self.site.context.name_of(tid))
+
+    def key(self, tid: int) -> str:
+        """Return the public key of a user; empty for unknown users."""
+        try:
+            return self.site.context.phonebook.get(tid).pubkey
+        except NotFound:
+            return ""
+
+    def _location(self, node_id: str) -> Location:
+        """Return the location of a node."""
+        directory = self.site.context.directory
+        try:
+            farm: Any = directory.get_farm(directory.get_node(node_id).farm_id)
+        except NotFound:
+            return Location()
+        location = getattr(farm, "location", None)  # the host's own directory may have no locations
+        town = ", ".join(filter(None, (location.city, location.country))) if location else ""
+        return Location(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
+
+    def nodes(self, node_ids: Sequence[str]) -> Mapping[str, str]:
+        """Return the names of nodes by id. Nodes without a name have a short id instead."""
+        if unknown := [node_id for node_id in node_ids if node_id not in self._names]:
+            names = self.site.context.names_of(unknown)
+            self._names |= {node_id: isolated(names.get(node_id) or short(node_id)) for node_id in unknown}
+        return self._names
+
+    def node(self, node_id: str) -> str:
+        """Return the name of a node, or its short id."""
+        return self.nodes([node_id])[node_id]
+
+    def offline_for(self, node_id: str) -> int:
+        """Return for how many seconds a node has been offline, or 0.
+
+        The operator sees it after `POLL_OFFLINE_AFTER`. Users see it only once `offline_nodes` lists the node.
+        """
+        if not self.sees_nodes:
+            return self._offline(node_id)
+        if (seconds := self.poll_ages.get(node_id)) is not None:
+            return seconds if seconds > POLL_OFFLINE_AFTER else 0
+        # Polls are forgotten after a day, and at a restart of the server.
+        return age if (age := self._age(node_id)) > ENTRY_OFFLINE_AFTER else self._offline(node_id)
+
+    def _stored_offline_for(self, node_id: str) -> int:
+        """Return for how many seconds a node has been offline according to the store, or 0."""
+        return self.now - offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
+
+    def _age_of(self, node_id: str) -> int:
+        """Return the seconds since a node updated its entry; 0 if it never did."""
+        try:
+            node: Any = self.site.context.directory.get_node(node_id)
+        except NotFound:
+            return 0
+        total = getattr(node, "total_resources", None)  # the host's own directory may have none
+        return self.now - node.updated if total and any(total_of(total)) else 0
+
+    def link(self, **changes: object) -> str:
+        """Return the path of this page with changed parameters. None removes a parameter."""
+        query = {**self.request.query_params, **changes}
+        text = urlencode({name: value for name, value in query.items() if value not in (None, "")})
+        return f"{path_of(self.request)}?{text}" if text else path_of(self.request)
+
+    def number(self, name: str, fields: QueryParams | None = None) -> int:
+        """Return a query parameter or one of ``fields`` as a whole number; 0 if absent. Else raise `InputError`."""
+        text = (self.request.query_params if fields is None else fields).get(name) or "0"
+        if not is_number(text):
+            raise InputError("must be a whole number", path=name)
+        return int(text)
+
+
+def is_number(text: str) -> bool:
+    """Return whether a string is a whole number that fits into 64 bits."""
+    return text.isascii() and text.isdecimal() and len(text) < 19

@@ -1,0 +1,91 @@
+"""The state of an app and of its services, as one word with a reason. All pages use these constants."""
+
+from typing import NamedTuple
+
+from ... import rules
+from ...errors import Conflict
+from ...rules import SIGNING, Case, NextAction, Retried, WorkloadStatus
+from ...words import span
+from ._labels import number_of_part, one_line, part_name
+from ._site import PageRequest
+
+WAITING, STARTING, RUNNING, CHANGING = "Waiting", "Starting", "Running", "Changing"
+FAILED, SILENT, ENDED = "Failed", "Silent", "Ended"
+DONE = "Done"
+"""Only for a service: a job that exited successfully."""
+
+_MARKS = {RUNNING: "ok", DONE: "ok", FAILED: "bad", SILENT: "bad", ENDED: "open"}
+_WORST_FIRST = (FAILED, SILENT, CHANGING, STARTING)
+_MAX_REASON_LENGTH = 200
+
+
+class State(NamedTuple):
+    """The state of an app or of one of its workloads. The macro in ``state.html`` renders it."""
+
+    word: str
+    reason: str = ""  # a clause in one line, without a full stop; empty if all is well
+
+    @property
+    def mark(self) -> str:
+        """The symbol beside its word: ``ok``, ``bad``, ``wait`` or ``open``."""
+        return _MARKS.get(self.word, "wait")
+
+
+def app_state(page: PageRequest, case: Case) -> State:
+    """Return the worst state of an app's workloads. After a reverted change, the app is Running."""
+    if case.state in SIGNING:
+        return State(WAITING, f"it waits for {rules.who_signs(case, page.person)}")
+    if case.state is not NextAction.deploy:
+        return State(ENDED, _why_ended(page, case))
+    parts = [(each, service_state(page, case, each)) for each in rules.statuses_of(case)]
+    for word in _WORST_FIRST:
+        for status, state in parts:
+            if state.word == word:
+                is_about_part = word != SILENT and state.reason
+                return State(word, f"{part_name(case, status)}: {state.reason}") if is_about_part else state
+    went_back = next((status for status, _ in parts if status.reverted), None)
+    return State(RUNNING, f"{part_name(case, went_back)} went back to its earlier version" if went_back else "")
+
+
+def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> State:
+    """Return the state of a workload on its node."""
+    node_id, number = status.node_id, number_of_part(status)
+    message = one_line(status.message.strip().partition("\n")[0], _MAX_REASON_LENGTH).removesuffix(".")
+    is_retried = (node_id, number) in case.terms.retries and case.state is NextAction.deploy
+    if case.state in SIGNING:
+        return State(WAITING)
+    if case.is_ending(node_id, number) and not is_retried:
+        return State(ENDED, "its machine has not removed it yet" * (status.status == "pending"))
+    if status.status == "lost":
+        return State(SILENT, f"the machine {page.node(node_id)} was marked as lost")
+    if status.status == "error" and not (case.terms.sites and not can_retry(page, case, number)):  # or only a name
+        return State(FAILED, message or "its machine gave no reason")
+    if status.status == "deleted":
+        return State(FAILED, "its machine has removed it")
+    if seconds := page.offline_for(node_id):
+        return State(SILENT, f"the machine {page.node(node_id)} has not answered for {span(seconds)}")
+    if status.status == "pending":
+        return State(CHANGING if status.revision > 1 and not is_retried else STARTING, message)
+    return State(DONE if status.done else RUNNING, "it went back to its earlier version" * status.reverted)
+
+
+def can_retry(page: PageRequest, case: Case, workload_id: int) -> bool:
+    """Return whether the customer can retry a workload. A gateway retries its names by itself."""
+    try:
+        return rules.apply(case, Retried(workload_id, delete_data=True), page.deadline_time).changed
+    except Conflict:
+        return False
+
+
+def can_extend(case: Case) -> bool:
+    """Return whether a reservation is deployed, and at least one farmer could confirm an extension."""
+    farmers = case.running_farmers() if case.state is NextAction.deploy else ()
+    return any(rules.can_extend(case, farmer, case.end_of(farmer) + 1) for farmer in farmers)
+
+
+def _why_ended(page: PageRequest, case: Case) -> str:
+    if case.state is NextAction.invalid and case.terms.lost and not case.terms.declined:
+        return f"the machine {page.node(next(iter(case.terms.lost)))} was marked as lost"
+    if case.state is NextAction.invalid:
+        return f"it {rules.why_invalid(case, page.person) or 'was not signed or paid in time'}"
+    return "its machines are removing it" if case.state is NextAction.delete else "it was deleted, or its time was over"

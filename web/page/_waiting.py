@@ -1,0 +1,155 @@
+"""The list "Waiting for you": a person's tasks, each with one button."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from ... import rules
+from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind, next_deadline
+from ...words import span
+from ._labels import line_of, present
+from ._menu import FARMERS_TASKS
+from ._money import costs_nothing, monthly_price, payments_in, sum_of
+from ._site import PAYMENTS, REVISING, PageRequest, node_path, task_path
+from ._state import app_state, can_extend
+
+_MAX_TASKS = 20
+"""The number of rows. The most urgent tasks come first."""
+TASK_LABELS = {
+    "sign_customer": ("person", "Sign the order", "Sign…"),
+    "sign_provision": ("person", "Agree to the order of {customer}", "Agree…"),
+    "sign_farmer": ("pay", "Confirm the payment of {customer}", "Confirm…"),
+    "pay": ("pay", "Pay {farmers}", "Pay…"),
+    "look": ("container", "Look at what failed", "View…"),
+    "end": ("clock", "Extend it, or copy your data", "Extend…"),
+    "sign_extend": ("person", "Agree that {customer} uses it longer", "Agree…"),
+    "sign_extend_paid": ("pay", "Confirm the payment of {customer} for more time", "Confirm…"),
+    "sign_change": ("person", "Agree that {customer} changes it", "Agree…"),
+    "sign_change_paid": ("pay", "Confirm the payment of {customer} for more room", "Confirm…"),
+    "refund": ("pay", "Return the payment of {customer}", "View…"),
+    "payment_returned": ("pay", "Get your payment back", "View…"),
+}
+"""The icon, the text and the button for each task."""
+FREE_TASK_LABELS = {
+    "sign_farmer": ("person", "Accept the order of {customer}", "Accept…"),
+    "sign_extend_paid": ("person", "Accept that {customer} uses it longer", "Accept…"),
+    "sign_change_paid": ("person", "Accept that {customer} uses more room", "Accept…"),
+}
+"""The same for a farmer's tasks if nothing has to be paid."""
+WENT_BACK = "Look at what went back to its earlier version"
+"""The text for the task ``look`` if a workload was reverted and none failed."""
+
+
+class Task(NamedTuple):
+    """A row of the list."""
+
+    icon: str
+    head: str
+    note: str
+    button: str
+    path: str  # where the button leads
+    link: str = ""  # the page of the app or machine
+    due: str = ""
+    until: int = 0  # 0 for at once
+    id: int = 0  # of the reservation
+    is_urgent: bool = False
+
+
+class Waiting(NamedTuple):
+    """A person's most urgent tasks, and the number of all. The macro in ``waiting.html`` renders it."""
+
+    tasks: Sequence[Task]
+    number: int
+    lacks_signature: bool  # whether one of them is a signature, about which others can remind the person
+
+
+def waiting_for(page: PageRequest, tid: int, *, of_farm: bool | None = None) -> Waiting:
+    """Return a person's tasks: those as a farmer, all others, or by default both.
+
+    Other users get only "View" buttons, as they cannot sign for her.
+    """
+    is_own = tid == page.caller.tid
+    actors = page.tasks if is_own else page.call("reservations_attention", who=str(tid)).actors
+    actors = [each for each in actors if of_farm in (None, each.does in FARMERS_TASKS)]
+    tasks = [each for actor in actors for each in (_machines if actor.nodes else _apps)(page, actor, tid)]
+    tasks = sorted(tasks, key=lambda each: (each.until, each.id))[:_MAX_TASKS]
+    if page.caller.tid and not is_own:
+        tasks = [each._replace(button="View", path=each.link) for each in tasks]
+    return Waiting(tasks, sum(actor.number for actor in actors), any(actor.does in PURPOSE_OF for actor in actors))
+
+
+def _machines(page: PageRequest, actor: Any, _tid: int) -> Iterator[Task]:  # noqa: ANN401 - an object of a schema
+    """Yield the machines that wait for one task of their farmer."""
+    for node_id in actor.nodes[:_MAX_TASKS]:
+        path, name, farm = node_path(node_id), page.node(node_id), page.location(node_id).farm
+        if actor.does == "nodes_approve":
+            note = f"It gets no orders at {farm} until it is approved."
+            yield Task("node", f"Is the machine {name} yours?", note, "Approve…", f"{path}/approve", path)
+        else:
+            head, seconds = f"The machine {name} does not answer", page.offline_for(node_id)
+            due = f"silent for {span(seconds)}" if seconds else ""
+            yield Task("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
+
+
+def _apps(page: PageRequest, actor: Any, tid: int) -> Iterator[Task]:  # noqa: ANN401 - as above
+    """Yield the apps that wait for one task of a person."""
+    for case in page.cases(actor.reservations[:_MAX_TASKS]):
+        number, until = case.reservation.id, actor.until and next_deadline(case)
+        make = {"look": _failure, "end": _end, "pay": _payment}.get(actor.does)
+        task = make(page, case) if make else _answer(page, case, actor.does, tid)
+        due = f"{'within' if case.state in SIGNING else 'ends in'} {page.left(until)}" if until else ""
+        due = "" if actor.does == "end" else due
+        link, is_urgent = f"/reservations/{number}", number in page.urgent
+        yield task._replace(link=link, due=due, until=until, id=number, is_urgent=is_urgent)
+
+
+def _failure(page: PageRequest, case: Case) -> Task:
+    path, name = f"/reservations/{case.reservation.id}", line_of(case)
+    note = app_state(page, case).reason
+    if not case.failed():
+        return Task("container", f"A change of {name} failed", note, "View…", path)
+    if any(each.kind == WorkloadKind.container for each in case.failed()):
+        return Task("container", f"{name} does not run", note, "Change…", f"{path}/change")
+    return Task("container", f"{name} does not run", note, "View…", path)
+
+
+def _end(page: PageRequest, case: Case) -> Task:
+    path, head = f"/reservations/{case.reservation.id}", f"{line_of(case)} ends in {page.left(next_deadline(case))}"
+    data = present(case).reservation.data_reservation
+    then = "Then its data is erased." if data.volumes or data.zdbs else "Then it stops."
+    if can_extend(case):
+        price = "" if costs_nothing(case) else monthly_price(case)
+        more = f"30 more days cost {price}." if price else "Nothing renews by itself."
+        return Task("clock", head, f"{then} {more}", "Extend…", f"{path}/extend")
+    return Task("clock", head, f"{then} It cannot be extended, so copy what you need.", "View…", path)
+
+
+def _payment(page: PageRequest, case: Case) -> Task:
+    due = _due(payments_in(page, case))
+    farmers = " and ".join(dict.fromkeys(page.person(each.farmer_tid) for each in due)) or "the farmer"
+    head = f"Pay {sum_of(due) or 'the agreed price'} to {farmers} for {line_of(case)}"
+    note = f"Paid already? {'It starts' if case.state in SIGNING else 'It counts'} when that is confirmed."
+    return Task("pay", head, note, "Pay…", f"/reservations/{case.reservation.id}")
+
+
+def _answer(page: PageRequest, case: Case, does: str, tid: int) -> Task:
+    """Return the row for a missing signature or a refund."""
+    purpose, name, customer = PURPOSE_OF.get(does), line_of(case), page.person(case.reservation.customer_tid)
+    confirms = purpose in (*PAYMENTS, Purpose.change_paid)
+    is_free = confirms and rules.is_free(case, tid)
+    icon, text, button = (FREE_TASK_LABELS if is_free else TASK_LABELS)[does]
+    head = text.format(customer=customer)
+    payments = payments_in(page, case, farmer=tid if confirms or does == "refund" else 0)
+    if purpose is None:
+        note = ", ".join(filter(None, (name, sum_of(payments, "owed"))))
+        return Task(icon, head, note, button, f"/reservations/{case.reservation.id}")
+    due = [each for each in _due(payments) if bool(each.revision) == (purpose in REVISING)]
+    note = ", ".join(filter(None, (name, "free" if is_free or costs_nothing(case) else sum_of(due))))
+    if confirms and not is_free and due:
+        references = " and ".join(dict.fromkeys(f"“{each.reference}”" for each in due))
+        head = f"Did {sum_of(due) or 'the payment'} from {customer} arrive?"
+        note = f"Look for {references} on the statement. It is for {name}."
+    return Task(icon, head, note, button, task_path(case, purpose, tid))
+
+
+def _due(payments: Sequence[Payment]) -> list[Payment]:
+    return [each for each in payments if each.state is PaymentState.due]
