@@ -61,7 +61,8 @@ def parse_address(text: str, *, path: str = "") -> Address:
     ``secret@`` or ``role:secret@``, in percent-encoding.
     """
     found = _parts(_URL, text, "address", _EXAMPLES, path)
-    scheme, rest = cast("Scheme", found["scheme"].lower()), found["rest"]
+    scheme = cast("Scheme", found["scheme"].lower())
+    rest = found["rest"]
     role, colon, secret = (found["user"] or "").partition(":")
     role, secret = (unquote(role), unquote(secret)) if colon else ("", unquote(role))
     if scheme == "unix":

@@ -60,7 +60,8 @@ def money_in(text: str, digits: int, *, path: str = "") -> tuple[Decimal, str]:
     found = _MONEY.fullmatch(_GROUPS.sub("", text.strip()))
     if found is None or (found[1] and found[5]):
         raise InputError(f'"{printable(text)}" is not an amount; examples: 12.50, "12.50 EUR"', path=path)
-    whole, fraction = re.sub("[.,]", "", found[2]), (found[4] or "").strip("-")
+    whole = re.sub("[.,]", "", found[2])
+    fraction = (found[4] or "").strip("-")
     has_thousands = len(fraction) == _GROUP > digits and int(whole) and set(found[2]) <= {*"0123456789", found[3]}
     amount = Decimal(f"{whole}{fraction}" if has_thousands else f"{whole}.{fraction or 0}")
     return amount, (found[1] or found[5] or "").upper().replace("€", "EUR")
@@ -73,7 +74,8 @@ def truth_in(text: str) -> bool | None:
 
 def millicores_in(text: str, *, path: str = "") -> int:
     """Parse cores, as ``2``, ``0.25`` or ``250m``, into thousandths of a core."""
-    shown, found = printable(text), _CORES.fullmatch(text.strip())
+    shown = printable(text)
+    found = _CORES.fullmatch(text.strip())
     if found is None:
         raise InputError(f'"{shown}" is not a number of cores; examples: 2, 0.25', path=path)
     if found["millicores"]:
@@ -123,10 +125,13 @@ def size_in(text: str, unit: str, *, path: str = "") -> int:
     A number without a unit is in GiB. If the size is wanted in MiB, it is refused, because 4 for the memory of a
     machine means 4 GiB.
     """
-    shown, found = printable(text), _SIZE.fullmatch(_GROUPS.sub("", text.strip()))
+    shown = printable(text)
+    found = _SIZE.fullmatch(_GROUPS.sub("", text.strip()))
     if found is None:
         raise InputError(f'"{shown}" is not a size; examples: 10GiB, 512MiB, 1.5TiB', path=path)
-    whole, fraction, letters = found[1], found[2] or "", found[3]
+    whole = found[1]
+    fraction = found[2] or ""
+    letters = found[3]
     if len(fraction) == _GROUP and 0 < int(whole) < 10**_GROUP:
         typed = letters or unit.replace("GiB", "")  # as sizes in MiB need a unit
         smaller = Fraction(f"{whole}.{fraction}") * _bytes(typed or unit) / _bytes(unit)
@@ -176,7 +181,8 @@ def moment_in(text: str) -> int | None:
     found = next(filter(None, (form.fullmatch(lowered) for form in (*_NAMED, _YEAR_FIRST, _YEAR_LAST))), None)
     if found is None:
         return None
-    year, day = int(found["year"]), int(found["day"])
+    year = int(found["year"])
+    day = int(found["day"])
     if found.re in _NAMED:
         month = next((number for number, name in enumerate(_MONTHS, 1) if name.startswith(found["month"])), 0)
         if not month:
@@ -186,7 +192,7 @@ def moment_in(text: str) -> int | None:
     if found.re is _YEAR_LAST and found["sign"] != "." and month != day:  # the month may come first
         if max(month, day) <= len(_MONTHS):
             raise _ambiguous(text, *(f"{a} {_MONTHS[b - 1].title()} {year}" for a, b in ((day, month), (month, day))))
-        month, day = min(month, day), max(month, day)
+        month, day = sorted((month, day))
     try:
         hour, minute, second = (int(found[name] or 0) for name in ("hour", "minute", "second"))
         return int(datetime(year, month, day, hour, minute, second, tzinfo=UTC).timestamp())

@@ -46,7 +46,8 @@ def split_advice(message: str) -> tuple[str, str]:
 
 def _shortened(sentence: str) -> str:
     """Make a sentence printable, and leave out its middle if it is too long. Idempotent."""
-    shown, half = printable(sentence), _MAX_MESSAGE_LENGTH // 2
+    shown = printable(sentence)
+    half = _MAX_MESSAGE_LENGTH // 2
     return shown if len(shown) <= _MAX_MESSAGE_LENGTH else f"{shown[: half - 2]} … {shown[1 - half :]}"
 
 

@@ -38,7 +38,8 @@ def _metrics_of(checked: Any) -> object:  # noqa: ANN401
 
 
 def _is_cut_short(self: Any, farmer: int, end: int, place: int = -1) -> bool:  # noqa: ANN401
-    until, lost = min(end, self.terms.stopped.get(farmer, end)), self.terms.lost
+    until = min(end, self.terms.stopped.get(farmer, end))
+    lost = self.terms.lost
     return any(lost[node_id][0] < until and place < lost[node_id][1] for node_id in self.nodes_of(farmer) & lost.keys())
 
 

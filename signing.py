@@ -157,7 +157,8 @@ def sign_result(
 
 def verify_result(public_key: PublicKey, signature: str, *, state: int, message: str = "", data_json: str = "") -> bool:
     """Return whether a node signed a result, in either form; the arguments are those of `sign_result`."""
-    key, raw = _public_bytes(public_key), rules.signature_bytes(signature)
+    key = _public_bytes(public_key)
+    raw = rules.signature_bytes(signature)
     return raw is not None and rules.verify_result(
         key, state=state, message=message, data_json=data_json, signature=raw
     )

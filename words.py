@@ -2,7 +2,8 @@
 
 from datetime import UTC, datetime
 
-HOUR, DAY = 3600, 86400
+HOUR = 3600
+DAY = 86400
 
 # In a farmer's rules, these never name a user. Otherwise anybody could register as `all`, and be trusted by accident.
 EVERYBODY = frozenset({"everybody", "everyone", "anybody", "anyone", "all", "*"})
@@ -64,9 +65,11 @@ def time_left(seconds: int) -> str:
 def size(amount: int, unit: str) -> str:
     """Return an amount in the largest fitting unit, as ``1.5 TiB``."""
     units = ("MiB", "GiB", "TiB", "PiB")
-    index, left = units.index(unit) if unit else 0, float(amount)
+    index = units.index(unit) if unit else 0
+    left = float(amount)
     while unit and left >= 1024 and index + 1 < len(units):
-        index, left = index + 1, left / 1024
+        index = index + 1
+        left = left / 1024
     return f"{round(left, 1):g} {units[index]}" if unit else str(amount)
 
 

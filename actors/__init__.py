@@ -112,4 +112,5 @@ for _name, _actor in CALLS.items():
 
 # Released names, which go on working.
 __all__ += ["forget_rooms", "reserved_rooms"]
-forget_rooms, reserved_rooms = forget_reserved_resources, reserved_by_node
+forget_rooms = forget_reserved_resources
+reserved_rooms = reserved_by_node

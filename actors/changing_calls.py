@@ -63,9 +63,11 @@ class ReservationChange(ChangingCall):
             raise PermissionDenied(message, path="signature")
         if not json:
             raise InputError("is empty; it is the whole text of the revision", path="json")
-        submission, cause = read_submission(context, None, json), self._by(case.reservation.customer_tid)
+        submission = read_submission(context, None, json)
+        cause = self._by(case.reservation.customer_tid)
         heading = rules.heading_of(submission.signed or {})
-        revision, tid = Revision(heading.revision, cause.now, json, signature), case.reservation.customer_tid
+        revision = Revision(heading.revision, cause.now, json, signature)
+        tid = case.reservation.customer_tid
         if signature and not (
             found := verify_revision(context, reservation_id, revision, Purpose.change, tid, signature)
         ):
@@ -103,7 +105,8 @@ class _Change(msgspec.Struct):
 
     def store(self, transaction: Transaction) -> Case:
         """Store the revision, unless it is stored already."""
-        context, record = self.context, record_of(transaction, self.reservation_id)
+        context = self.context
+        record = record_of(transaction, self.reservation_id)
         before = current_case(context, transaction, record, self.cause.deadline_time)
         if self._checked(transaction, before) is before:
             self.revision = next(revisions_of(transaction, before, [self.revision.number]))
@@ -118,7 +121,9 @@ class _Change(msgspec.Struct):
 
     def _checked(self, reader: Reader, case: Case) -> Case:
         """Return the reservation with the revision, and note its plan; or refuse it with all validation errors."""
-        context, proposal, now = self.context, self.event.proposal, self.cause.deadline_time
+        context = self.context
+        proposal = self.event.proposal
+        now = self.cause.deadline_time
         problems = Problems(self.submission.problems)
         after = case
         with problems:  # a conflict comes first, as the errors may come from an outdated base
@@ -233,10 +238,12 @@ class ReservationRevisions(CallActor):
     _access = Access.session
 
     def reservation_revisions(self, *, reservation_id: int, number: int = 0, current: bool = False) -> object:
-        context, caller = self._context, self._caller
+        context = self._context
+        caller = self._caller
         with reading(context) as reader:
             case = context.documents.case(record_of(reader, reservation_id))
-            changes, number = rules.changes_of(case), case.revision if current else number
+            changes = rules.changes_of(case)
+            number = case.revision if current else number
             is_its_node = caller.role is Role.node and any(each.node_id == caller.node_id for each in case.placements)
             if not (sees_secrets(caller, case) or (is_its_node and number == case.revision)):
                 message = f"only the parties of reservation {reservation_id} can read its revisions; you are {caller}"

@@ -77,7 +77,9 @@ class WorkloadsList(CallActor):
         self, *, node_id: str = "", epoch: int = 0, cursor: int = 0, limit: int = 0, ends: bool = False, wait: float = 0
     ) -> object:
         check_numbers(epoch=epoch, cursor=cursor, limit=limit)
-        context, caller, request = self._context, self._caller, self._request
+        context = self._context
+        caller = self._caller
+        request = self._request
         node_id = own_node(caller, node_id)
         if wait:
             _check_wait(wait, node_id)
@@ -179,7 +181,8 @@ class WorkloadGet(CallActor):
 
     def workload_get(self, *, gwid: str) -> Workload:
         parsed = parse_gwid(gwid)
-        context, caller = self._context, self._caller
+        context = self._context
+        caller = self._caller
         with reading(context) as reader:
             case = case_of(context, reader, parsed, path="gwid")
         if caller.role is Role.node:

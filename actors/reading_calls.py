@@ -157,9 +157,12 @@ class ReservationList(CallActor):
             newest=newest,
             customer_tid=customer_tid,
         )
-        page, documents = Page(limit, self._request.page_bytes), self._context.documents
+        page = Page(limit, self._request.page_bytes)
+        documents = self._context.documents
         wanted_name = name.encode(errors="replace")  # decoding a record takes much longer than this search
-        reservations, statuses, status_maker = [], [], Statuses(self._context) if status else None
+        reservations = []
+        statuses = []
+        status_maker = Statuses(self._context) if status else None
         with reading(self._context) as reader:
             found = self._of_farm(reader, wanted, farm_id) if farm_id else reader.find(wanted)
             for record in page.filled_from(found):

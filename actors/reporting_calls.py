@@ -42,7 +42,8 @@ class _ReportingCall(StateCall):
 
         ``path`` is the argument with the id of the workload. Raises `NotFound` if there is no such workload.
         """
-        context, caller = self._context, self._caller
+        context = self._context
+        caller = self._caller
         with context.store.read() as reader:
             case = case_of(context, reader, gwid, path=path)
         nodes = {placement.node_id for placement in case.placements if placement.workload_id == gwid.workload_id}
@@ -170,12 +171,14 @@ class WorkloadProgress(_ReportingCall):
     """
 
     def workload_progress(self, *, gwid: str, message: str, node_id: str = "") -> Future[object] | object:
-        node_id, parsed = acting_node(self._caller, node_id), rules.parse_gwid(gwid)
+        node_id = acting_node(self._caller, node_id)
+        parsed = rules.parse_gwid(gwid)
         case, node_id = self._reporter(parsed, node_id, path="gwid")
         progress = rules.Progress(parsed.workload_id, node_id, stored_line(message))
         if rules.with_progress(case, progress) is case:
             return self._state(case)
-        context, cause = self._context, self._by(node_id)
+        context = self._context
+        cause = self._by(node_id)
 
         def change(transaction: Transaction) -> rules.Case:
             before = current_case(

@@ -32,7 +32,8 @@ class ReservationKeys(CallActor):
     _access = Access.session
 
     def reservation_keys(self, *, reservation_id: int, first: bool = False) -> object:
-        context, caller = self._context, self._caller
+        context = self._context
+        caller = self._caller
         with reading(context) as reader:
             record = record_of(reader, reservation_id)
         tid = record.customer_tid

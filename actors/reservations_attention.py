@@ -68,7 +68,8 @@ class ReservationsAttention(CallActor):
     def reservations_attention(self, *, limit: int = 0, who: str = "") -> object:
         """Return the most urgent rows of the table of tasks."""
         check_numbers(limit=limit)
-        context, sees_nodes = self._context, sees_queues(self._caller)
+        context = self._context
+        sees_nodes = sees_queues(self._caller)
         silences = {node_id: int(silence) for silence, node_id in context.meters.polls.seconds_since_poll()}
         offline, unapproved = self._farmers(who, limit or _MAX_LISTED)
         with current_tasks(context) as tasks:
@@ -130,7 +131,8 @@ class ReservationsAttention(CallActor):
 
     def _farmer(self, tid: int, tasks: Sequence[NodeTask]) -> object:
         """Return the entry of a farmer for tasks of one kind."""
-        does, named = tasks[0].does, tasks[:_MAX_LISTED]
+        does = tasks[0].does
+        named = tasks[:_MAX_LISTED]
         return self._new_actor(
             who=str(tid),
             name=self._name(tid),

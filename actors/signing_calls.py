@@ -37,7 +37,8 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
     def _verified(self, record: Record, purpose: rules.Purpose, tid: int, signature: str) -> Cause:
         """Verify a signature. This needs no transaction, as the signed text never changes."""
         context = self._context
-        key, text = context.key_of(tid), context.documents.signed_text(record)
+        key = context.key_of(tid)
+        text = context.documents.signed_text(record)
         forms = rules.accepted_forms(purpose, context.settings)
         found = rules.verify(key, signature, json=text, purpose=purpose, reservation_id=record.id, tid=tid, forms=forms)
         if not found:
@@ -221,8 +222,11 @@ signature = (S)        # made with the signer's private key, 128 hex digits""",
         reason: str = "",
     ) -> Future[object]:
         """Find the request that a signature names, and count the signature in one transaction."""
-        context, record = self._context, self._record(reservation_id)
-        case, cause, key = context.documents.case(record), self._by(tid), context.key_of(tid)
+        context = self._context
+        record = self._record(reservation_id)
+        case = context.documents.case(record)
+        cause = self._by(tid)
+        key = context.key_of(tid)
         verify = partial(rules.verify, key, signature, json=case.reservation.json, purpose=purpose, tid=tid)
         for number in _requests(case, purpose, tid, until):
             found = verify(reservation_id=reservation_id, forms=("bound",), number=number, until=until)
@@ -299,7 +303,8 @@ class SignDecline(_AnsweringCall):
     def sign_decline(
         self, *, reservation_id: int, tid: int, signature: str, reason: str = "", revision: int = 0
     ) -> Future[object]:
-        purpose, reason = rules.Purpose.decline, stored_line(reason)
+        purpose = rules.Purpose.decline
+        reason = stored_line(reason)
         if revision:
             return self._answer_revision(purpose, self._record(reservation_id), revision, tid, signature, reason)
         return self._answer_request(purpose, reservation_id, tid, signature, reason=reason)
@@ -310,7 +315,9 @@ class _CustomerCall(StateCall):
 
     def _decide(self, case: rules.Case, event: rules.Retried | rules.PaymentReturned) -> Future[object]:
         """Refuse other callers, then apply the event in one transaction."""
-        caller, customer, number = self._caller, case.reservation.customer_tid, case.reservation.id
+        caller = self._caller
+        customer = case.reservation.customer_tid
+        number = case.reservation.id
         if caller.role not in (Role.host, Role.operator) and (caller.role is not Role.user or caller.tid != customer):
             raise PermissionDenied(
                 f"only the customer of reservation {number} and the operator can do this, and this session is {caller}",

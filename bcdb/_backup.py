@@ -98,7 +98,8 @@ def backed_up(
 
 def _copy_file(source: Path, write: Callable[[bytes], object], progress: Progress | None = None) -> str:
     """Read a file, pass each chunk to ``write``, and return the SHA-256 in hex."""
-    digest, done = hashlib.sha256(), 0
+    digest = hashlib.sha256()
+    done = 0
     with source.open("rb") as stream:
         size = os.fstat(stream.fileno()).st_size
         while chunk := stream.read(_CHUNK_SIZE):
@@ -167,7 +168,9 @@ def prune_backups(newest: Path, others: Iterable[Path], keep: int) -> Pruned:
 
     ``others`` are the candidates, newest first. A folder that also contains other files is kept.
     """
-    store, own, unnamed = read_backup(newest).store_id, [], []
+    store = read_backup(newest).store_id
+    own = []
+    unnamed = []
     for folder in others:
         with suppress(InputError, OSError):
             named = read_backup(folder).store_id

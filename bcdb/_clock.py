@@ -15,9 +15,11 @@ from .tables._reader import Reader
 from .tables._records import T
 from .tables._transaction import Transaction
 
-_COLLECTION, _KEY = "deadline_clock", 0
+_COLLECTION = "deadline_clock"
+_KEY = 0
 _TOLERANCE = 3600  # seconds; smaller jumps are ignored
-_STORE_INTERVAL, _READ_INTERVAL = 600, 10  # seconds
+_STORE_INTERVAL = 600  # seconds
+_READ_INTERVAL = 10  # seconds
 
 
 class StoredClock(msgspec.Struct, frozen=True, array_like=True):
@@ -44,10 +46,14 @@ class StoredClock(msgspec.Struct, frozen=True, array_like=True):
         Deadlines never run ahead of the clock, because a backward jump may be a correction. A later forward jump of the
         same size only undoes the backward one, so it does not count as a gap.
         """
-        gap, back, jump = max(self.gap, 0), self.back + max(-self.gap, 0), jump * (abs(jump) > _TOLERANCE)
+        gap = max(self.gap, 0)
+        back = self.back + max(-self.gap, 0)
+        jump = jump * (abs(jump) > _TOLERANCE)
         if jump > 0 and jump + _TOLERANCE >= back:
-            jump, back = max(jump - back, 0), 0
-        gap, back = max(gap + jump, 0), back + max(-gap - jump, 0)
+            jump = max(jump - back, 0)
+            back = 0
+        back += max(-gap - jump, 0)
+        gap = max(gap + jump, 0)
         return replace(self, gap=gap * (gap > _TOLERANCE), back=back * (back > _TOLERANCE))
 
 
@@ -78,7 +84,10 @@ class Timekeeper:
         steady: Callable[[], float] = monotonic,  # a monotonic clock, in seconds
         found: Callable[[int], object] = lambda _: None,  # is called with each new gap, in seconds
     ) -> None:
-        self._store, self._clock, self._steady, self._found = store, clock, steady, found
+        self._store = store
+        self._clock = clock
+        self._steady = steady
+        self._found = found
         self._lock = Lock()
         self._known: StoredClock | None = None
         self._refreshed_at = 0.0  # the monotonic time of the last `_refresh`
@@ -128,7 +137,8 @@ class Timekeeper:
         self._read_at = float("-inf")
 
     def _refresh(self) -> StoredClock:
-        steady, known = self._steady(), self._known
+        steady = self._steady()
+        known = self._known
         if known is None or steady - self._read_at >= _READ_INTERVAL:
             self._database_time = self._store.clock()
             with self._store.read() as reader:
@@ -146,7 +156,8 @@ class Timekeeper:
             with self._store.read() as reader:
                 if not reader.next_deadline():  # nothing can expire early
                     found = replace(found, gap=0, back=0)
-        self._known, self._refreshed_at = replace(found, time=now), steady
+        self._known = replace(found, time=now)
+        self._refreshed_at = steady
         return self._known
 
 

@@ -112,8 +112,10 @@ def examine_store(
     with _shared(path) as directory, opened(directory, reading=True) as tables:
         known_layout(tables)
         tables.open_tables()
-        environment, size = tables.environment, tables.size()
-        killed, last = environment.reader_check(), environment.info()["last_txnid"]
+        environment = tables.environment
+        size = tables.size()
+        killed = environment.reader_check()
+        last = environment.info()["last_txnid"]
         lines = [line.split() for line in environment.readers().splitlines()[1:]]
         seen = [OldReader(int(columns[0]), last - int(columns[-1])) for columns in lines if columns[-1].isdecimal()]
         with LmdbView(tables) as view:
@@ -148,7 +150,8 @@ def _examined(
     """Return the fields of `Examined`."""
     documents = view.count(RESERVATIONS) + view.count(DOCUMENTS)
     if full or documents <= _MAX_FULL_CHECK:
-        looked_at, problems = documents, check_tables(view, reader, progress)
+        looked_at = documents
+        problems = check_tables(view, reader, progress)
     else:
         looked_at, problems = check_sample(view, reader, _SAMPLE_SIZE, Random())  # noqa: S311 - not for secrets
     now = int(time.time()) if now is None else now

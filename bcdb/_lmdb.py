@@ -62,7 +62,8 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
         self.release: Callable[[], object] = lambda: None  # unlocks the directory
         self.file: int | None = None  # the open data file, to detect its removal before writes
         self.views: set[LmdbView] = set()
-        self._write_lock, self._copy_lock = Lock(), Lock()
+        self._write_lock = Lock()
+        self._copy_lock = Lock()
         self.closed = False
         self._last_and_others = environment.info()["last_txnid"], 0  # our last txn id; others' commits so far
         _opened.add(self)
@@ -111,7 +112,8 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
         with LmdbView(self) as view, translated(self.location):
             stats = [view.transaction.stat(), *(view.transaction.stat(self.handles[table]) for table in TABLES)]
             pages = 2 + sum(stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"] for stat in stats)
-            information, block = self.environment.info(), self.environment.stat()["psize"]
+            information = self.environment.info()
+            block = self.environment.stat()["psize"]
             readers = sum(line.split()[0].isdecimal() for line in self.environment.readers().splitlines())
             size = (information["last_pgno"] + 1) * block
             return StoreSize(size, min(pages * block, size), information["map_size"], readers)

@@ -197,7 +197,8 @@ def _open_shared(directory: Path, map_size: int, *, writes: bool) -> LmdbTables 
 
 def _make_files(directory: Path, map_size: int) -> None:
     """Create the files of a store if they are missing. If several processes try, one of them does it."""
-    data, lock = directory / files.DATA_FILE, directory / files.LOCK_FILE
+    data = directory / files.DATA_FILE
+    lock = directory / files.LOCK_FILE
     deadline = time.monotonic() + _LOCK_TIMEOUT
     while not (data.exists() and lock.exists()):
         try:

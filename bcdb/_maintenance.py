@@ -95,7 +95,8 @@ def compact_store(path: str | Path, progress: Progress | None = None) -> Compact
     with open_exclusively(directory) as (tables, layout), made_inside(directory) as folder:
         if layout != LAYOUT:
             raise Conflict(f"the store {directory} has layout {layout}; upgrade it to layout {LAYOUT} first")
-        before, made = (directory / DATA_FILE).stat().st_size, folder / DATA_FILE
+        before = (directory / DATA_FILE).stat().st_size
+        made = folder / DATA_FILE
         with new_private_file(made) as output:
             tables.copy(output.fileno(), compact=True)
         after = made.stat().st_size
@@ -150,7 +151,8 @@ def copy_store(source: Store, target: Store, progress: Progress | None = None, *
         _refuse_foreign_target(source, target)
     try:
         with source.entries() as (total, wanted), target.entries() as (_, found):
-            changed, differences = 0, _differences(counted(wanted, progress, total), found)
+            changed = 0
+            differences = _differences(counted(wanted, progress, total), found)
             while batch := list(islice(differences, _COPY_BATCH_SIZE)):
                 target.write(partial(_write, batch))
                 changed += len(batch)

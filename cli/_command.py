@@ -21,7 +21,11 @@ from ._text import Column, Style, on_screen, paint, table
 
 PROGRAM = "workloadmanager"
 COMPLETE = "_WORKLOADMANAGER_COMPLETE"  # the variable in which a shell asks for completions
-REFUSED, USAGE, OTHERS_SIGN = 1, 2, 3  # exit statuses
+
+# Exit statuses.
+REFUSED = 1
+USAGE = 2
+OTHERS_SIGN = 3
 
 NOUNS = {
     "key": "Your keys, and secrets for logging in: create, show, import, export, sign with, delete.",
@@ -197,7 +201,8 @@ class _Common:
 
         It looks like typer's own, but does not load rich, which takes longer than most commands.
         """
-        command, width = ctx.command, shutil.get_terminal_size().columns
+        command = ctx.command
+        width = shutil.get_terminal_size().columns
         boxes: dict[str, list[tuple[str, str]]] = {"Commands": [], "Arguments": [], "Options": [], "Shared options": []}
         for each in command.get_params(ctx):
             title = "Arguments" if each.param_type_name == "argument" else "Options"
@@ -233,7 +238,8 @@ def _box(title: str, rows: list[tuple[str, str]], width: int) -> str:
             inside += [*[" " * len(line)] * bool(inside), paint(Style.HEADING, line)]
         else:
             inside.append(FLAG.sub(lambda flag: paint(Style.NAME, flag[0]), line))
-    top, bottom = f"╭─ {title} {'─' * (width - len(title) - 5)}╮", f"╰{'─' * (width - 2)}╯"
+    top = f"╭─ {title} {'─' * (width - len(title) - 5)}╮"
+    bottom = f"╰{'─' * (width - 2)}╯"
     return "\n".join((top, *(f"│ {line} │" for line in inside), bottom))
 
 
@@ -309,7 +315,8 @@ def _format_conflict(session: Session) -> str:
 def _target_conflict(session: Session) -> str:
     """Return what is wrong with the options that choose a store or a server; empty if nothing is."""
     taken = {option.name for option in session.command.params}
-    targets, remote = {*LOCAL, "connect"} & session.obj.keys(), sorted({*REMOTE} & session.obj.keys())
+    targets = {*LOCAL, "connect"} & session.obj.keys()
+    remote = sorted({*REMOTE} & session.obj.keys())
     if remote and "store" in taken and "connect" not in taken:
         return f"{session.command_path} works on the store itself, and does not take --{remote[0]}"
     if "connect" not in taken:

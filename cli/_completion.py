@@ -41,7 +41,8 @@ class Line(NamedTuple):
 
 def answer(program: Group, asked: str) -> int:
     """Write the completions for a shell, and return the exit status. Errors are never shown."""
-    line, found = Line([], ""), None
+    line = Line([], "")
+    found = None
     with suppress(Exception), redirect_stderr(io.StringIO()):  # an error would spoil the line that is being typed
         line = _bash_line() if asked == "complete_bash" else _split(os.environ["_TYPER_COMPLETE_ARGS"])
         items = _following(program, line)
@@ -81,7 +82,8 @@ def _following(program: Group, line: Line) -> Items | None:
     *words, last = chain.from_iterable(parts)
     here, given, parameter = _walk(program, words)
     if parameter and parameter.param_type_name == "option":
-        values, flag = _values(parameter, last, given), line.last.removesuffix(last)
+        values = _values(parameter, last, given)
+        flag = line.last.removesuffix(last)
         return values and ((f"{flag}{value}", about) for value, about in values)
     if last.startswith("-"):
         return [(each.opts[0], each.help) for each in here.params if each.param_type_name == "option"]
@@ -92,10 +94,13 @@ def _following(program: Group, line: Line) -> Items | None:
 
 def _walk(command: Any, words: list[str]) -> tuple[Any, dict[str, str], Any]:  # noqa: ANN401 - typer's type has no public name
     """Parse complete words. Return the command, the options given so far, and the parameter that comes next."""
-    given, arguments, option = dict[str, str](), 0, None
+    given = dict[str, str]()
+    arguments = 0
+    option = None
     for word in words:
         if option is not None:
-            given[option.name], option = word, None
+            given[option.name] = word
+            option = None
         elif word.startswith("-") and word != "-":
             valued = (each for each in command.params if not getattr(each, "is_flag", True))
             option = next((each for each in valued if word in each.opts), None)

@@ -32,7 +32,8 @@ def offline_warnings(manager: host.WorkloadManager, node_ids: Collection[str]) -
         farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
         for node in [node for farm_id in sorted(farms) for node in manager.nodes_find(farm_id=farm_id).nodes]:
             if node.node_id in node_ids and drafts.is_gone(node):
-                name, since = node.name or node.node_id, duration(int(time.time()) - node.seen)
+                name = node.name or node.node_id
+                since = duration(int(time.time()) - node.seen)
                 yield f"{name} was last seen {since} ago: ask its farmer whether it runs, or use another node."
 
 
@@ -74,7 +75,8 @@ def sign_reservation(
     given: dict[str, Any] = dict(more)
     if purpose in ("extend", "extend-paid", "decline"):
         status = manager.reservation_get(reservation_id=reservation.id, status=True).status
-        number, until = number or status.requests, until or status.asked
+        number = number or status.requests
+        until = until or status.asked
         given |= {} if purpose == "decline" else {"until": until}
     signature = signing.sign(
         key, purpose, json=reservation.json, reservation_id=reservation.id, tid=tid, number=number, until=until

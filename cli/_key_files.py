@@ -29,10 +29,10 @@ from ._lazy import schema, signing
 if TYPE_CHECKING:
     from nacl.secret import SecretBox
 
-OPERATIONS, MEMORY = 3, 64 * 1024 * 1024
-"""The costs of argon2id for new keys, in passes and bytes: about 0.2 s of one core."""
-SALT_BYTES, BOX_BYTES = 16, 24 + 16 + 32
-"""The sizes of the salt, and of a secret box of 32 bytes with its nonce and checksum."""
+OPERATIONS = 3  # passes of argon2id for new keys: about 0.2 s of one core
+MEMORY = 64 * 1024 * 1024  # bytes for argon2id
+SALT_BYTES = 16
+BOX_BYTES = 24 + 16 + 32  # a secret box of 32 bytes, with its nonce and checksum
 SUFFIX = ".key"
 NAME = re.compile(r"(?!-)[^./\s](?:[^/]{0,62}[^/\s])?")
 """Valid names of keys, if they are printable. A slash would make a path of it, a dot in front a hidden file."""
@@ -266,7 +266,8 @@ def choose_passphrase(name: str, *, again: bool = False) -> str:
 
 def _given() -> str | None:
     """Return the passphrase from the environment, or from the file that it names; None if there is none."""
-    given, file = os.environ.get(VARIABLE), os.environ.get(FILE_VARIABLE)
+    given = os.environ.get(VARIABLE)
+    file = os.environ.get(FILE_VARIABLE)
     if given is not None or not file:
         return given
     try:

@@ -124,7 +124,8 @@ class Session(typer.Context):
 
     def typed_settings(self) -> dict[str, Any]:
         """Return the settings of ``--set`` by their names, or refuse all that are wrong."""
-        settings, problems = dict[str, Any](), []
+        settings = dict[str, Any]()
+        problems = []
         for text in self.obj.get("settings", ()):
             name, equals, value = text.partition("=")
             if not (name and equals):
@@ -156,7 +157,8 @@ class Session(typer.Context):
     def client(self) -> client.Client:
         """The client of the server, logged in according to the options, the address or the environment."""
         named = address.parse_address(str(self.server), path="--connect")
-        role, login = self.option("role"), self.option("login")
+        role = self.option("role")
+        login = self.option("login")
         if login and not (role or named.role):
             raise InputError("name the owner of the key: operator, node:NODE_ID or user:TID", path="--role")
         key = self.key(login) if login else None

@@ -166,7 +166,8 @@ def make_prompt(names: dict[str, Any], *, history: Path | None = None, **termina
             return value if text is None else Shown(text)
 
     repl = Repl(get_globals=lambda: names, history_filename=None if history is None else str(history), **terminal)
-    repl.title, repl.terminal_title = "workloadmanager ", "workloadmanager"
+    repl.title = "workloadmanager "
+    repl.terminal_title = "workloadmanager"
     repl.show_signature = repl.show_docstring = repl.complete_while_typing = True
     repl.complete_private_attributes = CompletePrivateAttributes.IF_NO_PUBLIC
     repl.confirm_exit = False

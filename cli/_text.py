@@ -39,7 +39,13 @@ MAX_LABEL_LENGTH = 24  # longer names do not widen the column
 class Style:
     """The ANSI codes (SGR) of the text styles."""
 
-    HEADING, NAME, DIM, FINE, SECRET, WARNING, ERROR = "1", "36", "2", "32", "33", "33", "31"
+    HEADING = "1"
+    NAME = "36"
+    DIM = "2"
+    FINE = "32"
+    SECRET = "33"  # noqa: S105 - a style of text
+    WARNING = "33"
+    ERROR = "31"
 
 
 def paint(style: str, text: str) -> str:
@@ -240,7 +246,8 @@ def describe(value: Record) -> str | None:
 
     A reply whose only field is a list is shown as that list.
     """
-    model, rows = model_of(type(value)), value
+    model = model_of(type(value))
+    rows = value
     if model is not None:
         held = [getattr(value, name) for name in model.type.__struct_fields__]
         rows = held[0] if len(held) == 1 else None

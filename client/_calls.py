@@ -83,7 +83,8 @@ async def read_pages(name: str, arguments: Mapping[str, Any], read_page: ReadPag
     reply = page = await read_page(arguments)
     if name not in _LISTS:
         return reply
-    field, limit = _LISTS[name], _number(arguments, "limit")
+    field = _LISTS[name]
+    limit = _number(arguments, "limit")
     step = -1 if arguments.get("order") == "newest" else 1
     found = getattr(reply, field)
     while getattr(page, field) and not 0 < limit <= len(found):  # only an empty page is the end
@@ -103,9 +104,11 @@ async def _all_workloads(arguments: Mapping[str, Any], read_page: ReadPage) -> A
     limit. The limit never splits a reservation, and the first reservation is always complete. Only the first
     page waits for work.
     """
-    cursor, limit = _number(arguments, "cursor"), _number(arguments, "limit")
+    cursor = _number(arguments, "cursor")
+    limit = _number(arguments, "limit")
     found: dict[str, Any] = {}
-    taken, ends = 0, dict[str, int]()
+    taken = 0
+    ends = dict[str, int]()
     reply = page = await read_page(arguments)
     while True:
         ends |= zip([each.workload_id for each in page.workloads], getattr(page, "ends", ()), strict=False)

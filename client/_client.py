@@ -137,7 +137,8 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
 
     async def _answer(self, deadline: float, name: str, arguments: Mapping[str, Any]) -> Any:  # noqa: ANN401 - as above
         """Make a call, with one request for each page of the reply."""
-        location, call = str(self._address), NAMES.get(name, name)
+        location = str(self._address)
+        call = NAMES.get(name, name)
         repeatable = is_repeatable(call, arguments)
         deadline += seconds_to_wait(call.rpartition(".")[2], arguments)
         if "." in name:
@@ -274,7 +275,8 @@ class Directory:
 
     def names_of(self, node_ids: Iterable[str], /) -> Mapping[str, str]:
         """Return the names of those nodes that have one, by node id."""
-        wanted, nodes = set(node_ids), self._client.call("nodes_find").nodes
+        wanted = set(node_ids)
+        nodes = self._client.call("nodes_find").nodes
         return {each.node_id: each.name for each in nodes if each.name and each.node_id in wanted}
 
     def get_node(self, node_id: str, /, *, proofs: bool = True) -> NodeEntry:

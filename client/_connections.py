@@ -30,8 +30,12 @@ _CLASSES = {
     "unix": redis.asyncio.UnixDomainSocketConnection,
 }
 
-_NOT_YET_VALID, _EXPIRED, _OTHER_HOST, _OTHER_IP, _FIRST_STRICT = 9, 10, 62, 64, 79
-"""Error codes of OpenSSL. From the last one on, they are those of strict checks."""
+# Error codes of OpenSSL. From the last one on, they are those of strict checks.
+_NOT_YET_VALID = 9
+_EXPIRED = 10
+_OTHER_HOST = 62
+_OTHER_IP = 64
+_FIRST_STRICT = 79
 
 _KINDS: dict[str, type[WorkloadManagerError]] = {
     each.kind: each
@@ -94,7 +98,9 @@ class Connections:
         ``deadline`` is in the event loop's time, and ``call`` is the name for errors. If there is no reply, the error
         says whether the command may have been carried out.
         """
-        was_sent, reason, cause = False, "", None
+        was_sent = False
+        reason = ""
+        cause = None
         try:
             async with asyncio.timeout_at(deadline):
                 for attempt in range(self._attempts):
@@ -108,11 +114,13 @@ class Connections:
                     except (redis.ResponseError, redis.AuthenticationError) as error:
                         raise read_error(str(error), call=call, location=self._location) from error
                     except (redis.RedisError, OSError) as error:
-                        cause, (reason, is_final) = error, _reason(error)
+                        cause = error
+                        reason, is_final = _reason(error)
                     if is_final or (was_sent and not repeatable):
                         break
         except TimeoutError as error:
-            cause, reason = error, f"no answer came within {self._timeout:g} s" + (reason and f" ({reason})")
+            cause = error
+            reason = f"no answer came within {self._timeout:g} s" + (reason and f" ({reason})")
         next_step = "" if was_sent else "doctor"
         if not was_sent:
             outcome = f"cannot be reached: {reason}; the call was not sent"
@@ -146,7 +154,8 @@ class Connections:
             await pool.release(connection)
 
     def _new_pool(self) -> redis.asyncio.BlockingConnectionPool:
-        link, address = self._link, self._link.address
+        link = self._link
+        address = self._link.address
         # `send` limits the total time.
         options: dict[str, Any] = {"protocol": 2, "socket_timeout": None, "socket_connect_timeout": None}
         if address.scheme == "unix":

@@ -44,7 +44,8 @@ class SshConnection:
     """
 
     def __init__(self, key: signing.Key, ways: Sequence[Sequence[Hop]]) -> None:
-        self._key, self.gwid = asyncssh.import_private_key(_PKCS8 + bytes.fromhex(key.seed_hex())), ways[0][-1].user
+        self._key = asyncssh.import_private_key(_PKCS8 + bytes.fromhex(key.seed_hex()))
+        self.gwid = ways[0][-1].user
         self._opened: list[asyncssh.SSHClientConnection | asyncio.Server] = []
         os.environ.setdefault("LOGNAME", str(os.getuid()))  # asyncssh needs a name, which users of containers can lack
         self._loop = asyncio.new_event_loop()
@@ -150,7 +151,8 @@ class SshConnection:
 
     async def _connect(self, ways: Sequence[Sequence[Hop]]) -> asyncssh.SSHClientConnection:
         """Try the routes in order. A slow one gets a head start, and then the next one runs in parallel."""
-        waiting, reasons = list(ways), list[str]()
+        waiting = list(ways)
+        reasons = list[str]()
         trying = set[asyncio.Task[asyncssh.SSHClientConnection | str]]()
         try:
             while waiting or trying:
@@ -168,10 +170,12 @@ class SshConnection:
 
     async def _try_route(self, route: Sequence[Hop]) -> asyncssh.SSHClientConnection | str:
         """Return the connection over a route, or why it failed. A refusal by the target node is raised."""
-        hub, hop = None, route[0]
+        hub = None
+        hop = route[0]
         try:
             if route[1:]:
-                hub, hop = await self._log_in(hop, None), route[1]
+                hub = await self._log_in(hop, None)
+                hop = route[1]
             return await self._log_in(hop, hub)
         except (OSError, asyncssh.Error) as error:
             if hop is route[-1] and isinstance(error, asyncssh.PermissionDenied):

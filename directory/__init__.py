@@ -55,4 +55,6 @@ CALLS = MappingProxyType({**DIRECTORY_CALLS, **PHONEBOOK_CALLS})
 # Released names, which go on working.
 __all__ += ["NodeRoom", "rooms_of_nodes", "rooms_together"]
 renamed = errors_by_argument
-NodeRoom, rooms_of_nodes, rooms_together = NodeCapacity, capacity_of_nodes, total_capacity
+NodeRoom = NodeCapacity
+rooms_of_nodes = capacity_of_nodes
+rooms_together = total_capacity

@@ -154,7 +154,8 @@ class Directory(NodeLookups):
         key = entry.public_key_hex.lower() if own_key is None else own_key.hex()
 
         def change(transaction: Transaction) -> NodeEntry:
-            known, left = self.nodes.read(transaction, entry.node_id), FARMS_LEFT.get(transaction, entry.node_id)
+            known = self.nodes.read(transaction, entry.node_id)
+            left = FARMS_LEFT.get(transaction, entry.node_id)
             if entry.farm_id not in left:  # a node keeps reporting the farm that it was moved from
                 self.farms.existing(transaction, entry.farm_id, "node.farm_id")
             if known is None:

@@ -42,7 +42,8 @@ class Earnings(NamedTuple):
     def read(cls, call: Callable[..., Any], *, with_payments: bool, **asked: int) -> "Earnings":
         """Read the months, and the payments if they are wanted. ``call`` is `farms_earnings` with these arguments."""
         page = call(**asked, limit=0 if with_payments else 1)
-        months, payments = page.months, list[Any]()
+        months = page.months
+        payments = list[Any]()
         while with_payments and page.payments:
             payments += page.payments
             page = call(**asked, cursor=payments[-1].reservation_id + 1)

@@ -24,7 +24,8 @@ class SideCollection(Generic[T]):
     """Extra data of users, farms or nodes that their models have no fields for. A missing document has the default."""
 
     def __init__(self, collection: str, default: T) -> None:
-        self.collection, self._default = collection, default
+        self.collection = collection
+        self._default = default
         self._decode = msgspec.msgpack.Decoder(type(default)).decode
 
     def get(self, reader: Reader, key: Key) -> T:
@@ -152,7 +153,8 @@ class Entries(Generic[E]):
 
         ``where`` is an index and the value to look up in it. ``after`` is the last key of the previous page.
         """
-        entries, page = [], page or Page(0, 0)
+        entries = []
+        page = page or Page(0, 0)
         with self.store.read() as reader:
             if where:
                 keys = reader.lookup(self.collection, *where, after=after)
@@ -167,7 +169,8 @@ class Entries(Generic[E]):
 
     def put(self, transaction: Transaction, key: Key, entry: E, **indexed: Key) -> E:
         """Store an entry, with additional index values, and return it. Its name must be unique, ignoring case."""
-        name, value = getattr(entry, "name", ""), getattr(entry, self.index, None)
+        name = getattr(entry, "name", "")
+        value = getattr(entry, self.index, None)
         if value:
             indexed[self.index] = same_name(value) if isinstance(value, str) else value
         unique = {}

@@ -44,13 +44,18 @@ class NodeLookups:
         """
         offers = AVAILABILITY.collection
         nodes, found = self._with_farms(node_ids, ("farm", TERMS.collection), {"user": tids, offers: node_ids})
-        farms, terms = summaries_of(found["farm"]), TERMS.among(found[TERMS.collection].items())
+        farms = summaries_of(found["farm"])
+        terms = TERMS.among(found[TERMS.collection].items())
         asked = {
             key: tariff_of(self.farms.decode(found["farm"][key]), terms.get(key, NO_TERMS))
             for key, farm in farms.items()
             if farm.resource_prices or terms.get(key, NO_TERMS).price
         }
-        farmers, hardware, tariffs, ports, free = {}, {}, {}, {}, []
+        farmers = {}
+        hardware = {}
+        tariffs = {}
+        ports = {}
+        free = []
         availability = AVAILABILITY.among(found[offers].items())
         for node_id, node in nodes.items():
             ports[node_id] = node.wg_ports
@@ -84,7 +89,8 @@ class NodeLookups:
         A poll is stored only once an hour; later ones are only in the server's metrics.
         """
         found = self._store.get_documents({"node": node_ids, AVAILABILITY.collection: node_ids})
-        nodes, offers = summaries_of(found["node"]), AVAILABILITY.among(found[AVAILABILITY.collection].items())
+        nodes = summaries_of(found["node"])
+        offers = AVAILABILITY.among(found[AVAILABILITY.collection].items())
         return {key: max(nodes[key].updated, each.seen) for key, each in offers.items() if each.seen and key in nodes}
 
     def _with_farms(

@@ -68,7 +68,8 @@ def check_name(
     ``own`` is the id that gets the name; it can keep its stored name, whatever that looks like. Programs generate
     ASCII look-alikes such as ``rack-1`` and ``rack-l``, so these are refused only if ``guards(other id)`` is true.
     """
-    collection, holder = named.collection, holder_of(transaction, named.collection, name)
+    collection = named.collection
+    holder = holder_of(transaction, named.collection, name)
     if holder not in (None, own):
         raise _taken(collection, holder, f'already has the name "{name}"', path)
     if holder is not None and named.name_of(transaction, holder) == plain_spaces(name):
@@ -108,7 +109,8 @@ def _check_looks(reader: Reader, name: str, path: str) -> None:
 
 def _look_alikes(transaction: Transaction, named: Named, name: str) -> Iterator[Key]:
     """Yield the ids whose names share a skeleton with a name. An outdated skeleton index is rebuilt first."""
-    collection, version = named.collection, skeleton_version().encode()
+    collection = named.collection
+    version = skeleton_version().encode()
     if transaction.document(_INDEXED, collection) != version:
         for key in [key for key, _ in transaction.documents(collection)]:
             named.reindex(transaction, key)

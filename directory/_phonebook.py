@@ -210,14 +210,16 @@ class Phonebook:
         """
         digest = hashlib.sha256((json if purpose == "update" else f"{purpose} {json}").encode()).digest()
         with self._store.read() as reader:
-            key, last = self.users.existing(reader, tid).pubkey, _LAST_CHANGES.get(reader, tid)
+            key = self.users.existing(reader, tid).pubkey
+            last = _LAST_CHANGES.get(reader, tid)
         if signature and counter is not None and LastChange(counter, digest) != last:
             last.refuse_replay(counter)  # check this first: after a key change, a replay would look like a forgery
             message = user_bytes(json, tid=tid, counter=counter, purpose=purpose)
             _verify(key, signature, message, "the key in the phonebook")
 
         def once(transaction: Transaction) -> UserEntry:
-            user, last = self.users.existing(transaction, tid), _LAST_CHANGES.get(transaction, tid)
+            user = self.users.existing(transaction, tid)
+            last = _LAST_CHANGES.get(transaction, tid)
             made = LastChange(last.counter + 1 if counter is None else counter, digest)
             if made == last:
                 return user

@@ -68,7 +68,8 @@ def _prototypes() -> dict[int, str]:
     alike = {text: [each["c"] for each in others] for text, others in load("confusables.json").items()}
     table = {}
     for text, (other, *more) in alike.items():
-        source, prototype = text.strip("\u200e"), other.strip("\u200e")
+        source = text.strip("\u200e")
+        prototype = other.strip("\u200e")
         if len(source) == 1 and not more and (len(prototype) > 1 or len(alike[other]) > 1 or prototype < source):
             table[ord(source)] = prototype
     return table

@@ -89,4 +89,5 @@ __all__ += ["farm_of", "gwid_of", "node_of", "user_of"]
 # Aliases for released names:
 __all__ += ["Wish", "farms_with_room"]
 
-Wish, farms_with_room = Requirements, farms_with_capacity
+Wish = Requirements
+farms_with_room = farms_with_capacity

@@ -26,7 +26,9 @@ class ProjectDraft:
     """
 
     def __init__(self, manager: Manager, project: Project, now: int) -> None:
-        self._manager, self._now, self._file = manager, now, ProjectFile(project)
+        self._manager = manager
+        self._now = now
+        self._file = ProjectFile(project)
         with self.locating():
             self._with_defaults = complete(manager.registry, self._file.fields, now)[DATA]
             self._secrets = Secrets(self._file, self._with_defaults, {}, no_files)
@@ -39,9 +41,11 @@ class ProjectDraft:
 
     def make(self, customer_tid: int, requirements: Requirements, more: Fields) -> Draft:
         """Return the complete, sealed draft. ``more`` has extra fields, such as the expiry."""
-        manager, written = self._manager, {**self._file.fields[DATA], **more}
+        manager = self._manager
+        written = {**self._file.fields[DATA], **more}
         with self.locating():
-            options, defaults = self._secrets.options, Defaults(requirements.network)
+            options = self._secrets.options
+            defaults = Defaults(requirements.network)
             draft = place_workloads(
                 manager, customer_tid, written, self._with_defaults, options, requirements, defaults
             )

@@ -37,13 +37,16 @@ class Order:
     """
 
     def __init__(self, manager: Manager, text: str, source: str, now: int, sources: Sources | None = None) -> None:
-        self._manager, self._now, self._sources = manager, now, sources or Sources()
+        self._manager = manager
+        self._now = now
+        self._sources = sources or Sources()
         self._file = file = OrderFile(manager, text, source, now)
         if not file.has("customer_tid") and (tid := self._sources.customer()):
             file.fields["customer_tid"] = tid
         self.customer_tid = file.fields.get("customer_tid")
         self.prices: list[dict[str, Any]] = []
-        self.access, self.remarks = "", list[str]()
+        self.access = ""
+        self.remarks = list[str]()
         with file.locating():
             self._with_defaults = complete(manager.registry, file.fields, now)
             data = {} if file.is_signed else self._with_defaults[DATA]
@@ -191,7 +194,10 @@ class Order:
 
     def _build(self, *, asks_registries: bool) -> tuple[dict[str, Any], list[Problem]]:
         """Return the reservation with nodes, network, logins and sealed secrets, and the errors found on the way."""
-        manager, file, sources, options = self._manager, self._file, self._sources, self._secrets.options
+        manager = self._manager
+        file = self._file
+        sources = self._sources
+        options = self._secrets.options
         ports = image_ports(manager, sources.logins, asks=sources.asks_registries)
         about = file.fields[DATA], self._with_defaults[DATA], options, sources.requirements
         draft = place_workloads(
@@ -204,7 +210,8 @@ class Order:
             refuse_old_server(manager, self.customer_tid)
         if is_name(file.name):
             made.reservation[DATA]["name"] = file.name
-        self.access, self.remarks = draft.access, [*made.remarks, *draft.remarks]
+        self.access = draft.access
+        self.remarks = [*made.remarks, *draft.remarks]
         return made.reservation, made.problems
 
     def _collect_more_errors(self) -> None:

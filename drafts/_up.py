@@ -77,7 +77,9 @@ class App:
     def __init__(
         self, manager: Manager, file: Project | str, source: str, now: int, sources: Sources, name: str, folder: str
     ) -> None:
-        self._manager, self._now, self._sources = manager, now, sources
+        self._manager = manager
+        self._now = now
+        self._sources = sources
         self._file = OrderFile(manager, file, source, now) if isinstance(file, str) else ProjectFile(file)
         if self._file.is_signed:
             raise InputError(f"{source} has json, a text that is signed already", next_step="reservation register FILE")
@@ -94,7 +96,8 @@ class App:
         self.name = self._file.name or name or reservation_name(network) or reservation_name(folder)
         self._is_guessed = not (self._file.name or name)
         self._network = network or (folder if self._is_guessed else self.name)
-        self._knows_names, self._published = True, set[str]()
+        self._knows_names = True
+        self._published = set[str]()
         self._defaults = Defaults(self.name, image_ports(manager, sources.logins, asks=sources.asks_registries))
         if not self.name:
             raise InputError("is needed, as the file has no name, and its folder gives none", path="--name")
@@ -138,7 +141,8 @@ class App:
         try:
             reply = self._manager.reservation_list(**filters, current=True)
         except InputError:
-            self._knows_names, reply = False, self._manager.reservation_list(**filters)
+            reply = self._manager.reservation_list(**filters)
+            self._knows_names = False
         pairs = list(zip(reply.reservations, reply.statuses, strict=True))
         named = [(each, status) for each, status in pairs if status.name == self.name]
         networks = (self.name, self._network)
@@ -150,7 +154,9 @@ class App:
 
     def first(self, customer: Customer, duration: int = 0) -> NewOrder:
         """Build a new reservation, if `find` found none. ``duration``, in seconds, overrides the file's expiry."""
-        file, manager, written = self._file, self._manager, dict(self._file.fields[DATA])
+        file = self._file
+        manager = self._manager
+        written = dict(self._file.fields[DATA])
         if duration or not written.get("expiration_reservation"):
             written["expiration_reservation"] = self._now + (duration or DURATION)
         if not self._knows_names:
@@ -166,7 +172,8 @@ class App:
                 remarks.append(f"Warning: {_OLD_SERVER}. To change it, you will have to delete it, with its data.")
                 remarks += ["Without a network, up does not find it again there."] * (not data["networks"])
             else:
-                data["name"], is_old_node = self.name, not self._changes_later(nodes)
+                data["name"] = self.name
+                is_old_node = not self._changes_later(nodes)
                 remarks += ["Warning: its node cannot change what runs until its farmer upgrades it."] * is_old_node
                 self._keep_secrets(customer, made, None, only_with_options=is_old_node)
             dry_run = self._dry_run(customer.tid, data)
@@ -227,7 +234,8 @@ class App:
 
         ``delete_data`` lists volumes to delete, and ``unpublish`` names to remove. ``pull`` resolves tags again.
         """
-        manager, file = self._manager, self._file
+        manager = self._manager
+        file = self._file
         if not self._knows_names:
             message = f"reservation {reservation_id} is {self.name}, and {_OLD_SERVER}: ask its operator to upgrade it"
             raise Unavailable(f"{message}, or delete the reservation and its data with down, and order it again")
@@ -263,7 +271,8 @@ class App:
 
     def _logins(self, matching: Matching) -> dict[int, list[Need]]:
         """Keep the registry logins of containers. Return a `Need` for each login that this computer lacks."""
-        needs, logins = {}, self._sources.logins
+        needs = {}
+        logins = self._sources.logins
         for (kind, at), old in matching.pairs.items():
             image = matching.data[kind][at].get("flist", "")
             if "registry_login" in old.digests and registry_of(image) == registry_of(old.fields["flist"]):
@@ -285,7 +294,9 @@ class App:
         only_with_options: bool = False,
     ) -> list[str]:
         """Add the digests of secrets, and reuse sealed values. Return the missing inputs whose values were kept."""
-        data, kept, problems = made.reservation[DATA], list[str](), list[Problem]()
+        data = made.reservation[DATA]
+        kept = list[str]()
+        problems = list[Problem]()
         were_set = variables_set([each.options for each in present.latest("containers").values()] if present else ())
         listed = {each.get("workload_id"): each for each in data.get("options", ())}
         for at, container in enumerate(data["containers"]):
@@ -296,18 +307,21 @@ class App:
                 keeper = Keeper(customer.key, new, earlier, f"{DATA}.containers[{at}]")
                 needs = [*self._secrets.needs["containers", at], *(more or {}).get(at, ())]
                 keeper.keep(self._secrets.open_values(at, made.logins.get(at)), needs, were_set)
-                kept, problems = kept + keeper.kept, problems + keeper.problems
+                kept = kept + keeper.kept
+                problems = problems + keeper.problems
         InputError.raise_if_any(problems)
         data["options"] = [each for each in listed.values() if present or len(each) > 1]
         return list(dict.fromkeys(kept))
 
     def _carry_over_options(self, data: Fields, matching: Matching, present: Present, *, pull: bool) -> None:
         """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
-        listed, current = {each["workload_id"]: each for each in data["options"]}, present.current.of("containers")
+        listed = {each["workload_id"]: each for each in data["options"]}
+        current = present.current.of("containers")
         for at, container in enumerate(data["containers"]):
             if (latest := matching.pairs.get(("containers", at))) is None:
                 continue
-            options, old = listed[number := container["workload_id"]], current.get(container["workload_id"], latest)
+            options = listed[number := container["workload_id"]]
+            old = current.get(container["workload_id"], latest)
             kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
             if not self._file.states("containers", at, "cpu"):
                 options.pop("millicores", None)
@@ -321,9 +335,7 @@ class App:
     def _remarks(self, present: Present, kept: list[str]) -> Iterator[str]:
         if kept:
             yield f"This computer lacks {', '.join(kept)}: the reservation keeps what it has."
-        end, first = (
-            self._file.fields[DATA].get("expiration_reservation"),
-            present.current.data["expiration_reservation"],
-        )
+        end = self._file.fields[DATA].get("expiration_reservation")
+        first = present.current.data["expiration_reservation"]
         if isinstance(end, int) and end not in (first, present.reply.status.ends):
             yield f"It runs until {date(present.reply.status.ends)}: only reservation extend moves its end."

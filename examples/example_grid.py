@@ -42,7 +42,9 @@ def example_key(word: str) -> signing.Key:
 
 NAMES = ("customer", "co-signer-a", "co-signer-b", "co-signer-c", "farmer-north", "farmer-south")
 PEOPLE = tuple(Person(tid, name, example_key(name)) for tid, name in enumerate(NAMES, start=1))
-CUSTOMER, COSIGNERS, FARMERS = PEOPLE[0], PEOPLE[1:4], PEOPLE[4:]
+CUSTOMER = PEOPLE[0]
+COSIGNERS = PEOPLE[1:4]
+FARMERS = PEOPLE[4:]
 NODES = (
     Node(1, "farm-north", FARMERS[0].tid, example_key("node-north")),
     Node(2, "farm-south", FARMERS[1].tid, example_key("node-south")),

@@ -79,7 +79,8 @@ class FakeNode:
         secrets = [self.agent.unseal(sealed) for sealed in sealed_secrets(workload.content, self._key.node_id)]
         opened = f", with {len(secrets)} decrypted secrets" if secrets else ""
         say(f"deploys {workload.type} {workload.workload_id} of user {workload.user}{opened}")
-        gwid, content = workload.workload_id, workload.content
+        gwid = workload.workload_id
+        content = workload.content
         match str(workload.type):
             case "zdb":
                 return {"Namespace": gwid, "IP": "10.20.2.2", "Port": 9900}

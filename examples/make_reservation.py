@@ -22,7 +22,8 @@ from nacl.public import PrivateKey
 
 from workloadmanager import signing
 
-HOUR, MONTH = 3600, 30 * 24 * 3600
+HOUR = 3600
+MONTH = 30 * 24 * 3600
 NORTH, SOUTH = (node.key.node_id for node in NODES)
 SSH_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIYJtwHlfhOGM5v5Sl7NYpJ5pSKvcTxh4Yz3mXUcXzrM customer@laptop"
 

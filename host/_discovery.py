@@ -71,7 +71,8 @@ class Records(dict[str, PackageRecord]):
 
     def found(self, manifest: Manifest) -> None:
         """Record that a package was found, unless another one has its name."""
-        name, root = manifest.name, manifest.root
+        name = manifest.name
+        root = manifest.root
         if name in self and self[name].root != root:
             raise Conflict(f'the package in {self[name].root} already has the name "{name}"')
         self[name] = PackageRecord(name, root, PackageStatus.FOUND, Stage.MANIFEST, version=manifest.version)
@@ -115,7 +116,8 @@ def _installed(records: Records) -> Iterator[tuple[Path, str]]:
         except KeyboardInterrupt:
             raise
         except BaseException as error:  # noqa: BLE001 - a dotted name imports its parents, which can raise anything
-            spec, problem = None, f'the entry point "{value}" cannot be imported: {in_words(error)}'
+            spec = None
+            problem = f'the entry point "{value}" cannot be imported: {in_words(error)}'
         if spec is not None and spec.submodule_search_locations:
             yield Path(spec.submodule_search_locations[0]), module
         else:

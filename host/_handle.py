@@ -47,7 +47,8 @@ class _Actors(Mapping[str, ActorRef]):
     """The actors by name. As in a 3Bot, a call is also an attribute, here and below ``workload_manager``."""
 
     def __init__(self, manager: "WorkloadManager", references: Mapping[str, ActorRef]) -> None:
-        self._manager, self._references = manager, references
+        self._manager = manager
+        self._references = references
 
     def __getitem__(self, name: str) -> ActorRef:
         try:

@@ -19,12 +19,12 @@ from ..rules import NextAction
 from ..words import count, moment
 from ._runtime import Runtime
 
-_NEARLY_FULL, _ALMOST_FULL = 0.8, 0.95
-"""The shares of a limit from which a check warns, and from which the store's size is ``wrong``."""
+_NEARLY_FULL = 0.8  # the share of a limit from which a check warns
+_ALMOST_FULL = 0.95  # the share from which the store's size is ``wrong``
 _MIN_FREE_BYTES = 16 * 1024**2  # with fewer free bytes, a disk counts as full
 _OVERDUE = 180  # seconds after which the sweep must have applied a deadline, even on a busy machine
-_BEHIND, _FAR_BEHIND = 5, 3600
-"""Seconds that the clock can be behind the last registration before the check warns, and before it is ``wrong``."""
+_BEHIND = 5  # seconds that the clock can be behind the last registration before the check warns
+_FAR_BEHIND = 3600  # the same before the check is ``wrong``
 _RENEWAL = 14 * 86400  # seconds before a certificate expires at which the check warns; renewals come earlier
 _MAX_BACKUP_AGE = 26 * 3600  # the age from which a backup is too old: a day, and two hours to make the next one
 _MAX_TIME = 253_402_300_799  # the end of the year 9999; a damaged store can have later times, which cannot be formatted
@@ -190,7 +190,9 @@ def info_of(runtime: Runtime) -> dict[str, Mapping[str, object]]:
         sections |= _store_sections(runtime)
     lines = sections["commandstats"] = {}
     for name, meter in runtime.context.meters.all().items():
-        calls, failed, spent = sum(meter.handled.counts[:]), sum(meter.refused.values()), int(meter.handled.total * 1e6)
+        calls = sum(meter.handled.counts[:])
+        failed = sum(meter.refused.values())
+        spent = int(meter.handled.total * 1e6)
         if calls or failed:
             each = spent / calls if calls else 0.0
             lines[f"cmdstat_{name}"] = f"calls={calls},usec={spent},usec_per_call={each:.2f},failed_calls={failed}"
@@ -211,7 +213,8 @@ def _store_sections(runtime: Runtime) -> dict[str, Mapping[str, object]]:
         vitals = runtime.context.store.vitals()
     except WorkloadManagerError:
         return {}
-    file, commits = vitals.room, vitals.writer.batches
+    file = vitals.room
+    commits = vitals.writer.batches
     return {
         "reservations": {state.name: vitals.reservations.get(int(state), 0) for state in NextAction},
         "store": {

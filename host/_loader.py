@@ -59,7 +59,8 @@ class Loader:
     def __init__(self, registry: Registry, extra_actors: Mapping[str, ActorClass], attributes: Collection[str]) -> None:
         """Load this package, with some additional actors. No call can have the name of one of the ``attributes``."""
         own = own_manifest()
-        self.registry, self.records = registry, Records()
+        self.registry = registry
+        self.records = Records()
         self.packages: list[Loaded] = []  # each after those that it needs; this package is the first
         self._attributes = attributes  # of the handle
         self._owners: dict[str, str] = {}  # the packages of the models, by url
@@ -192,7 +193,8 @@ def _missing_distributions(manifest: Manifest) -> Iterator[Problem]:
 
 def _make_importable(manifest: Manifest) -> None:
     """Make a package importable if it is not installed, without changing `sys.path`."""
-    name, init_file = manifest.module, manifest.root / "__init__.py"
+    name = manifest.module
+    init_file = manifest.root / "__init__.py"
     if not name.startswith(_IMPORT_PREFIX):
         return
     importlib.invalidate_caches()  # the folder may be new
@@ -261,13 +263,16 @@ def _is_actor(value: Any) -> TypeGuard[ActorClass]:  # noqa: ANN401 - checked he
 
 def _error_of(error: BaseException, root: Path) -> WorkloadManagerError:
     """Return the error for an exception in a package, with the last line of the traceback that is in its folder."""
-    source, line = str(root), 0
+    source = str(root)
+    line = 0
     for frame in traceback.extract_tb(error.__traceback__):
         if Path(frame.filename).is_relative_to(root):
-            source, line = frame.filename, frame.lineno or 0
+            source = frame.filename
+            line = frame.lineno or 0
     if isinstance(error, WorkloadManagerError) and not line:
         return error  # raised by the host
     if isinstance(error, SyntaxError) and error.filename:
-        source, line = error.filename, error.lineno or 0
+        source = error.filename
+        line = error.lineno or 0
     reason = re.sub(rf"{_IMPORT_PREFIX}\w+\.", "", in_words(error))  # without the temporary import name
     return SchemaError.of([Problem(f"the import fails: {reason}", source=source, line=line)])

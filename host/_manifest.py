@@ -136,7 +136,8 @@ class _ManifestFile(TomlFile):
             folder = (root / (named or path)).resolve()
             is_there = folder.is_dir()
         except (OSError, ValueError):  # the name is invalid
-            folder, is_there = root, False
+            folder = root
+            is_there = False
         if not folder.is_relative_to(root):
             message = f'"{brief(named or path)}" is outside the package; name a folder inside it'
             self.refuse(message, f"{path}.folder")

@@ -19,8 +19,8 @@ from ._runtime import Runtime
 
 _MAX_NODES = 100
 """The maximum number of nodes with metrics of their own."""
-_MAX_QUEUES, _MAX_ENTRIES = 10_000, 1_000
-"""Counting stops at this many queues, and at this many entries of a queue."""
+_MAX_QUEUES = 10_000  # counting stops at this many queues
+_MAX_ENTRIES = 1_000  # and at this many entries of a queue
 _OFFLINE_THRESHOLDS = (60, 600, 3600)
 """Seconds without a poll; for each, a metric counts the nodes above it."""
 
@@ -48,7 +48,8 @@ class _Snapshot(Collector):
         return (each for each in chain(*groups, self._store(), self._server()) if each.samples)
 
     def _process(self) -> Iterator[Metric]:
-        python, layout = platform.python_version(), str(self._vitals.layout)
+        python = platform.python_version()
+        layout = str(self._vitals.layout)
         labels = {"version": own_manifest().version, "layout": layout, "python": python}
         yield _gauge("info", "Always 1; the labels say which version runs.", [(1, labels)])
         yield _gauge("process_start_time_seconds", "When this package was loaded, in Unix time.", _started)
@@ -65,7 +66,9 @@ class _Snapshot(Collector):
 
     def _queues(self) -> Iterator[Metric]:
         yield _gauge("queue_entries", "Workloads that wait for their nodes.", self._vitals.pending)
-        entries, ages, history = [], [], self._runtime.context.documents.history
+        entries = []
+        ages = []
+        history = self._runtime.context.documents.history
         with self._runtime.context.store.read() as reader:
             queues = list(islice(reader.queues(), _MAX_QUEUES))
             for node_id, reservation_id, _ in nsmallest(_MAX_NODES, queues, key=lambda queue: queue[1]):
@@ -115,7 +118,8 @@ class _Snapshot(Collector):
         yield _gauge("actors_down", "Actors that do not run, and wait for a restart.", len(supervisor.down))
 
     def _store(self) -> Iterator[Metric]:
-        figures, file = self._vitals.writer, self._vitals.room
+        figures = self._vitals.writer
+        file = self._vitals.room
         yield _gauge("changes_waiting", "Changes that wait to be stored.", self._vitals.waiting)
         yield _histogram("commit_changes", "Changes that were stored by one commit.", "", [(figures.batches, "")])
         help_text = "Seconds from the start of a transaction to its end."

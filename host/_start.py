@@ -44,11 +44,13 @@ def start_host(
     clock: Callable[[], float] | None = None,
 ) -> WorkloadManager:
     """Start the store, the actors, the other packages and a server, or nothing. See `workloadmanager.start`."""
-    location, folders = _location(path), None if packages is None else folders_of(packages)
+    location = _location(path)
+    folders = None if packages is None else folders_of(packages)
     extra_actors = {**(DIRECTORY_CALLS if directory is None else {}), **(PHONEBOOK_CALLS if phonebook is None else {})}
     now = partial(_whole_seconds, clock or time.time)
     loader = Loader(Registry(clock=now), extra_actors, dir(WorkloadManager))
-    chosen, stopper = read_settings(settings, _ARGUMENTS), Stopper()
+    chosen = read_settings(settings, _ARGUMENTS)
+    stopper = Stopper()
     try:
         stopper.callback(loader.unload)
         store = open_store(location, map_size=chosen.map_size, allow_read_only=folders is None)
@@ -103,7 +105,8 @@ def _log_states(context: Context, entries: Sequence[tuple[int, bytes]]) -> None:
     """Log each reservation whose state changed."""
     for reservation_id, entry in entries if logger.isEnabledFor(logging.INFO) else ():
         event: Any = context.documents.history.decode(entry)
-        before, after = event.from_state or "new", event.to_state
+        before = event.from_state or "new"
+        after = event.to_state
         if before != after:
             extra = {"call": event.call, "who": event.who}
             logger.info("reservation %d: %s → %s", reservation_id, before, after, extra=extra)
@@ -129,7 +132,8 @@ class Periodic(pykka.ThreadingActor):
 
     def __init__(self, context: Context, work: Callable[[Context], object], failure: str) -> None:
         super().__init__()
-        self._work, self._failure = partial(work, context), failure
+        self._work = partial(work, context)
+        self._failure = failure
         self._warnings = RateLimit(60)
 
     def on_receive(self, _message: object) -> None:

@@ -68,7 +68,8 @@ class _Actors(Mapping[str, ActorRef]):
     """
 
     def __init__(self, slots: Mapping[str, _Slot], find: Callable[[str], ActorRef]) -> None:
-        self._slots, self._find = slots, find
+        self._slots = slots
+        self._find = find
 
     def __getitem__(self, name: str) -> ActorRef:
         return self._find(name)
@@ -101,7 +102,9 @@ class Supervisor:
         self._slots: dict[str, _Slot] = {}
         self._starting = threading.Lock()
         self._all_stopped = all_stopped
-        self._interval, self._first_backoff, self._timeout = interval, first_backoff, timeout
+        self._interval = interval
+        self._first_backoff = first_backoff
+        self._timeout = timeout
         self._stopping = threading.Event()
         self._seen_down: set[str] = set()  # at the last check
         self.aliases: dict[str, str] = {}  # the names of actors by alias
@@ -170,7 +173,8 @@ class Supervisor:
         Restarts wait while more actors are down at each check: `pykka.ActorRegistry.stop_all` stops them one by one.
         """
         down = set(self.down)
-        is_settled, self._seen_down = down <= self._seen_down, down
+        is_settled = down <= self._seen_down
+        self._seen_down = down
         for name, slot in list(self._slots.items()):
             if name in down:
                 if is_settled:

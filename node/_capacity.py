@@ -21,7 +21,8 @@ def capacity_of(folder: Path, image_space: str = "") -> dict[str, int]:
     images = parse_size(image_space) if image_space else default_image_space(folder)
     if images > (usable := usable_disk(folder)) and image_space:
         raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
-    disk, kind = (usable - images) // GIB, "hru" if _is_hard_disk(folder) else "sru"
+    disk = (usable - images) // GIB
+    kind = "hru" if _is_hard_disk(folder) else "sru"
     return {"cru": os.cpu_count() or 1, "mru": max(memory, 0), "hru": 0, "sru": 0, kind: max(disk, 0)}
 
 

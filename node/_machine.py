@@ -67,12 +67,12 @@ class Machine:
         self, node_id: str, unseal: Callable[[str], str], options: Options, hosts_of: NodeHosts | None = None
     ) -> None:
         folder = make_traversable(options.folder.resolve())  # programs have another working folder
-        self._node_id, self._options, self._hosts_of = node_id, options, hosts_of
-        self._folder, self.news, changed = (
-            make_traversable(folder / "workloads"),
-            threading.Event(),
-            threading.Condition(),
-        )
+        self._node_id = node_id
+        self._options = options
+        self._hosts_of = hosts_of
+        self._folder = make_traversable(folder / "workloads")
+        self.news = threading.Event()
+        changed = threading.Condition()
         self._tasks = Tasks(changed, self.news)
         self._side_tasks = Tasks(changed, self.news)  # prepare a container's next version, or remove its old ones
         self._needs_cleanup: set[str] = set()  # the containers that can have old versions to remove
@@ -80,11 +80,13 @@ class Machine:
         self.networks = NetworkManager(node_id, unseal, self.firewall, options.public_ip6)
         self.gateway = Gateway(node_id, folder / "gateway", options.gateway, self.networks, self._tasks.notify)
         self.logs = Logs(folder / "logs")
-        self._log_server, farmers = LogServer(self.logs), Podman()
+        self._log_server = LogServer(self.logs)
+        farmers = Podman()
         storage = Storage(
             folder, parse_size(options.image_space) if options.image_space else default_image_space(folder)
         )
-        containers, legacy = Containers(storage.podman, unseal), LegacyContainers(node_id, folder, farmers)
+        containers = Containers(storage.podman, unseal)
+        legacy = LegacyContainers(node_id, folder, farmers)
         images = Images(storage, farmers, self._folder, options.registries)
         self._versions = Versions(containers, farmers, images, legacy, unseal)
         self._lifecycle = ContainerLifecycle(
@@ -100,7 +102,8 @@ class Machine:
             root_size=parse_size(options.root_size),
         )
         self._volumes = VolumeLifecycle(self._tasks, self._lifecycle)
-        self.inside, self.ssh_ports = Inside(self._tasks, self._lifecycle, self.news), Ports(options.ssh_port)
+        self.inside = Inside(self._tasks, self._lifecycle, self.news)
+        self.ssh_ports = Ports(options.ssh_port)
 
     @property
     def is_busy(self) -> bool:
@@ -186,7 +189,8 @@ class Machine:
         return f"wm-{workload.workload_id}-{short_hash(self._node_id, workload.user, workload.created)}"
 
     def _local(self, workload: Workload) -> LocalWorkload:
-        gwid, customer = workload.workload_id, str(workload.user)
+        gwid = workload.workload_id
+        customer = str(workload.user)
         if not re.fullmatch(r"[0-9]+-[0-9]+\.[0-9]+", f"{gwid}.{customer}"):  # they name a folder that root removes
             raise RuntimeError("the server does not say whose it is")
         folder = self._folder / f"{gwid}.{customer}.{workload.created}"
@@ -278,14 +282,13 @@ class Machine:
     def _run_network(self, task: Task) -> None:
         """Set up a network, then maintain its peers and published names. Containers wait only for the setup."""
         workload = task.workload
-        netns, resource = self.networks.setup(workload), self.networks.resource_of(workload)
+        netns = self.networks.setup(workload)
+        resource = self.networks.resource_of(workload)
         self._log_server.listen(netns)
         self.ssh_ports.listen(netns)
         self.gateway.sync()
-        peers, publisher = (
-            Peers(workload, resource, netns, self._hosts_of),
-            Publisher(self.gateway, workload, self._tasks.notify),
-        )
+        peers = Peers(workload, resource, netns, self._hosts_of)
+        publisher = Publisher(self.gateway, workload, self._tasks.notify)
         task.is_created = True
         task.set("pending")  # wakes up the containers that wait
         while True:

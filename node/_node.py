@@ -45,9 +45,14 @@ class Node(NodeAgent):
         options: Options,
         interval: float,  # seconds between two polls
     ) -> None:
-        self._manager, self._farm, self._address = manager, farm, address
-        self._capacity, self._options = capacity, options
-        self._reported, self._ports, self._closed = -math.inf, list[int](), threading.Event()
+        self._manager = manager
+        self._farm = farm
+        self._address = address
+        self._capacity = capacity
+        self._options = options
+        self._reported = -math.inf
+        self._ports = list[int]()
+        self._closed = threading.Event()
         self._machine = machine = Machine(key.node_id, partial(signing.unseal, key), options, self._hosts_of)
         self._ssh = SshServer(manager, key, options.folder, machine.ssh_ports, machine.inside)
         with ExitStack() as undo:

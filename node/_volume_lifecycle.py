@@ -82,7 +82,8 @@ class VolumeLifecycle:
 
 def _mount_and_grow(task: Task, stop_users: Callable[[Task], None]) -> None:
     """Mount a volume, and grow it to its reserved size. If it cannot grow, it is mounted as it is."""
-    workload, size = task.workload, task.workload.spec["size"] * GIB
+    workload = task.workload
+    size = task.workload.spec["size"] * GIB
     file, disk, marker = (workload.folder / name for name in ("disk.img", "disk", "growing"))
     task.result_data = {"volume_id": workload.gwid}
     try:
@@ -103,7 +104,8 @@ def _mount_and_grow(task: Task, stop_users: Callable[[Task], None]) -> None:
 
 
 def _allocate(file: Path, marker: Path, size: int) -> None:
-    before, was_started = file.stat().st_size, marker.exists()
+    before = file.stat().st_size
+    was_started = marker.exists()
     marker.touch()
     run("sync", marker, marker.parent)
     try:

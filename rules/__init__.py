@@ -245,6 +245,13 @@ __all__ += ["Found", "Room", "check_room", "container_room", "guests_of", "rooms
 
 # Released names, which go on working.
 are_options = is_about_workloads
-Needs, Surroundings, check_others = Lookups, KnownEntries, check_other_reservations
-Found, Room, guests_of = WorkloadRef, Resources, client_peers
-check_room, container_room, rooms_of, root_room = check_capacity, container_resources, node_resources, root_resources
+Needs = Lookups
+Surroundings = KnownEntries
+check_others = check_other_reservations
+Found = WorkloadRef
+Room = Resources
+guests_of = client_peers
+check_room = check_capacity
+container_room = container_resources
+rooms_of = node_resources
+root_room = root_resources

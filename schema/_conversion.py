@@ -82,7 +82,8 @@ class Conversion:
 
 def check_size(value: object, *, path: str = "") -> None:
     """Refuse data that is small in memory but huge when serialized, because it refers to the same parts many times."""
-    size, level = 0, {id(value): (1, value)}  # how often each part occurs
+    size = 0
+    level = {id(value): (1, value)}  # how often each part occurs
     for _ in range(_MAX_ENCODER_DEPTH):  # encoders refuse what is deeper
         inner: dict[int, tuple[int, object]] = {}
         for times, each in level.values():
@@ -180,7 +181,9 @@ def shown(value: object) -> str:
 
 _AMOUNT = r"(-?[0-9]+(?:\.[0-9]+)?)\s*([kKmM](?=\s|$))?\s*(%|[A-Za-z]{3,5})?"
 _SCALES = {"": Decimal(1), "k": Decimal(1000), "m": Decimal(1_000_000)}
-_MAX_DIGITS, _MAX_DIGITS_SCALED, _MAX_AMOUNT_LENGTH = 28, 20, 60
+_MAX_DIGITS = 28
+_MAX_DIGITS_SCALED = 20
+_MAX_AMOUNT_LENGTH = 60
 _DAY = 86400
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": _DAY, "w": 7 * _DAY, "M": 30 * _DAY, "Y": 365 * _DAY}
 _DIGITS = r"(?!(?:19|20)[0-9]{2}(?:[0-9]{4})?$)[0-9]{1,20}"  # but not a year, or a day such as 20281231
@@ -282,7 +285,8 @@ def read_date(text: str, conversion: Conversion) -> int:
 
 def _read_slashed(match: re.Match[str], text: str, conversion: Conversion) -> int:
     """Return the Unix time of a date with slashes. The year is the part with four digits, or else the first part."""
-    first, last = match["first"], match["last"]
+    first = match["first"]
+    last = match["last"]
     if first is None and len(last) < 4:
         first = str(datetime.fromtimestamp(conversion.now(text), UTC).year)
     if first is None or len(first) == len(last) == 4 or (len(first) == 1 and len(last) < 4):

@@ -66,7 +66,8 @@ Read = tuple[list[Draft], list[Problem]]
 
 def read_folder(folder: Traversable | Path) -> tuple[list[tuple[str, str]], list[Problem]]:
     """Return the texts of a folder's model files with their names, and a problem for each that cannot be read."""
-    texts, problems = [], []
+    texts = []
+    problems = []
     try:
         files = list(_model_files(folder))
     except OSError as error:
@@ -107,7 +108,8 @@ def read_text_form(text: str, source: str, *, url: str = "", lines_before: int =
     drafts = [Draft(url, source, lines_before + 1, "")] if url else []
     problems = []
     for number, line in enumerate(map(str.strip, lines), 1):
-        source_line, path = lines_before + number, ""
+        source_line = lines_before + number
+        path = ""
         key, equals, value = map(str.strip, line.partition("="))
         if not line or line.startswith("#"):
             continue
@@ -120,7 +122,8 @@ def read_text_form(text: str, source: str, *, url: str = "", lines_before: int =
         elif not equals:
             message = f"'{line}' is not a property; write: name = (TYPE)  # help"
         elif not drafts:
-            message, path = "is before the first @url line", field_name(key)
+            message = "is before the first @url line"
+            path = field_name(key)
         else:
             drafts[-1].entries.append(Entry(key, value, comments_at(lines, number), source_line))
             continue
@@ -148,8 +151,10 @@ class TomlText:
             message = f"has more than {_MAX_TOML_LENGTH} characters; split it into several files"
             raise SchemaError.of([Problem(message, source=source)])
         self.source = source
-        self._text, self._lines = text, text.split("\n")
-        reason, line = "it is nested too deeply", _too_deep(text)
+        self._text = text
+        self._lines = text.split("\n")
+        reason = "it is nested too deeply"
+        line = _too_deep(text)
         try:
             self.tables: dict[str, Any] = {} if line else tomllib.loads(text)
         except tomllib.TOMLDecodeError as error:
@@ -176,8 +181,10 @@ class TomlText:
     @cached_property
     def _positions(self) -> dict[str, tuple[int, str]]:
         """The line of each table and key, and the comment beside it."""
-        found, table = dict[str, tuple[int, str]](), ""
-        latest, numbers = dict[str, str](), Counter[str]()  # of each list of tables: its latest entry, and its length
+        found = dict[str, tuple[int, str]]()
+        table = ""
+        latest = dict[str, str]()  # the latest entry of each list of tables
+        numbers = Counter[str]()  # the length of each list of tables
         text = _STRINGS.sub(lambda each: "\n" * each[0].count("\n") or each[0], self._text)  # blank multiline strings
         for number, line in enumerate(text.split("\n"), 1):
             if named := _NAMED.match(line):

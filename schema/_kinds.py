@@ -147,7 +147,8 @@ def _integer(name: str, unset: int) -> Kind:
     kind = Kind(
         name, Annotated[int, Meta(ge=-unset - 1, le=unset)], unset, _int_in(-unset - 1, unset), "a whole number"
     )
-    kind.blank, kind.shows = UNSET, lambda value: None if value == unset else value
+    kind.blank = UNSET
+    kind.shows = lambda value: None if value == unset else value
     return kind
 
 
@@ -308,7 +309,8 @@ class EnumerationKind(Kind):
         if isinstance(number, int) and not isinstance(number, bool) and 0 <= number < len(self.members):
             return self.members[number]
         guess = near_miss(value, map(str, self.members)) if isinstance(value, str) else ""
-        names, last = ", ".join(f"'{member}'" for member in self.members), len(self.members) - 1
+        names = ", ".join(f"'{member}'" for member in self.members)
+        last = len(self.members) - 1
         allowed = f"one of {names} (or its number, 0 to {last})" if last else f"{names} (or its number, 0)"
         raise Refusal(f"must be {allowed}", f", not {shown(value)}{guess}")
 

@@ -19,7 +19,8 @@ from ._kinds import SCALARS, EnumerationKind, Kind, hooked_type
 
 _ITEM = re.compile(r"""\s*+(?:"([^"]*)"\s*+|'([^']*)'\s*+|([^,"']*))(?:,|$)""")  # a comma in quotes does not separate
 _MAPPINGS = (dict, Mapping)  # dict first, as the check for other mappings is slow
-_LOWEST, _HIGHEST = -(2**63), 2**64 - 1
+_LOWEST = -(2**63)
+_HIGHEST = 2**64 - 1
 
 
 class ListKind(Kind):
@@ -27,7 +28,8 @@ class ListKind(Kind):
 
     def __init__(self, element: Kind) -> None:
         super().__init__(f"L{element.name}", list[element.annotation], [])  # type: ignore[name-defined]  # made at run time
-        self.element, self.url = element, element.url
+        self.element = element
+        self.url = element.url
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
         if not isinstance(value, list | tuple):
@@ -55,7 +57,8 @@ def _split(text: str) -> list[str]:
             return [item if isinstance(item, str) else json.dumps(item) for item in json.loads(inner)]
         except (ValueError, RecursionError):
             inner = inner[1:-1]
-    items, position = [], 0
+    items = []
+    position = 0
     while position < len(inner):
         match = _ITEM.match(inner, position)
         if match is None:

@@ -151,7 +151,8 @@ class Schema:
 
     def _read_unknown(self, name: object, conversion: Conversion, _path: str) -> Value:
         if conversion.unknown == "refuse":
-            guess, is_argument = self.guess_field(name), conversion.call and conversion.depth == 1
+            guess = self.guess_field(name)
+            is_argument = conversion.call and conversion.depth == 1
             what = f"an argument of {conversion.call}" if is_argument else f"a field of {self.url}"
             raise Refusal(f"is not {what}" + (f"; did you mean '{guess}'?" if guess else ""))
         return msgspec.UNSET

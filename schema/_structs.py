@@ -32,7 +32,8 @@ def make_struct(
 
     fields: list[tuple[str, Any, Any]] = []
     for each in properties:
-        default, annotation = each.default, names.get(each.name, each.kind.annotation)
+        default = each.default
+        annotation = names.get(each.name, each.kind.annotation)
         if default is None:
             default = msgspec.field(default_factory=partial(new, names[each.name]))
         elif default and isinstance(default, list | dict):  # msgspec copies empty ones itself

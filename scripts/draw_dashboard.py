@@ -15,7 +15,8 @@ from playwright.sync_api import Browser, Page, sync_playwright
 from workloadmanager.cli.demo._grid import DemoGrid
 
 FOLDER = Path(__file__).parent.parent / "docs" / "pictures"
-DESK, PHONE = (1280, 1000), (390, 844)
+DESK = (1280, 1000)
+PHONE = (390, 844)
 ONLY_HERE = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
 """The page of an app asks its private address for the log, and that may be the address of something else."""
 PHONES = """<style>

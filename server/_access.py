@@ -137,7 +137,8 @@ class Access:
 
     def _named(self, role: str) -> Caller | None:
         """Return the caller for a role with an id or a name, such as ``user:alice``; None for an unknown name."""
-        (kind, _, owner), caller = role.partition(":"), _role(role)
+        kind, _, owner = role.partition(":")
+        caller = _role(role)
         if caller and (caller.role is not Role.node or self._context.node_key_of(owner) is not None):
             return caller
         argument = "node_id" if kind == Role.node else "tid"
@@ -201,8 +202,8 @@ def remember(cache: OrderedDict[Any, Any], key: object, value: object, max_size:
 
 _TID = re.compile(r"[1-9][0-9]{0,9}")
 _NUMBER = re.compile(r"[-+]?[\d.]+")
-_MIN_SECRET_LENGTH, _MIN_DISTINCT = 20, 8
-"""The minimum numbers of characters, and of distinct characters, in a secret."""
+_MIN_SECRET_LENGTH = 20  # characters
+_MIN_DISTINCT = 8  # distinct characters in a secret
 _SECRET = re.compile(r"[A-Za-z0-9._~-]+")
 _MAX_ROLE_LENGTH = 300
 
@@ -268,8 +269,9 @@ def safe_name(role: object) -> str:
     return role if is_near else ""
 
 
-LOGIN, WATCH = "_login", "_watch"
-"""The names of `Login` and `Watch` among the actors."""
+# The names of `Login` and `Watch` among the actors.
+LOGIN = "_login"
+WATCH = "_watch"
 
 
 class Worker(Actor):

@@ -36,10 +36,12 @@ class Certificate:
 
     def refresh(self) -> None:
         """Reload changed files once they are stable for two calls: certificate and key are written separately."""
-        before, self._seen = self._seen, self._versions()
+        before = self._seen
+        self._seen = self._versions()
         if self._seen == self._loaded or self._seen != before:
             return
-        self._loaded, self.problem = self._seen, ""
+        self._loaded = self._seen
+        self.problem = ""
         try:
             self.context, self.until = _load_certificate(*self._files)
             logger.info("new connections get the renewed TLS certificate")

@@ -33,7 +33,8 @@ from ._options import Gedis, Http, Limits, read_options
 
 T = TypeVar("T")
 
-_OPERATOR_KEYS, _NOTIFY = "operator_keys", "notify"
+_OPERATOR_KEYS = "operator_keys"
+_NOTIFY = "notify"
 _PATH = "give a path as a string that is not empty"
 _WANTED = {"flag": "must be true or false", "text": "must be a string", "texts": "must be a string"}
 
@@ -51,7 +52,8 @@ def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
         InputError: the file is missing, or not valid TOML.
     """
     file = Path(resolved(Path(), "secrets", file))
-    toml, folder = TomlFile.read(file, "configuration"), file.absolute().parent
+    toml = TomlFile.read(file, "configuration")
+    folder = file.absolute().parent
     toml.tables_of = {name: option.table for name, option in OPTIONS.items() if name != "packages"}
     toml.check_keys(toml.tables, ("store", "serve", "web", "packages", "limits", "settings", "notify"))
     found: dict[str, Any] = {}

@@ -11,7 +11,9 @@ from ..bcdb import Key, Reader, Transaction
 from ..directory import Preferences, normal_form
 from ..words import DAY, HOUR
 
-_DELIVERIES, _ADDRESSES = "notification_sent", "notification_address"  # collections
+# Collections.
+_DELIVERIES = "notification_sent"
+_ADDRESSES = "notification_address"
 
 Topic: TypeAlias = tuple[int, str]
 """What a task is about, as ``(7, "pay")``: a reservation id, or 0 for a node, and the task.

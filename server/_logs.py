@@ -131,8 +131,10 @@ def logging_to(stream: TextIO | None = None, *, form: str = "text", level: str =
         # They warn of each failed attempt to reach the database, and of each invalid HTTP request.
         **dict.fromkeys(("psycopg", "uvicorn"), "WARNING" if known == "debug" else "ERROR"),
     }
-    root, hook = logging.getLogger(), threading.excepthook
-    handlers, before = root.handlers[:], {name: logging.getLogger(name).level for name in levels}
+    root = logging.getLogger()
+    hook = threading.excepthook
+    handlers = root.handlers[:]
+    before = {name: logging.getLogger(name).level for name in levels}
     handler = _handler(stream)
     handler.setFormatter(JsonLines() if form == "json" else TextLines())
     root.handlers[:] = [handler]
@@ -145,14 +147,16 @@ def logging_to(stream: TextIO | None = None, *, form: str = "text", level: str =
     finally:
         logging.captureWarnings(capture=False)
         handler.flush()
-        root.handlers[:], threading.excepthook = handlers, hook
+        root.handlers[:] = handlers
+        threading.excepthook = hook
         for name, earlier in before.items():
             logging.getLogger(name).setLevel(earlier)
 
 
 def log_unexpected(error: BaseException, what: str, **extra: object) -> Internal:
     """Log an unexpected error without its message, which can include a secret, and return the error for the client."""
-    request, frames = origin_name(next_origin()), "".join(traceback.format_tb(error.__traceback__)).rstrip()
+    request = origin_name(next_origin())
+    frames = "".join(traceback.format_tb(error.__traceback__)).rstrip()
     extra |= {"request": request}
     logger.error("%s failed with %s\n%s", what, type(error).__name__, frames, extra=extra)
     return Internal.logged(request)

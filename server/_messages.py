@@ -59,11 +59,15 @@ class Part(NamedTuple):
 
 def task_part(context: Context, case: Case, task: Task) -> Part:
     """Return what a person has to do about a reservation."""
-    number, purpose, tid = case.reservation.id, PURPOSE_OF.get(task.does), int(task.who)
+    number = case.reservation.id
+    purpose = PURPOSE_OF.get(task.does)
+    tid = int(task.who)
     label = (FREE_TASK_LABELS if task.is_free else TASK_LABELS)[task.does][1]
-    facts, details = [f"Deadline: {date(task.until)}"] * bool(task.until), list[str]()
+    facts = [f"Deadline: {date(task.until)}"] * bool(task.until)
+    details = list[str]()
     if task.does == "look" and not case.failed():
-        label, facts = WENT_BACK, ["Its new version failed. Data does not go back."]
+        label = WENT_BACK
+        facts = ["Its new version failed. Data does not go back."]
     if case.proposal and (task.does in OF_REVISION or (task.does == "pay" and case.growth)):
         details += _plan(case, case.proposal)
     if task.does in ("pay", "sign_farmer", "sign_extend_paid", *OF_REVISION):
@@ -139,8 +143,10 @@ def node_part(context: Context, task: NodeTask) -> Part:
 
 def news_part(context: Context, case: Case, news: News) -> Part:
     """Return what happened to a reservation, and to the money of its customer."""
-    payments, costs = payments_for(context, case), not all(is_free(case, farmer) for farmer in case.farmers or (0,))
-    who, paid = "Its signers" if news.who.isdigit() else "The operator", "paid" if costs else "accepted"
+    payments = payments_for(context, case)
+    costs = not all(is_free(case, farmer) for farmer in case.farmers or (0,))
+    who = "Its signers" if news.who.isdigit() else "The operator"
+    paid = "paid" if costs else "accepted"
     facts = [f"It runs until {date(case.ends)}."] * (news.kind in (RUNS, NOT_EXTENDED) and case.ends > 0)
     details = list[str]()
     if news.kind in (DECLINED, NOT_EXTENDED):
@@ -159,7 +165,10 @@ def news_part(context: Context, case: Case, news: News) -> Part:
 
 def revision_part(context: Context, case: Case, news: News) -> Part | None:
     """Return what happened to a revision; None if that no longer matters."""
-    number, changes, facts, details = int(news.who), changes_of(case), list[str](), list[str]()
+    number = int(news.who)
+    changes = changes_of(case)
+    facts = list[str]()
+    details = list[str]()
     if news.kind == CHANGED and (number != case.revision or case.state is not NextAction.deploy):
         return None
     if news.kind == NOT_CHANGED:
@@ -185,7 +194,8 @@ def _credit(context: Context, payments: Iterable[Payment]) -> Iterator[str]:
 
 def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator[str]:
     """Yield what the end of a reservation, or of a part of it, means for the money of its customer."""
-    paid, owed = [each for each in payments if each.state is PaymentState.paid], _owed(case, payments)
+    paid = [each for each in payments if each.state is PaymentState.paid]
+    owed = _owed(case, payments)
     for each in owed:
         amount = _amount(each, each.owed) if each.owed else "the price of the time that did not run"
         yield f"The farmer owes you {amount} for {each.reference}."
@@ -200,7 +210,8 @@ def _money_after(case: Case, payments: Sequence[Payment], kind: str) -> Iterator
 
 def message_of(parts: Sequence[Part], url: str) -> tuple[str, str]:
     """Return the title and the text of a message. ``url`` is that of the dashboard."""
-    base, more = url.rstrip("/"), len(parts) - _MAX_PARTS
+    base = url.rstrip("/")
+    more = len(parts) - _MAX_PARTS
     texts = list[str]()
     for each in parts[:_MAX_PARTS]:
         command = [f"workloadmanager {each.command} --connect {base}"] * bool(each.command)

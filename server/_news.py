@@ -14,9 +14,16 @@ from ..web import revisions_in
 from ..words import HOUR
 from ._delivery import News, put_delivery, read_deliveries
 
-RUNS, DELETED, LOST, DECLINED = "runs", "deleted", "lost", "declined"
-EXPIRED, NOT_EXTENDED = "expired", "not_extended"
-CHANGED, NOT_CHANGED, ON_CREDIT = REVISION_NEWS = "changed", "not_changed", "on_credit"
+RUNS = "runs"
+DELETED = "deleted"
+LOST = "lost"
+DECLINED = "declined"
+EXPIRED = "expired"
+NOT_EXTENDED = "not_extended"
+CHANGED = "changed"
+NOT_CHANGED = "not_changed"
+ON_CREDIT = "on_credit"
+REVISION_NEWS = (CHANGED, NOT_CHANGED, ON_CREDIT)
 CATEGORIES = {
     RUNS: {"waits"},
     DELETED: {"fails", "ends"},
@@ -122,7 +129,9 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
 
 def _revision_news(case: Case, entries: Sequence[Any], since: int) -> Iterator[tuple[int, News]]:
     """Yield the news of revisions, as `_news_of` does. A revision that needs no signer and is free makes none."""
-    reservation_id, changes, signed = case.reservation.id, changes_of(case), list[int]()
+    reservation_id = case.reservation.id
+    changes = changes_of(case)
+    signed = list[int]()
     growths = {each.revision: each for each in changes.growths}
     for index, (entry, number) in enumerate(zip(entries, revisions_in(case, entries), strict=True)):
         if entry.call == "sign_decline" and number and entry.epoch >= since:

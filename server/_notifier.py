@@ -49,7 +49,8 @@ logger = logging.getLogger(__name__)
 
 _INTERVAL = 5  # seconds between checks
 _CLAIM_TIMEOUT = 300  # seconds of the lease on a user's messages; longer than sending takes
-_FIRST_BACKOFF, _MAX_DOUBLINGS = 60, 6  # exponential backoff, in seconds
+_FIRST_BACKOFF = 60  # seconds
+_MAX_DOUBLINGS = 6  # of the backoff
 _MAX_SEPARATE = 5  # more items than this are combined in one message
 _STOP_TIMEOUT = 2  # seconds for the messages that are being sent when the server stops
 _ANSWERS = ("sign_extend", "sign_extend_paid")
@@ -115,10 +116,12 @@ class Notifier(pykka.ThreadingActor):
     def __init__(self, context: Context, http: Http) -> None:
         super().__init__()
         self.threads: dict[str, Thread] = {}
-        self._context, self._http = context, http
+        self._context = context
+        self._http = http
         self._node_tasks = NodeTasks(context)
         self._started_at = context.deadline_time()
-        self._checked_at, self._pruned_at = float("-inf"), 0
+        self._checked_at = float("-inf")
+        self._pruned_at = 0
         self._warnings = RateLimit(60)
 
     def on_receive(self, _message: object) -> None:
@@ -139,7 +142,8 @@ class Notifier(pykka.ThreadingActor):
 
     def check(self) -> None:
         """Find the users who are due a message, and start a thread for each service that is idle."""
-        context, now = self._context, self._context.deadline_time()
+        context = self._context
+        now = self._context.deadline_time()
         with context.store.read() as reader:
             preferences = preferences_in(reader)
         if not preferences:
@@ -235,12 +239,14 @@ class Notifier(pykka.ThreadingActor):
         if not (chosen or stale) and known == delivery.topics:
             return False
         message = message_of([*chosen.values()], self._http.url) if chosen else None
-        topics, news = known | (current.keys() & chosen.keys()), [*stale, *(rendered.keys() & chosen.keys())]
+        topics = known | (current.keys() & chosen.keys())
+        news = [*stale, *(rendered.keys() & chosen.keys())]
         return self._deliver(tid, prefs, delivery, message, topics, news) and len(items) > len(chosen)
 
     def _current(self, tid: int, prefs: Preferences, due: _Due) -> dict[Topic, Part]:
         """Return the current tasks that a user subscribed to."""
-        context, now = self._context, self._context.deadline_time()
+        context = self._context
+        now = self._context.deadline_time()
         current = {topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids}
         with context.store.read() as reader:
             records = list(reader.get_each(sorted(due.reservation_ids)))
@@ -273,7 +279,8 @@ class Notifier(pykka.ThreadingActor):
 
         The message was made from ``delivery``. If another server has changed that state since, nothing is sent.
         """
-        context, now = self._context, self._context.deadline_time()
+        context = self._context
+        now = self._context.deadline_time()
 
         def claim(transaction: Transaction) -> bool:
             if not _may_send(transaction, tid, prefs, delivery, now):

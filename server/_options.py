@@ -65,7 +65,8 @@ class Limits:
     def __post_init__(self) -> None:
         problems = []
         for each in fields(self):
-            value, minimum = getattr(self, each.name), _MINIMUMS.get(each.name, 1)
+            value = getattr(self, each.name)
+            minimum = _MINIMUMS.get(each.name, 1)
             if not isinstance(value, int) or isinstance(value, bool) or value < minimum:
                 problems.append(Problem(f"must be a whole number from {minimum}, not {shown(value)}", path=each.name))
         InputError.raise_if_any(problems)

@@ -61,7 +61,9 @@ class Server:
         self._listeners: list[Listener] = []
         self._connecting: dict[asyncio.Task[None], asyncio.Protocol] = {}  # being set up, as by a TLS handshake
         self._half_closed: deque[socket.socket] = deque()  # the latest rejected connections
-        self._rejections, self._accept_errors = RateLimit(_LOG_INTERVAL), RateLimit(_LOG_INTERVAL)  # in the log
+        # These limit the lines in the log.
+        self._rejections = RateLimit(_LOG_INTERVAL)
+        self._accept_errors = RateLimit(_LOG_INTERVAL)
         self._ready: Future[None] = Future()  # has the error if the server does not start
         self._thread = threading.Thread(target=self._run, name=THREAD, daemon=True)
 
@@ -114,7 +116,8 @@ class Server:
         connections = (*self.gedis.open, *(self.web.connections() if self.web else ()))
         sockets = [each.transport.get_extra_info("socket") for each in connections]
         sockets += [listener.socket for listener in self._listeners]
-        self._listeners, self.state.bound = [], ()
+        self._listeners = []
+        self.state.bound = ()
         with Path(os.devnull).open("r+b", buffering=0) as null:
             for each in sockets:
                 if (number := each.fileno()) >= 0:  # -1 if it is closed
@@ -172,7 +175,8 @@ class Server:
             if self._is_full():
                 self._reject(client, listener.address)
                 continue
-            address, web = listener.address, self.web if listener.address.scheme in HTTP else None
+            address = listener.address
+            web = self.web if listener.address.scheme in HTTP else None
             protocol = web.connect(address) if web else Connection(self.gedis, address, self.loop)
             task = self.loop.create_task(self._connect(client, address, protocol))
             self._connecting[task] = protocol  # the loop has only a weak reference to the task
@@ -229,7 +233,8 @@ class Server:
             self._certificate.warn(self.state.context.clock())
 
     def _close_listeners(self) -> None:
-        listeners, self._listeners = self._listeners, []
+        listeners = self._listeners
+        self._listeners = []
         self.state.bound = ()
         for listener in listeners:
             listener.close()
@@ -238,7 +243,8 @@ class Server:
 
 def _raise_file_limit(connections: int) -> int:
     """Raise ``RLIMIT_NOFILE`` to what the connections need. Return how many connections fit."""
-    needed, (soft, hard) = connections + _OWN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)
+    needed = connections + _OWN_FILES
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft == resource.RLIM_INFINITY or soft >= needed:
         return connections
     with contextlib.suppress(OSError, ValueError):  # a sandbox can forbid it
@@ -265,7 +271,8 @@ os.register_at_fork(after_in_child=_release_sockets)
 
 def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: Runtime) -> None:
     """Start a server with its actors. Wait up to ``catch_up_timeout`` seconds for the dashboard to load its data."""
-    (gedis, http), manager = options, WorkloadManager(runtime)
+    gedis, http = options
+    manager = WorkloadManager(runtime)
     own, *others = runtime.loader.packages
     packages = [(f"{each.manifest.threebot}.{each.manifest.name}", each.actors) for each in others]
     state = ServerState(
@@ -280,7 +287,8 @@ def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: 
         http=http,
     )
     server = Server(state)
-    runtime.server, runtime.addresses = server.figures, lambda: server.addresses
+    runtime.server = server.figures
+    runtime.addresses = lambda: server.addresses
     runtime.supervisor.start(LOGIN, Login)
     runtime.supervisor.start(WATCH, Watch)
     if http.addresses:

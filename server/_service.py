@@ -78,7 +78,8 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
         WorkloadManagerError: it does not start.
         Unavailable: it ended without a signal.
     """
-    configuration, gedis = checked.configuration, checked.gedis
+    configuration = checked.configuration
+    gedis = checked.gedis
     with ExitStack() as stack:
         requests = _stop_requests(stack)
         _tune(stack)

@@ -127,7 +127,8 @@ class ServerState:
     def __post_init__(self) -> None:
         gedis = self.gedis
         self.access = Access(gedis.secrets, gedis.operator_keys, self.context, self.calls.ask_async, self.monotonic)
-        self.limits, self.started = gedis.limits, self.context.clock()
+        self.limits = gedis.limits
+        self.started = self.context.clock()
 
     def anonymous(self, address: Address) -> Caller:
         """Return the caller for clients that are not logged in, at an address of the server."""
@@ -139,7 +140,8 @@ class ServerState:
 
     def one_page(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
         """Cap the ``limit`` in the arguments of a list at ``maximum_page``, also if it is missing or 0."""
-        limit, maximum = arguments.get("limit"), self.limits.maximum_page
+        limit = arguments.get("limit")
+        maximum = self.limits.maximum_page
         number = int(limit) if isinstance(limit, str) and _DIGITS.fullmatch(limit) else limit
         is_too_large = number in (None, "") or (type(number) is int and (number == 0 or number > maximum))
         return {**arguments, "limit": maximum} if is_too_large else arguments

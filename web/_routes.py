@@ -180,7 +180,8 @@ class _Pages:
 
     async def log_in(self, request: Request) -> Response:
         """Show the login page, or log in with the secret that was sent."""
-        after, problem = _own_path(request.query_params.get("next", "/")), ""
+        after = _own_path(request.query_params.get("next", "/"))
+        problem = ""
         if request.method == "POST":
             secret = (await _form(request)).get("secret", "")
             try:
@@ -230,11 +231,15 @@ class _Pages:
         except Redirect as redirect:
             return RedirectResponse(str(redirect), 303, _HEADERS)
         except WorkloadManagerError as error:
-            template, data, status = "refused", {"error": error}, _STATUS.get(error.kind, 503)
+            template = "refused"
+            data = {"error": error}
+            status = _STATUS.get(error.kind, 503)
         except Exception:
             logger.exception("a page could not be rendered")
             fault = Internal("This is a bug, not your mistake. The server's log has the details.")
-            template, data, status = "refused", {"error": fault}, 500
+            template = "refused"
+            data = {"error": fault}
+            status = 500
         data.setdefault("menu", plain_menu(page))
         # Browsers keep what was typed into a form only if they may store its page.
         storing = {"cache-control": "private, no-cache"} if data.pop("may_store", False) else {}
@@ -298,7 +303,8 @@ def _time(seconds: int, now: int = 0) -> Markup:
 
     It shows the hour for today, and otherwise the date. The year is left out for the current year.
     """
-    moment, today = datetime.fromtimestamp(seconds, UTC), datetime.fromtimestamp(now, UTC)
+    moment = datetime.fromtimestamp(seconds, UTC)
+    today = datetime.fromtimestamp(now, UTC)
     form = "%H:%M" if moment.date() == today.date() else "%-d %b" if moment.year == today.year else "%-d %b %Y"
     element = Markup('<time datetime="{0:%Y-%m-%dT%H:%M:%SZ}" title="{0:%Y-%m-%d %H:%M:%S UTC}">{1}</time>')
     return element.format(moment, moment.strftime(form))

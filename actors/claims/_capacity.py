@@ -133,7 +133,8 @@ def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: 
     """
     if not needs_sums(context, known):
         return []
-    roots, free = known.roots(), {}
+    roots = known.roots()
+    free = {}
     own = _own_resources(replaced, roots) if replaced else {}
     for node_id, left in free_capacity(context, reader, known).items():
         if node_id in own:  # what it has stays its own, also on a node that is overbooked
@@ -148,7 +149,9 @@ def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: 
 def free_capacity(context: Context, reader: Reader, known: KnownEntries) -> dict[str, Resources]:
     """Return the unreserved capacity of the nodes that reported theirs. It can be negative."""
     add_all(context, reader)
-    stored, roots, free = reader.get_documents(RESERVED, known.hardware), known.roots(), {}
+    stored = reader.get_documents(RESERVED, known.hardware)
+    roots = known.roots()
+    free = {}
     for node_id, hardware in known.hardware.items():
         reserved = _decode(stored[node_id]) if node_id in stored else Reserved()
         free[node_id] = total_of(hardware).minus(reserved.with_roots(roots.get(node_id, NOTHING)))
@@ -177,7 +180,8 @@ def _find_another(there: str, needed: Resources) -> str:
 
 def _add_some(context: Context, transaction: Transaction) -> bool:
     """Add some new reservations to the sums, and return whether there are more."""
-    newest, added = transaction.number("reservation"), _last_added(transaction)
+    newest = transaction.number("reservation")
+    added = _last_added(transaction)
     if added == newest:
         return False
     if not added:

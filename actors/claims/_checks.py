@@ -51,7 +51,8 @@ def _refuse(case: Case, event: Event, reasons: list[str]) -> None:
     """Refuse a signature if there are reasons, and tell a farmer what to do with the money."""
     if not reasons:
         return
-    number, why = case.reservation.id, "; ".join(reasons)
+    number = case.reservation.id
+    why = "; ".join(reasons)
     message = f"reservation {number} has to be registered again with a change: {why}"
     if case.proposal:
         message = f"revision {case.proposal.number} of reservation {number} is not possible any more: {why}"
@@ -66,7 +67,8 @@ def revision_problems(
 ) -> list[Problem]:
     """Check a revision against its nodes and the other reservations. ``now`` is the `Context.deadline_time`."""
     revised = rules.with_fields(case.reservation, data_reservation=proposal.data)
-    wanted, plan = rules.needs(revised, proposal.options), rules.plan_of(case, proposal)
+    wanted = rules.needs(revised, proposal.options)
+    plan = rules.plan_of(case, proposal)
     known = msgspec.structs.replace(context.parties((), wanted.node_ids), needs=wanted)
     problems = [*check_users(context, reader, case, proposal), *check_free(context, reader, known, case)]
     if any(each.kind == "container" and (each.action == "add" or "volumes" in each.fields) for each in plan):

@@ -29,7 +29,8 @@ class UnpaidLimits:
 
     def add(self, reservation: Reservation) -> None:
         """Count a reservation that is about to be stored; raise `Conflict` if it is one too many."""
-        tid, ports = reservation.customer_tid, _ports_of(reservation)
+        tid = reservation.customer_tid
+        ports = _ports_of(reservation)
         before = self._upper_bounds.get(tid)
         if before is None or self._refusal(before, ports):
             before = self._count(tid)

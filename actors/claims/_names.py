@@ -25,7 +25,8 @@ class _Holder(NamedTuple):
     until: int = 0  # then, until when the name is kept
 
 
-_encode, _decode = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(list[_Holder]).decode
+_encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(list[_Holder]).decode
 
 
 def check_names(
@@ -43,7 +44,8 @@ def check_names(
 
 def update_names(transaction: Transaction, before: Case | None, after: Case, now: int) -> None:
     """Claim the names that a reservation holds now, and release those that it no longer holds."""
-    old, new = _held_by(before), _held_by(after)
+    old = _held_by(before)
+    new = _held_by(after)
     own = _Holder(after.reservation.customer_tid, after.reservation.id)
     for key in old ^ new:
         stored = _decode(transaction.document(NAMES, key) or _encode([]))

@@ -66,7 +66,10 @@ def check_held(reservation: Reservation, holders: Holders, used: Mapping[str, Co
     """
     problems = dict[str, Problem]()
     for hold, cases in holders:
-        node_id, name, path, port = hold.node_id, hold.name, hold.path, hold.port
+        node_id = hold.node_id
+        name = hold.name
+        path = hold.path
+        port = hold.port
         if not cases and not (port and port in used.get(node_id, ())):
             continue
         others = [each.reservation.id for each in cases if not _continues(reservation, each.reservation, name, node_id)]
@@ -98,10 +101,13 @@ def _holds_of(reservation: Reservation) -> list[Hold]:
     """Return what the networks of a reservation need on their nodes."""
     holds = []
     for position, network in enumerate(reservation.data_reservation.networks):
-        path, number, name = f"data_reservation.networks[{position}]", network.workload_id, network.name
+        path = f"data_reservation.networks[{position}]"
+        number = network.workload_id
+        name = network.name
         own = _digest(reservation.customer_tid, name)
         for index, resource in enumerate(network.network_resources):
-            node_id, port = resource.node_id, resource.wireguard_listen_port
+            node_id = resource.node_id
+            port = resource.wireguard_listen_port
             node = _digest(node_id)  # last, so that the documents of a network are on few pages of the store
             holds.append(Hold(own + node, node_id, number, name, f"{path}.name"))
             port_path = f"{path}.network_resources[{index}].wireguard_listen_port"

@@ -13,7 +13,8 @@ def check_used(context: Context, reader: Reader, reservation: Reservation, wante
     """Check the volumes and networks that a reservation uses of others. ``now`` is the `Context.deadline_time`."""
     if not (wanted.reservation_ids or wanted.network_nodes):
         return []
-    customer, records = reservation.customer_tid, list(reader.get_each(sorted(wanted.reservation_ids)))
+    customer = reservation.customer_tid
+    records = list(reader.get_each(sorted(wanted.reservation_ids)))
     for node_id in wanted.network_nodes:
         records.extend(reader.find(Filter(node_id=node_id, states=rules.LIVE, customer_tid=customer)))
     live = [
@@ -28,7 +29,8 @@ def check_used(context: Context, reader: Reader, reservation: Reservation, wante
 
 def check_users(context: Context, reader: Reader, case: Case, proposal: rules.Proposal) -> Iterator[Problem]:
     """Check that a revision removes no volume that another reservation mounts, and takes none of its addresses."""
-    number, plan = case.reservation.id, rules.plan_of(case, proposal)
+    number = case.reservation.id
+    plan = rules.plan_of(case, proposal)
     going = {rules.format_gwid(number, each.workload_id) for each in plan if each.action == "remove"}
     added = {each.workload_id for each in plan if each.action == "add"}
     new = {key: path for key, path, workload_id in _addresses(proposal.data) if workload_id in added}

@@ -52,7 +52,8 @@ class CallActor(Actor):
             raise TypeError(f"{cls.__name__} has other public attributes than its call: {', '.join(public)}")
         if public:
             (name,) = public
-            method, text = getattr(cls, name), inspect.cleandoc(cls.__doc__ or "")
+            method = getattr(cls, name)
+            text = inspect.cleandoc(cls.__doc__ or "")
             shared = [
                 f"```{block}\n{fields}\n```" for block, fields in cls._blocks.items() if f"```{block}" not in text
             ]
@@ -68,10 +69,12 @@ class CallActor(Actor):
 
     def on_receive(self, message: object) -> object:
         """Answer a call. The message is a mapping of the arguments by name, or a `Request`."""
-        arguments, self._caller = message, HOST
+        arguments = message
+        self._caller = HOST
         if isinstance(message, Request):
             check_access(self._call, message.caller)
-            arguments, self._caller = message.arguments, message.caller
+            arguments = message.arguments
+            self._caller = message.caller
             if message.named:
                 message.named.update({name: id_of(self._context, name, each) for name, each in message.named.items()})
                 arguments = {**arguments, **message.named}
@@ -85,7 +88,9 @@ class CallActor(Actor):
 
     def _read(self, message: Mapping[str, Any]) -> dict[str, Any]:
         """Return the converted arguments. Raises one `InputError` with all validation errors."""
-        call, given, problems = self._call, message, list[Problem]()
+        call = self._call
+        given = message
+        problems = list[Problem]()
         try:
             converted = self._input.convert(message, unknown=self._unknown, now=self._context.clock(), call=call.name)
             known = (*call.required, *call.optional)

@@ -83,7 +83,8 @@ class _NamedBody(_Body, frozen=True, array_like=False, forbid_unknown_fields=Tru
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode_list, _decode_map = msgspec.msgpack.Decoder(_Body).decode, msgspec.msgpack.Decoder(_NamedBody).decode
+_decode_list = msgspec.msgpack.Decoder(_Body).decode
+_decode_map = msgspec.msgpack.Decoder(_NamedBody).decode
 
 
 def _decode(body: bytes) -> _Body:

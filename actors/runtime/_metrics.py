@@ -69,7 +69,8 @@ class Polls:
         if node_id not in self.seen and (len(self.seen) >= self._limit or len(node_id) > _MAX_NAME_LENGTH):
             self.left_out += 1
             return False
-        self.seen[node_id], self._store_at[node_id] = steady, (steady + HOUR, now)
+        self.seen[node_id] = steady
+        self._store_at[node_id] = (steady + HOUR, now)
         return True
 
     def forget(self, node_id: str) -> None:
@@ -79,7 +80,8 @@ class Polls:
 
     def seconds_since_poll(self) -> list[tuple[float, str]]:
         """Return the seconds since each node's last poll, with its id, unsorted. Nodes are forgotten after a day."""
-        now, seen = self._clock(), self.seen.copy()
+        now = self._clock()
+        seen = self.seen.copy()
         for node_id, when in seen.items():
             if now - when >= DAY:
                 self.forget(node_id)
@@ -118,7 +120,8 @@ class RateLimit:
             self._left_out += 1
             return None
         self._not_before = now + self._interval
-        left_out, self._left_out = self._left_out, 0
+        left_out = self._left_out
+        self._left_out = 0
         return left_out
 
 
@@ -147,14 +150,16 @@ class Feed:
         self.number = 0
         self._limit = limit
         self._latest: deque[Happened] = deque(maxlen=limit)
-        self._append_lock, self._read_lock = Lock(), Lock()
+        self._append_lock = Lock()
+        self._read_lock = Lock()
         self._store: Store | None = None
         self._commit = self._elsewhere = 0
         self._listeners: list[Callable[[], object]] = []
 
     def follow(self, store: Store) -> None:
         """Follow the commits of a store from now on."""
-        self._store, self._elsewhere = store, store.changes_elsewhere()
+        self._elsewhere = store.changes_elsewhere()
+        self._store = store
         with store.read() as reader:
             self._commit = reader.appended_since(None).commit
         store.listen(lambda _: self._wake_all())

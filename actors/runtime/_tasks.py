@@ -80,7 +80,8 @@ class Tasks:
             self.now = max(now, self.now)
             drafted = [number for number, _ in reader.appended] if isinstance(reader, Transaction) else []
             self._read_again(reader, {*ids, *drafted, *self._due()})
-        self._commit, self.totals = commit, reader.totals()
+        self.totals = reader.totals()
+        self._commit = commit
 
     def _read_all(self, reader: Reader) -> None:
         self._clear()

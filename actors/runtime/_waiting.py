@@ -87,7 +87,8 @@ class WaitingPolls:
         self, node_id: str, seconds: float, look: Callable[[], object | None], empty: object, *, since: int
     ) -> tuple[Postponed, Callable[[], None]]:
         """Keep a poll that found no work in the round ``since``. Return its answer, and what ends it early."""
-        poll, number = _Poll(node_id, look, empty, Postponed()), next(self._numbers)
+        poll = _Poll(node_id, look, empty, Postponed())
+        number = next(self._numbers)
         if self._thread.ident is None:
             self._context.feed.wake(self._on_change)
             self._thread.start()
@@ -131,10 +132,12 @@ class WaitingPolls:
 
     def _nodes_to_check(self) -> Collection[str]:
         """Return the nodes that wait, and have a reservation that changed since the last call."""
-        before, changed = self._commit, self._changed_nodes()
+        before = self._commit
+        changed = self._changed_nodes()
         with self._lock:
             self.round += self._commit != before
-            missed, self._missed = self._missed, set()
+            missed = self._missed
+            self._missed = set()
             return list(self._by_node) if changed is None else [*filter(self._by_node.__contains__, changed | missed)]
 
     def _changed_nodes(self) -> set[str] | None:
@@ -164,7 +167,8 @@ class WaitingPolls:
                     poll.answer.set_result(reply)
 
     def _end_due(self) -> None:
-        now, due = monotonic(), []
+        now = monotonic()
+        due = []
         with self._lock:
             while self._ends and (self._ends[0][0] <= now or not self._polls):
                 due.append(heapq.heappop(self._ends)[1])

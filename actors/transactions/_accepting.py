@@ -39,7 +39,8 @@ def with_accepted(context: Context, case: Case) -> Case:
 
     The reservation need not be stored. Nothing is stored, and its state stays.
     """
-    farmers, known = rules.unpaid(case)[0], rules_for(context, {each.node_id for each in case.placements})
+    farmers = rules.unpaid(case)[0]
+    known = rules_for(context, {each.node_id for each in case.placements})
     if case.state > NextAction.deploy or not (farmers and known.accept_rules):
         return case
     with reading(context, sums=True) as reader:
@@ -51,7 +52,8 @@ def with_accepted(context: Context, case: Case) -> Case:
 
 def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
     """Apply changed rules to the reservations that wait on some nodes, and return the ids of those that they accept."""
-    waiting, accepted = dict[int, KnownEntries](), list[int]()
+    waiting = dict[int, KnownEntries]()
+    accepted = list[int]()
     with context.store.read() as reader:
         ids = {each for node_id in node_ids for each in reader.find_ids(Filter(node_id=node_id, states=_STATES))}
         records = (each for each in reader.get_each(sorted(ids)) if not context.documents.all_run(each))
@@ -78,7 +80,8 @@ def _acceptance(
 ) -> rules.Acceptance | None:
     """Return a farmer's acceptance of what a reservation asks her for; None if her rules do not accept it."""
     own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer}
-    others, fits = partial(_others, context, reader, case), partial(_fits, context, reader, case, known)
+    others = partial(_others, context, reader, case)
+    fits = partial(_fits, context, reader, case, known)
     return rules.acceptance_of(case, farmer, now, rules=own, others=others, fits=fits)
 
 

@@ -31,8 +31,8 @@ METADATA = "reservation_metadata"
 """The collection with the customers' own notes, by reservation id."""
 HOLD_RELEASED = "hold_released"
 """The call in the history when an unpaid reservation stops holding its capacity, names and ports."""
-TERMS_COUNTER, TERMS_VERSION = "reservation_terms", 1
-"""The store's counter that says which `Terms` all reservations have (see `_upgrade`), and its current value."""
+TERMS_COUNTER = "reservation_terms"  # the store's counter that says which `Terms` all reservations have; see `_upgrade`
+TERMS_VERSION = 1  # its current value
 _BATCH_SIZE = 64
 
 T = TypeVar("T")
@@ -142,7 +142,8 @@ def replayed(used: SignatureUse, *, path: str = "signature") -> Conflict:
 
 def _write(context: Context, transaction: Transaction, step: Step, cause: Cause, *, before: Case | None) -> Case:
     """Write the result of an event: the document, the queues, the history. Return the new reservation."""
-    case, reservation_id = step.case, step.case.reservation.id
+    case = step.case
+    reservation_id = step.case.reservation.id
     if not step.changed:
         return case
     record = context.documents.record(case)
@@ -179,7 +180,8 @@ def write_new(context: Context, transaction: Transaction, opened: Step, cause: C
 
     A single-use signature of the cause must not have been used yet.
     """
-    number, epoch = transaction.number("reservation") + 1, max(transaction.number("epoch"), cause.now)
+    number = transaction.number("reservation") + 1
+    epoch = max(transaction.number("epoch"), cause.now)
     if number == 1:  # not before, as only an empty store takes an archive
         transaction.raise_number(TERMS_COUNTER, TERMS_VERSION)
     case = opened.case.holding(rules.with_fields(opened.case.reservation, id=number, epoch=epoch))

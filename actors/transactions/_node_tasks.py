@@ -12,8 +12,8 @@ from ...rules import Availability, NextAction
 from ..runtime._context import Context
 from ._lost_nodes import LOST, OFFLINE_AFTER, offline_nodes
 
-APPROVE, OFFLINE = "nodes_approve", "node_offline"
-"""The tasks of farmers about their nodes."""
+APPROVE = "nodes_approve"  # a farmer's task: to approve a node
+OFFLINE = "node_offline"  # a farmer's task: to look after an offline node
 _AVAILABILITY = "node_availability"  # a collection of the directory
 _NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
 _MAX_RESERVATIONS = 100
@@ -48,7 +48,8 @@ class NodeTasks:
             with self._context.store.read() as reader:
                 stored = list(reader.documents(_AVAILABILITY))
                 tasks = self._tasks_among(reader, stored)
-            self._found, self._valid_during = self._group(tasks), range(now, now + len(stored) // _NODES_PER_SECOND)
+            self._found = self._group(tasks)
+            self._valid_during = range(now, now + len(stored) // _NODES_PER_SECOND)
         return self._found
 
     def of(self, farmer_tid: int) -> list[NodeTask]:
@@ -61,7 +62,8 @@ class NodeTasks:
 
     def _tasks_among(self, reader: Reader, stored: Iterable[tuple[Key, bytes]]) -> list[NodeTask]:
         """Return the tasks about some nodes, given their stored availability."""
-        nodes, before = {str(key): _decode(body) for key, body in stored}, self._context.clock() - OFFLINE_AFTER
+        nodes = {str(key): _decode(body) for key, body in stored}
+        before = self._context.clock() - OFFLINE_AFTER
         tasks = [NodeTask(node_id, APPROVE) for node_id, node in nodes.items() if node.waits]
         suspects = [node_id for node_id, node in nodes.items() if 0 < node.seen < before]
         offline = offline_nodes(self._context, suspects) if suspects else {}

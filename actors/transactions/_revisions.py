@@ -28,7 +28,8 @@ class Revision(msgspec.Struct, frozen=True, omit_defaults=True):
     digests: Mapping[int, str] = {}  # of the images that ran, by workload id
 
 
-_encode, _decode = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(Revision).decode
+_encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(Revision).decode
 
 
 def store_revision(transaction: Transaction, case: Case, revision: Revision) -> None:
@@ -40,7 +41,8 @@ def store_revision(transaction: Transaction, case: Case, revision: Revision) -> 
 
 def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
     """Store the outcome of each revision that stopped waiting, or stopped being the current one."""
-    changes, waiting = rules.changes_of(after), before.proposal
+    changes = rules.changes_of(after)
+    waiting = before.proposal
     if after.revision != before.revision:
         outcome = rules.outcome_of(before).replace("starting", "unfinished")
         _note(transaction, after, before.revision, outcome=outcome, digests=_digests(before))

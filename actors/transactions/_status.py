@@ -31,11 +31,13 @@ def warnings_for(context: Context, case: rules.Case, wording: rules.Wording | No
     """Return the warnings of a reservation, which need not be stored yet."""
     if case.state > rules.NextAction.deploy:
         return []
-    reservation, wording = case.reservation, wording or _OfReplies(context)
+    reservation = case.reservation
+    wording = wording or _OfReplies(context)
     interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
     nodes = context.parties((), interactive).availability if interactive else {}
     with context.store.read() as reader:
-        others, since = _related(context, reader, case), stored_clock(reader).since
+        others = _related(context, reader, case)
+        since = stored_clock(reader).since
         entries = map(context.documents.history.decode, reader.history(reservation.id) if reservation.id else ())
         ran_before = any(each.call == "set_workload_result" and each.epoch < since for each in entries)
     offline = offline_nodes(context, _running_nodes(case))
@@ -54,7 +56,8 @@ class _Accounts:
     """Finds the current accounts of farms. Each is looked up once."""
 
     def __init__(self, context: Context) -> None:
-        self._account_of, self._farm_of = cache(context.account_of), cache(context.farm_of)
+        self._account_of = cache(context.account_of)
+        self._farm_of = cache(context.farm_of)
 
     def added_to(self, case: rules.Case, priced: Priced) -> Priced:
         """Return a price or a payment with the current account. A farm that is gone or sold keeps the earlier one."""
@@ -72,7 +75,8 @@ def payments_for(context: Context, case: rules.Case) -> list[rules.Payment]:
 def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
     """Return the customer's other reservations that may share a volume or a network with one."""
     reservation = case.reservation
-    data, lenders = reservation.data_reservation, rules.needs(reservation).reservation_ids
+    data = reservation.data_reservation
+    lenders = rules.needs(reservation).reservation_ids
     names = [each.name for each in data.networks] + [each.network_id for each in data.kubernetes]
     names += [each.network_id for container in data.containers for each in container.network_connection]
     # A customer can have thousands on a node. Only a few have one of these texts, and decoding the others takes long.
@@ -109,7 +113,8 @@ class Statuses:
             self._new_task(**{name: getattr(each, name) for name in _OF_TASK}, free=each.is_free)
             for each in rules.tasks_of(case, now=self._now)
         ]
-        requests, offline = case.terms.requests, sum(map(self._is_offline, _running_nodes(case)))
+        requests = case.terms.requests
+        offline = sum(map(self._is_offline, _running_nodes(case)))
         payments = [self._accounts.added_to(case, each) for each in rules.payments_of(settled, self._now)]
         return self._new(
             summary=rules.summary_of(case, statuses, self._now, self._name, offline=offline),

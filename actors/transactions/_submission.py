@@ -83,10 +83,13 @@ def text_of(context: Context, submission: Submission) -> str:
 
 def _read_data(context: Context, sent: object, text: str) -> tuple[Data, list[Problem], Mapping[str, Any] | None]:
     """Return the data, an error if ``json`` and ``data_reservation`` differ, and the parsed ``json``."""
-    model, path, now = context.documents.data, "data_reservation", context.clock()
+    model = context.documents.data
+    path = "data_reservation"
+    now = context.clock()
     if not text:
         return cast("Data", model.convert({} if sent is None else sent, path=path, now=now)), [], None
-    problems, unsigned = Problems(), None
+    problems = Problems()
+    unsigned = None
     signed: Any = None
     with problems:
         signed = _read_json(text, context.settings)

@@ -48,8 +48,10 @@ def _run(changes: list[Change[None]], transaction: Transaction) -> None:
 
 def _change_for(context: Context, case: Case) -> Change[None] | None:
     """Return what a reservation needs; None for nothing."""
-    terms, nodes = case.terms, {each.node_id for each in case.placements}
-    added, former = dict[str, object](), list[tuple[int, str]]()
+    terms = case.terms
+    nodes = {each.node_id for each in case.placements}
+    added = dict[str, object]()
+    former = list[tuple[int, str]]()
     if not case.is_over and len(case.farmers) > 1 and not terms.owners:
         added["owners"] = _owners(context, case, nodes)
     holds_until = context.deadline_time() + context.settings.unpaid_hold

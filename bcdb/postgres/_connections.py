@@ -95,7 +95,8 @@ class Connection(psycopg.Connection[Row]):
         self.timeline = ""  # the WAL timeline, which rises with each failover; empty if the server has none
         self.add_notice_handler(self._count_warnings)
         # These cursors are reused, as a cursor caches how to convert each type.
-        self._querying, self._sending = self.cursor(binary=True), self.cursor(binary=True)
+        self._querying = self.cursor(binary=True)
+        self._sending = self.cursor(binary=True)
         self._open_pipeline: psycopg.Pipeline | None = None
 
     def query(self, statement: str, parameters: Parameters = ()) -> list[Row]:

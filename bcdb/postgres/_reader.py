@@ -27,8 +27,8 @@ TABLES = {
 }
 """The name of each table in the database, with its columns for keys and values."""
 
-_FIRST_PAGE, _PAGE = 50, 500
-"""The number of rows in the first page, and in later ones. Most callers need few rows."""
+_FIRST_PAGE = 50  # rows; most callers need few
+_PAGE = 500  # rows in each later page
 
 _COUNT_INDEX = """
     SELECT (SELECT count(*) FROM document_value) + (SELECT count(*) FROM node_reservation)
@@ -83,7 +83,8 @@ class PostgresView(View):
 
     def paged(self, read_page: Callable[[Row | None, int], list[Row]]) -> Iterator[Row]:
         """Yield all rows, page by page. ``read_page`` gets the last row so far (None at first) and the page size."""
-        last, size = None, _FIRST_PAGE
+        last = None
+        size = _FIRST_PAGE
         while True:
             rows = read_page(last, size)
             for row in rows:
@@ -91,7 +92,8 @@ class PostgresView(View):
                 yield row
             if len(rows) < size:
                 return
-            last, size = rows[-1], _PAGE
+            last = rows[-1]
+            size = _PAGE
 
     def get(self, table: str, key: bytes) -> bytes | None:
         name, column, value = TABLES[table]
@@ -122,7 +124,8 @@ class PostgresView(View):
 
     def count(self, table: str) -> int:
         connection = self.connection
-        before, connection.timeout = connection.timeout, SCAN_TIMEOUT
+        before = connection.timeout
+        connection.timeout = SCAN_TIMEOUT
         number = int(self.search(_COUNT_INDEX if table == INDEX else f"SELECT count(*) FROM {TABLES[table][0]}")[0][0])
         connection.timeout = before
         return number
@@ -191,7 +194,8 @@ class PostgresReader(TablesReader):
         given = {"node": _bytes(wanted.node_id), "customer": wanted.customer_tid}
 
         def page(last: Row | None, size: int) -> list[Row]:
-            low, high = lowest, stop - 1
+            low = lowest
+            high = stop - 1
             if last is not None:
                 low, high = (low, last[0] - 1) if wanted.newest else (last[0] + 1, high)
             return (
@@ -208,10 +212,14 @@ class PostgresReader(TablesReader):
 
 def _search(wanted: Filter, states: Iterable[int], columns: str) -> str:
     """Return the statement for a filter: one range of an index for each state."""
-    tables, key, state = "reservation AS r", "r.id", "r.state"
+    tables = "reservation AS r"
+    key = "r.id"
+    state = "r.state"
     conditions = []
     if wanted.node_id:
-        tables, key, state = "node_reservation AS n", "n.reservation_id", "n.state"
+        tables = "node_reservation AS n"
+        key = "n.reservation_id"
+        state = "n.state"
         if "r." in columns or wanted.customer_tid is not None:
             tables += " JOIN reservation AS r ON r.id = n.reservation_id"
         conditions.append("n.node_id = %(node)s")
@@ -233,7 +241,8 @@ def has_work(node_id: str, states: tuple[int, ...], from_id: int, now: int = 0) 
             OR EXISTS (SELECT 1 FROM node_reservation
                 WHERE node_id = %s AND reservation_id >= %s AND state IN ({numbers or "NULL"}))
             OR EXISTS (SELECT 1 FROM reservation WHERE deadline > 0 AND deadline <= %s)"""
-    node, highest = _bytes(node_id), MAXIMUM_NUMBER
+    node = _bytes(node_id)
+    highest = MAXIMUM_NUMBER
     queue = bytes((min(len(node), 255),)) + node  # the beginning of its keys
     return statement, (queue, queue + keys.HIGHEST, node, min(max(from_id, 0), highest), min(now, highest))
 

@@ -161,5 +161,6 @@ def describe(settings: dict[str, str], standbys: int) -> list[Promise]:
         sentence = "none of the standbys that have to confirm changes is there: changes wait until one is back"
         following = "start the standbys, or find out why they do not stream"
     else:
-        sentence, following = "changes are on more than one machine when they are acknowledged", ""
+        sentence = "changes are on more than one machine when they are acknowledged"
+        following = ""
     return [*found, Promise(is_kept=True, sentence=sentence, following=following)]

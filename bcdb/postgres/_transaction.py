@@ -224,14 +224,16 @@ def changing(connection: Connection, *, lock_timeout: int = 5000) -> Iterator[Ch
     After any psycopg error except `UnconfirmedError`, nothing was stored. ``lock_timeout`` is how long to wait
     for each lock, in milliseconds; 0 for no limit.
     """
-    view, is_committing = ChangingView(connection), False
+    view = ChangingView(connection)
+    is_committing = False
     try:
         with connection.together():
             connection.send("BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE")
             connection.send(_BEGIN, (str(lock_timeout),))
             connection.send(LOCK_LAYOUT)  # only the server that has locked this row can write
             yield view
-            connection.warnings, is_committing = 0, True
+            connection.warnings = 0
+            is_committing = True
             view.flush()
             ended = connection.send("COMMIT")
     except BaseException as error:

@@ -95,7 +95,8 @@ _Any = ReservationEntry | HistoryEntry | PendingEntry | SignatureEntry | Counter
 
 def write_archive(stream: BinaryIO, entries: Iterable[KeyedEntry], total: int, progress: Progress | None = None) -> int:
     """Write an archive, and return the number of entries. ``total`` is the expected number, for the progress."""
-    digest, counts = hashlib.sha256(), Counter[str]()
+    digest = hashlib.sha256()
+    counts = Counter[str]()
 
     def write(item: object) -> None:
         packed = encode(item)
@@ -131,7 +132,9 @@ def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[Entry]:
     try:
         name, version, layout = msgspec.convert(next(objects, (None, b""))[0], tuple[str, int, int])
     except msgspec.ValidationError:
-        name, version, layout = "", 0, 0
+        name = ""
+        version = 0
+        layout = 0
     if name != _NAME:
         raise InputError("this is not an archive of a store")
     if version != ARCHIVE or layout > _LAYOUT:
@@ -156,7 +159,10 @@ def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[Entry]:
 
 def _objects(stream: BinaryIO) -> Iterator[tuple[object, bytes]]:
     """Yield the objects of a stream, each with the SHA-256 of all bytes before it. Refuse a truncated stream."""
-    unpacker, digest, unhashed, hashed = msgpack.Unpacker(), hashlib.sha256(), bytearray(), 0
+    unpacker = msgpack.Unpacker()
+    digest = hashlib.sha256()
+    unhashed = bytearray()
+    hashed = 0
     try:
         while chunk := stream.read(_CHUNK_SIZE):
             unhashed += chunk

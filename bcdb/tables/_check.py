@@ -63,7 +63,9 @@ def rebuild_tables(view: WritableView, transaction: TablesTransaction, progress:
     view.clear(INDEX)
     for key, _ in view.scan(COUNTERS, keys.total(0), keys.total(255) + b"\0"):
         view.delete(COUNTERS, key)
-    states, last, documents = Counter[int](), (0, 0), 0
+    states = Counter[int]()
+    last = (0, 0)
+    documents = 0
     total = view.count(RESERVATIONS) + view.count(DOCUMENTS)
     for _, what, stored, rows in counted(_each_indexed(view), progress, total):
         documents += 1
@@ -116,7 +118,10 @@ def _problems_of(view: View, reader: TablesReader, indexed: Indexed) -> list[str
 
 def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
     """Check the index rows of every document, the order of the reservations' epochs, and the counters."""
-    states, last_id, last_epoch, needed = Counter[int](), 0, 0, 0
+    states = Counter[int]()
+    last_id = 0
+    last_epoch = 0
+    needed = 0
     for indexed in _each_indexed(view):
         _, what, stored, rows = indexed
         found = _problems_of(view, reader, indexed)
@@ -125,7 +130,8 @@ def _check_indexed(view: View, reader: TablesReader) -> Iterator[list[str]]:
             if stored.epoch < last_epoch:
                 found.append(f"{what} has an epoch below that of reservation {last_id}")
             states[stored.state] += 1
-            last_id, last_epoch = stored.id, stored.epoch
+            last_id = stored.id
+            last_epoch = stored.epoch
         yield found
     size = view.count(INDEX)
     if size != needed:
@@ -175,7 +181,8 @@ def _check_history(view: View, reader: TablesReader) -> Iterator[list[str]]:
         reservation_id, number = keys.pair(key)
         found = []
         if reservation_id != owner:
-            owner, sequence = reservation_id, 0
+            owner = reservation_id
+            sequence = 0
             found = orphan_problems(reader, "a history", owner)
         if number != sequence + 1:
             found.append(f"the history of reservation {owner} lacks entry {sequence + 1}")

@@ -109,7 +109,8 @@ class Reader:
     def history(self, reservation_id: int) -> Iterator[bytes]:
         """Yield the history entries of a reservation, oldest first, as they were appended."""
         if 1 <= reservation_id <= MAXIMUM_NUMBER:
-            start, stop = keys.ID.pack(reservation_id), keys.ID.pack(reservation_id + 1)
+            start = keys.ID.pack(reservation_id)
+            stop = keys.ID.pack(reservation_id + 1)
             yield from (entry for _, entry in self._view.scan(HISTORY, start, stop))
 
     def document(self, collection: str, key: Key) -> bytes | None:
@@ -199,7 +200,8 @@ class Reader:
 
     def _bounds(self, wanted: Filter) -> tuple[int, int]:
         """Return the lowest id that can match, and the one after the highest. Epochs rise with the ids."""
-        lowest, stop = wanted.from_id, (wanted.to_id or MAXIMUM_NUMBER) + 1
+        lowest = wanted.from_id
+        stop = (wanted.to_id or MAXIMUM_NUMBER) + 1
         if wanted.after_epoch > 0:
             lowest = max(lowest, self._first_after(min(wanted.after_epoch, MAXIMUM_NUMBER)))
         return min(max(lowest, 0), MAXIMUM_NUMBER + 1), min(max(stop, 0), MAXIMUM_NUMBER + 1)

@@ -137,14 +137,16 @@ class Timeline(Histogram):
 
     def note(self, value: float) -> None:
         super().note(value)
-        minute, largest = int(monotonic() // 60), value
+        minute = int(monotonic() // 60)
+        largest = value
         if self._minutes and self._minutes[-1][0] == minute:
             largest = max(value, self._minutes.pop()[1])
         self._minutes.append((minute, largest))
 
     def recent(self) -> list[float]:
         """Return the largest value of each minute of the last hour, the newest last; 0 for a minute without values."""
-        known, now = dict(self._minutes.copy()), int(monotonic() // 60)
+        known = dict(self._minutes.copy())
+        now = int(monotonic() // 60)
         first = max(min(known, default=now + 1), now - _TIMELINE_MINUTES + 1)
         return [known.get(minute, 0.0) for minute in range(first, now + 1)]
 

@@ -197,7 +197,8 @@ class TablesTransaction(TablesReader, Transaction):
 
     def __init__(self, view: WritableView) -> None:
         super().__init__(view)
-        self.appended, self.positions = [], []
+        self.appended = []
+        self.positions = []
         self._raised = set()
 
     def index(self, stored: Record | Document | None, rows: dict[bytes, bytes]) -> None:  # noqa: ARG002 - a database needs it

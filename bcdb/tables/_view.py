@@ -7,8 +7,13 @@ from collections.abc import Iterable, Iterator
 from heapq import merge
 from operator import itemgetter
 
-RESERVATIONS, HISTORY, PENDING, SIGNATURES = "reservations", "history", "pending", "signatures"
-COUNTERS, DOCUMENTS, INDEX = "counters", "documents", "index"
+RESERVATIONS = "reservations"
+HISTORY = "history"
+PENDING = "pending"
+SIGNATURES = "signatures"
+COUNTERS = "counters"
+DOCUMENTS = "documents"
+INDEX = "index"
 TABLES = RESERVATIONS, HISTORY, PENDING, SIGNATURES, COUNTERS, DOCUMENTS, INDEX
 
 CLOSED = "this store is closed; open it again"

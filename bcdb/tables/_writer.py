@@ -62,12 +62,17 @@ class Job(Generic[T]):
 
     def run(self, transaction: Transaction) -> None:
         """Run the change, and keep its result until the commit. It can run again if nothing was stored."""
-        self.error, self.appended, self.positions = None, [], []
+        self.error = None
+        self.appended = []
+        self.positions = []
         self._result = self._change(transaction)
-        self.appended, self.positions = transaction.appended, transaction.positions
+        self.appended = transaction.appended
+        self.positions = transaction.positions
 
     def fail(self, error: BaseException) -> None:
-        self.error, self.appended, self.positions = error, [], []
+        self.error = error
+        self.appended = []
+        self.positions = []
 
     def answer(self) -> None:
         try:
@@ -90,7 +95,8 @@ class Batch:
 
     def __iter__(self) -> Iterator[Sequence[Job[Any]]]:
         """Yield the changes taken so far, then groups of waiting ones, until none waits."""
-        group, self._has_run = list(self.jobs), Event()
+        group = list(self.jobs)
+        self._has_run = Event()
         while group:
             yield group
             group = list(islice(iter(self._take, None), _MAX_BATCH_SIZE - len(self.jobs)))
@@ -213,9 +219,11 @@ class Writer:
         self._woken.clear()
         first = self._take()
         if first is not None:
-            self._batch, self.figures.busy_since = Batch(first, self._take), monotonic()
+            self._batch = Batch(first, self._take)
+            self.figures.busy_since = monotonic()
             self._perform(self._batch)
-            self._batch, self.figures.busy_since = None, 0.0
+            self._batch = None
+            self.figures.busy_since = 0.0
         return not (self.stopping and not self._queue)
 
     def _take(self) -> Job[Any] | None:
@@ -227,7 +235,8 @@ class Writer:
         return None
 
     def _perform(self, batch: Batch) -> None:
-        begun, jobs = perf_counter(), batch.jobs
+        begun = perf_counter()
+        jobs = batch.jobs
         try:
             self._committer.commit(batch)
         except BaseException as error:  # noqa: BLE001 - some of the changes may still succeed alone

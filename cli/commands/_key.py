@@ -43,7 +43,8 @@ def new(session: Session, name: Name, *, no_passphrase: NoPassphrase = False) ->
 @command("key list")
 def list_keys(session: Session) -> None:
     """List your keys."""
-    keyring, keys = session.keyring(), []
+    keyring = session.keyring()
+    keys = []
     for name in keyring.names():
         try:
             keys.append(_summary(name, keyring.get(name)))
@@ -116,7 +117,8 @@ def change_passphrase(session: Session, name: Known, *, no_passphrase: NoPassphr
     The current one is read from the terminal or from WORKLOADMANAGER_PASSPHRASE, the new one from the terminal or
     from WORKLOADMANAGER_NEW_PASSPHRASE. Older copies of the key file keep the old passphrase.
     """
-    created, key = session.keyring().get(name).created, session.key(name)
+    created = session.keyring().get(name).created
+    key = session.key(name)
     passphrase = "" if no_passphrase else choose_passphrase(name, again=True)
     session.keyring().add(KeyFile.of(name, key, created=created, passphrase=passphrase), replace=True)
     show(session, name)

@@ -80,12 +80,14 @@ def log_in(
     if key and not (roles or (grid in grids and grids[grid]["role"])):
         raise InputError("say whose key it is, with --user, --node or --operator", path="--key")
     if grid in grids and not roles:
-        login, name = _with_key(session, grids.pop(grid), key), name or grid
+        login = _with_key(session, grids.pop(grid), key)
+        name = name or grid
     else:
         login = _try(session, grids[grid]["connect"] if grid in grids else grid, "".join(roles), key)
         name = name or _name_for(login, grids)
     replaced = grids.get(name)
-    grids[name], logins["current"] = login, name
+    grids[name] = login
+    logins["current"] = name
     write_logins(session.logins, logins)
     session.say({"name": name, **login}, f"Commands now use {_described(name, login)}.")
     if replaced and not _is_same(replaced, login):
@@ -180,11 +182,13 @@ def who_am_i(session: Session) -> None:
 def _stored_role(session: Session, identity: str) -> str:
     """Return the role of the stored login, with the name that its user has now. The login keeps that name."""
     logins = read_logins(session.logins)
-    login, (kind, _, tid) = logins["grids"][logins["current"]], identity.partition(":")
+    login = logins["grids"][logins["current"]]
+    kind, _, tid = identity.partition(":")
     if kind == "user" and login["role"] != identity:
         with suppress(WorkloadManagerError, OSError):  # then it shows the earlier name
             if (role := f"user:{session.client.phonebook.get(int(tid)).name}") != login["role"]:
-                login["role"], login["identity"] = role, identity
+                login["role"] = role
+                login["identity"] = identity
                 write_logins(session.logins, logins)
     return login["role"]
 

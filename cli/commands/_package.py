@@ -30,9 +30,11 @@ Folder = Annotated[str, Option(metavar="FOLDER", help="The new folder; by defaul
 def new(session: Session, name: Name, *, folder: Folder = "") -> None:
     """Create a small package that works: a model, two calls and a test."""
     if "/" in name and not folder:
-        name, folder = Path(name).name, name
+        folder = name
+        name = Path(name).name
     package = _package_name(name)
-    root, names = Path(folder or package), {"shop": package, "Shop": package.title().replace("_", "")}
+    root = Path(folder or package)
+    names = {"shop": package, "Shop": package.title().replace("_", "")}
     try:
         root.mkdir(parents=True)
         for source, target in FILES.items():

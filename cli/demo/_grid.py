@@ -22,7 +22,8 @@ from .._entries import sign_reservation
 from .._simulation import offer_everything, simulated_report
 from .._text import Record
 
-_MINUTE, _HOUR = 60, 3600
+_MINUTE = 60
+_HOUR = 3600
 _EVENT_INTERVAL = 8.0  # seconds between two events
 _ALL = 99  # more steps or workloads than any reservation has
 _AFTER_ALL = 2**31 - 2  # a cursor with which a node gets only its queue
@@ -58,7 +59,8 @@ class DemoGrid:
         self._numbers = count(1)
         self._data = tomllib.loads(Path(__file__).with_name("demo.toml").read_text("utf-8"))
         self._orders = [Order(**each) for each in self._data["orders"]]
-        self._ago, self._chance = 30.0 * 24 * _HOUR, random.Random(3)  # noqa: S311 - for a demo
+        self._ago = 30.0 * 24 * _HOUR
+        self._chance = random.Random(3)  # noqa: S311 - for a demo
         http = Http(listen=address, **self._data["web"])
         self.manager = start(":memory:", clock=lambda: time.time() - self._ago, http=http)
         names = [*self._data["customers"], *self._data["signers"], *(farm["farmer"] for farm in self._data["farms"])]
@@ -122,7 +124,8 @@ class DemoGrid:
                 data |= {"since": each.content["revision"]["since"]} if "revision" in each.content else {}
                 said: dict[str, Any] = {"state": 1, "message": "", "data_json": json.dumps(data)}
                 if fails and is_container:
-                    said, fails = {"state": 0, "message": fails, "data_json": ""}, ""
+                    said = {"state": 0, "message": fails, "data_json": ""}
+                    fails = ""
                 result = {**said, "signature": sign_result(self._nodes[node_id][0], **said)}
                 self.manager.set_workload_result(global_workload_id=each.workload_id, result=result)
 
@@ -143,7 +146,8 @@ class DemoGrid:
                 node = {"node_id": key.node_id, "farm_id": farm_id, "location": farm["location"]}
                 self.manager.nodes_add(node={**node, "total_resources": farm["each"]})
                 if "domain" in farm and not index:  # the farms that follow without a domain use it, too
-                    gateway, public = (key.node_id, farm["domain"]), {"master": "eth0", "ipv4": f"192.0.2.{farm_id}/24"}
+                    gateway = (key.node_id, farm["domain"])
+                    public = {"master": "eth0", "ipv4": f"192.0.2.{farm_id}/24"}
                     self.manager.nodes_set_public_iface(node_id=key.node_id, public=public)
                     offer_everything(self.manager, *gateway, images=["docker"], name_price="0.50")
                 else:
@@ -156,7 +160,8 @@ class DemoGrid:
         reserved = {node.node_id: node.reserved for node in self.manager.nodes_find().nodes}
         for node_id in list(self._nodes)[:-2]:
             self.manager.workloads_list(node_id=node_id, cursor=_AFTER_ALL)
-            kept, share = reserved[node_id], self._chance.uniform(0.3, 0.9)
+            kept = reserved[node_id]
+            share = self._chance.uniform(0.3, 0.9)
             used = {"cru": kept.cpu, "mru": kept.memory // 1024, "hru": kept.hdd, "sru": kept.ssd}
             resource = {name: int(amount * share) for name, amount in used.items()}
             self.manager.nodes_update_used_capacity(node_id=node_id, resource=resource)
@@ -164,7 +169,8 @@ class DemoGrid:
     def _background(self) -> Iterator[Order]:
         """Yield older reservations, most of which are deployed."""
         for number in range(60):
-            node, customer = self._chance.randrange(len(self._nodes) - 2), self._chance.choice(self._data["customers"])
+            node = self._chance.randrange(len(self._nodes) - 2)
+            customer = self._chance.choice(self._data["customers"])
             order = Order(
                 719 - 11.6 * number, f"Site {number + 1}", customer, f"c{node} v{node}", site=f"site-{number + 1}"
             )
@@ -197,7 +203,8 @@ class DemoGrid:
 
     def _reservation(self, order: Order) -> dict[str, Any]:
         """Return the reservation, with a network for its containers and machines."""
-        now, nodes = int(time.time()), list(self._nodes)
+        now = int(time.time())
+        nodes = list(self._nodes)
         parts = [(token[0], nodes[int(token[1:])]) for token in order.what.split()]
         data: dict[str, Any] = {
             "description": order.title,
@@ -210,10 +217,12 @@ class DemoGrid:
         for kind, node_id in parts:
             ((field, content),) = self._data["workloads"][kind].items()
             data.setdefault(field, []).append({**content, "node_id": node_id})
-        joined, hubs = [node_id for kind, node_id in parts if kind in "ck"], []
+        joined = [node_id for kind, node_id in parts if kind in "ck"]
+        hubs = []
         if order.site:
             gateway, domain = self._gateways[data["containers"][0]["node_id"]]
-            data["containers"][0]["publish"], hubs = [Publication(f"{order.site}.{domain}", 80, gateway)], [gateway]
+            data["containers"][0]["publish"] = [Publication(f"{order.site}.{domain}", 80, gateway)]
+            hubs = [gateway]
         if joined:
             name = f"net{next(self._numbers)}"  # a node has each name only once
             entries = list(map(self.manager.directory.get_node, dict.fromkeys([*hubs, *joined])))

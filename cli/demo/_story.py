@@ -45,7 +45,8 @@ class Server:
     """A server in another process, where everybody logs in with a key."""
 
     def __init__(self, folder: Path, timeout: float) -> None:
-        self._folder, self._timeout = folder, timeout
+        self._folder = folder
+        self._timeout = timeout
         self._address = f"unix://{folder / 'socket'}"
         self._clients = ExitStack()
         self.start()
@@ -97,7 +98,8 @@ class Node:
     """A node that runs workloads in a folder, or simulates them if it has none."""
 
     def __init__(self, name: str, log_in: LogIn, folder: Path | None) -> None:
-        self.name, self.key = name, signing.Key.generate()
+        self.name = name
+        self.key = signing.Key.generate()
         self.calls = log_in(f"node:{self.key.node_id}", self.key)
         self.agent = NodeAgent(self.calls, key=self.key, deploy=self._deploy, delete=self._delete)
         unseal = partial(signing.unseal, self.key)
@@ -176,7 +178,8 @@ class Story:
     """
 
     def __init__(self, log_in: LogIn, server: Server | None, folder: Path | None) -> None:
-        self._log_in, self._server = log_in, server
+        self._log_in = log_in
+        self._server = server
         self._stranger = log_in()
         names = ("customer", "co-signer A", "co-signer B", "co-signer C", "farmer north", "farmer south", "outsider")
         self._customer, *self._cosigners, north, south, self._outsider = map(self._person, names)
@@ -230,7 +233,8 @@ class Story:
         _show("", f"{sign}  {who:12}  {what}{after and paint(Style.DIM, f'  → {after}')}")
 
     def _customer_orders(self) -> None:
-        calls, tids = self._customer.calls, [person.tid for person in (self._customer, *self._cosigners)]
+        calls = self._customer.calls
+        tids = [person.tid for person in (self._customer, *self._cosigners)]
         network = make_network("shop", [node.calls.directory.get_node(node.key.node_id) for node in self._nodes])
         north, south = (node.key.node_id for node in self._nodes)
         container = {"flist": f"docker://{LOCAL_IMAGE}", "capacity": {"cpu": 1, "memory": 64}}
@@ -268,7 +272,8 @@ class Story:
             south.agent.run_once()
         self._step(south.name, f"deploys {did}")
         if south.machine:
-            visitor, until = f"{self._reservation.id}-3", time.monotonic() + TIMEOUT
+            visitor = f"{self._reservation.id}-3"
+            until = time.monotonic() + TIMEOUT
             while not (page := " ".join(south.machine.logs.last_lines(visitor))) and time.monotonic() < until:
                 time.sleep(POLL_INTERVAL)
             self._step("container", f"{visitor} on node south reads the page of the shop on node north: {page}")
@@ -279,7 +284,9 @@ class Story:
             self._server.kill()
 
     def _three_attempts_are_refused(self) -> None:
-        made, outsider, agreed = self._reservation, self._outsider, self._cosigners[1]
+        made = self._reservation
+        outsider = self._outsider
+        agreed = self._cosigners[1]
         north, south = self._nodes
         seen = signing.sign(agreed.key, "provision", json=made.json, reservation_id=made.id, tid=agreed.tid)
         reuse = partial(outsider.calls.sign_delete, reservation_id=made.id, tid=agreed.tid, signature=seen)

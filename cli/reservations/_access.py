@@ -123,7 +123,8 @@ def say_how_to_reach(session: Session, reply: Record) -> None:
     """Print how to connect to the network, the addresses of the running workloads, and the published URLs."""
     if session.as_json:
         return
-    data, where = reply.reservation.data_reservation, "at"
+    data = reply.reservation.data_reservation
+    where = "at"
     inside, outside = rules.answers_at(data, reply.status.workloads)
     named = [each for each in reply.status.workloads if each.name]
     names = {address: each.name for each in named for address in chain(*rules.answers_at(data, [each]))}

@@ -25,7 +25,8 @@ Yes = Annotated[bool, Option("--yes", "-y", help="Sign without asking.")]
 DryRun = Annotated[bool, Option("--dry-run", help="Only show the plan; sign and store nothing.")]
 DELETE_DATA = "Delete the data of a removed volume or container, by name or id, as db or 7-2; can be repeated."
 DeleteData = Annotated[list[str] | None, Option(metavar="NAME", help=DELETE_DATA)]
-OF_RESERVATION, OF_REVISION = ("sign_provision", "sign_farmer"), ("sign_change", "sign_change_paid")
+OF_RESERVATION = ("sign_provision", "sign_farmer")
+OF_REVISION = ("sign_change", "sign_change_paid")
 
 
 def confirm(session: Session, question: str, *, yes: bool) -> None:
@@ -68,7 +69,9 @@ class Run:
 
     def show(self, change: drafts.Change, what: str = "") -> None:
         """Show the plan of a revision, what it costs, and who has to sign."""
-        session, present, dry_run = self.session, change.present, change.dry_run
+        session = self.session
+        present = change.present
+        dry_run = change.dry_run
         name = f" ({present.current.name})" if present.current.name else ""
         if change.text:
             say_plan(session, f"Revision {present.next} of reservation {present.id}{name}{what}:", dry_run)
@@ -112,7 +115,8 @@ class Run:
 
         ``revision`` is the number and the text of the only revision that may be signed.
         """
-        session, manager = self.session, self.session.manager
+        session = self.session
+        manager = self.session.manager
         while True:
             reply = with_current_revision(manager.reservation_get, reservation_id=reservation_id, status=True)
             call = next(iter(self.own_tasks(reply)), "")

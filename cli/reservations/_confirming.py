@@ -92,7 +92,8 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
 
     ``reply`` has the history and the status. By default, the request is the one that waits for this signer.
     """
-    status, farmer = reply.status, signer if as_farmer else 0
+    status = reply.status
+    farmer = signer if as_farmer else 0
     if not status.requests:
         raise InputError("nobody asked for an extension yet; give --for or --until to do so", path="--until")
     unpaid = (each for each in payments_in(reply) if each.farmer_tid == farmer and each.state in ("due", "credit"))
@@ -105,7 +106,8 @@ def checked_request(session: Session, reply: Record, signer: int, expected: Expe
     if not fitting:
         error = _mismatch(f"the customer asks for {' and for '.join(map(str, offered))}", expected)
         raise _with_commands(session, error, reply, offered, farmer)
-    asked, is_named = fitting[0], bool(expected.until or expected.amount)
+    asked = fitting[0]
+    is_named = bool(expected.until or expected.amount)
     if len(fitting) > 1 and not is_named:
         message = "several payments are not confirmed: name one by its amount, its end or its number"
         raise _with_commands(session, InputError(message), reply, fitting, farmer)
@@ -135,7 +137,8 @@ def next_signature(session: Session, reply: Record) -> str:
             own = own or ((session.option("login") or "KEY") if session.role == f"user:{tid}" else "")
     if not own:
         return ""
-    purpose, which = tasks[0].does.removeprefix("sign_").replace("_", "-"), ""  # so it signs what is shown now
+    purpose = tasks[0].does.removeprefix("sign_").replace("_", "-")  # so it signs what is shown now
+    which = ""
     if purpose.startswith(("extend", "change")):
         which = (
             f" {naming(reply.status.asked)}" if purpose.startswith("extend") else f" --revision {reply.status.waiting}"
@@ -151,7 +154,8 @@ def naming(until: int, payments: Sequence[Record] = ()) -> str:
 
 def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked:
     """Return a request with its payments to a farmer, or to all for 0. A replaced one is priced at today's rates."""
-    status, reservation_id = reply.status, reply.reservation.id
+    status = reply.status
+    reservation_id = reply.reservation.id
     if number > status.requests:
         raise InputError(f"is {number}, but the latest request is number {status.requests}", path="--extension")
     if number < status.requests and not status.asked_ends:
@@ -168,7 +172,9 @@ def _request(session: Session, reply: Record, number: int, farmer: int) -> Asked
 
 def _replaces_unanswered(reply: Record, number: int, signer: int, farmer: int) -> bool:
     """Return whether a request replaced an open one that the signer had not answered."""
-    customer, latest, answered = str(reply.reservation.customer_tid), 0, {0}
+    customer = str(reply.reservation.customer_tid)
+    latest = 0
+    answered = {0}
     closing = {"sign_decline"} if reply.status.payments else {"sign_decline", "sign_extend_paid"}
     agreeing = None if farmer else ("sign_extend", str(signer))
     for entry in reply.history:

@@ -18,7 +18,8 @@ OwnKey = Annotated[str, Option("--key", metavar="KEY", help=OWN_KEY)]
 
 def customer_of(session: Session, key: str, tid: int = 0) -> drafts.Customer:
     """Return who signs. ``tid`` is the customer that a file or a reservation names; 0 if there is none."""
-    manager, (role, _, user) = session.manager, (session.option("role") or "").partition(":")
+    manager = session.manager
+    role, _, user = (session.option("role") or "").partition(":")
     login = session.option("login") if session.server and role == "user" else None
     if not (key or tid) and role == "user":
         tid = drafts.user_of(manager, user)
@@ -36,7 +37,8 @@ def customer_of(session: Session, key: str, tid: int = 0) -> drafts.Customer:
 
 def _only_key(session: Session) -> str:
     """Return the name of the only local key that belongs to a user. Keys of nodes do not count."""
-    keyring, users = session.keyring(), {user.pubkey for user in session.manager.phonebook.list()}
+    keyring = session.keyring()
+    users = {user.pubkey for user in session.manager.phonebook.list()}
     names = dict[str, str]()
     for name in keyring.names():
         with suppress(WorkloadManagerError):  # one bad file hides no other

@@ -41,8 +41,10 @@ def payments_in(reply: Record) -> Sequence[Record]:
     """Return the payments of a reservation. For an older server, they are derived from its prices."""
     if not reply or reply.status.payments:
         return list(status_list(reply, "payments"))
-    order, status = reply.reservation, reply.status
-    paid, waits = {each.tid for each in order.signatures_farmer}, str(order.next_action) in SIGNING
+    order = reply.reservation
+    status = reply.status
+    paid = {each.tid for each in order.signatures_farmer}
+    waits = str(order.next_action) in SIGNING
     first = [each for each in status.prices if waits or each.farmer_tid in paid]
     end = order.data_reservation.expiration_reservation
     return [

@@ -28,7 +28,8 @@ def read_order(
     gateway: str = "",
 ) -> drafts.Order:
     """Read an order file, which ``key`` will sign. ``access`` is the value of ``--access``; None for --no-access."""
-    text, is_stdin = read_text(file), file == STANDARD
+    text = read_text(file)
+    is_stdin = file == STANDARD
     if access and not os.access(Path(access).parent, os.W_OK):
         raise InputError(f"{Path(access).parent} is no folder that you can write to", path="--access")
     requirements = drafts.Requirements(

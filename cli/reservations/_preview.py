@@ -16,10 +16,14 @@ from ._money import costs
 
 def preview(session: Session, reservation: Record, prices: list[dict[str, Any]]) -> str:
     """Return a table of what each node would get, and sentences with the costs and the signers."""
-    directory, phonebook = session.manager.directory, session.manager.phonebook
-    data, rows, owners = reservation.data_reservation, list[tuple[str, str, str]](), dict[str, int]()
+    directory = session.manager.directory
+    phonebook = session.manager.phonebook
+    data = reservation.data_reservation
+    rows = list[tuple[str, str, str]]()
+    owners = dict[str, int]()
     for found in rules.workloads_of(data, rules.options_of(reservation.json)):
-        kind, workload = found.kind.name, found.workload
+        kind = found.kind.name
+        workload = found.workload
         name = f" ({found.options.name})" if found.options and found.options.name else ""
         for index, node_id in enumerate(found.node_ids):
             part = workload.network_resources[index] if kind == "network" else workload
@@ -49,7 +53,8 @@ def workload_lines(data: Record, text: str) -> str:
     """Return a line for each workload with what it gets, given the data and the signed text with the names."""
     rows = []
     for found in sorted(rules.workloads_of(data, rules.options_of(text)), key=lambda each: each.kind.name):
-        kind, workload = found.kind.name, found.workload
+        kind = found.kind.name
+        workload = found.workload
         if kind == "network":
             rows.append((kind, workload.name, workload.iprange))
         else:

@@ -17,7 +17,8 @@ from ...amounts import truth_in
 from ...errors import InputError, printable
 from .._lazy import rules
 
-CHECK_IMAGES, PASSWORD = "WORKLOADMANAGER_CHECK_IMAGES", "WORKLOADMANAGER_REGISTRY_PASSWORD"
+CHECK_IMAGES = "WORKLOADMANAGER_CHECK_IMAGES"
+PASSWORD = "WORKLOADMANAGER_REGISTRY_PASSWORD"  # noqa: S105 - the name of a variable
 HELPER_TIMEOUT = 30.0  # seconds, in which somebody may have to unlock a key chain
 LOGIN = """Send a login for the images at this registry to their node: that of podman or docker, or with USER@ one whose
 password is read from WORKLOADMANAGER_REGISTRY_PASSWORD or the terminal; can be repeated."""
@@ -32,7 +33,8 @@ def asks_registries() -> bool:
 
 def given_logins(texts: Iterable[str]) -> dict[str, rules.RegistryLogin]:
     """Return the logins of ``--registry-login [USER@]REGISTRY`` by registry."""
-    logins, option = {}, "--registry-login"
+    logins = {}
+    option = "--registry-login"
     for text in texts:
         user, _, typed = text.rpartition("@")
         registry = _normal(typed)

@@ -59,7 +59,8 @@ def answer_revision(
     **more: str,
 ) -> Record:
     """Sign a revision, given by its number and its text, and send the signature."""
-    (number, text), (tid, key) = revision, signer
+    number, text = revision
+    tid, key = signer
     signature = signing.sign(key, purpose, json=text, reservation_id=reservation_id, tid=tid, number=number)
     call = getattr(session.manager, f"sign_{purpose.replace('-', '_')}")
     which = {"revision" if purpose == "decline" else "number": number}
@@ -72,7 +73,8 @@ def sign_revision(
     """Show a co-signer or a farmer a revision, and sign it. By default it is the one that waits for her."""
     if expected.until or expected.extension:
         raise InputError("a revision moves no end: leave out --until and --extension, and give --revision")
-    history, farmer = revisions_of(session, reservation_id), signer[0] if purpose == "change-paid" else 0
+    history = revisions_of(session, reservation_id)
+    farmer = signer[0] if purpose == "change-paid" else 0
     reply = session.manager.reservation_get(reservation_id=reservation_id, status=True)
     number = named or _awaited(reply, farmer)
     (revision,) = revisions_of(session, reservation_id, number=number).revisions

@@ -29,7 +29,8 @@ def naming_node_options() -> Iterator[None]:
 def say_sites(session: Session, reply: Record, *, with_records: bool = True) -> None:
     """Show a signer the names of a reservation, given the reply with its status, and the records that they need."""
     for site in status_list(reply, "sites"):
-        target, gateway = f"port {site.port} of container {_container_of(reply, site)}", _gateway_of(session, site)
+        target = f"port {site.port} of container {_container_of(reply, site)}"
+        gateway = _gateway_of(session, site)
         session.note(f"It publishes {site.url}: {target}, at the gateway {gateway}.", "")
     if with_records:
         say_records(session, status_list(reply, "sites"))

@@ -99,7 +99,8 @@ def follow(
     """Yield the replies of `reservation_get`, until the reservation reaches a wanted state."""
     deadline = monotonic() + timeout if timeout else float("inf")
     next_step = f"reservation get {reservation_id}"
-    status, last_try = {"status": True}, monotonic() + NAME_TIMEOUT
+    status = {"status": True}
+    last_try = monotonic() + NAME_TIMEOUT
     while True:
         try:
             reply = with_current_revision(
@@ -111,7 +112,8 @@ def follow(
             status = {}  # which version 0.1.0 does not know
             continue
         yield reply
-        reservation, state = reply.reservation, str(reply.reservation.next_action)
+        reservation = reply.reservation
+        state = str(reply.reservation.next_action)
         reports = reply.status.workloads if status else reservation.results  # a result stays during a retry
         failed = [each for each in reports if str(each.status if status else each.state) == "error"]
         failed += [each for each in reports if status and RUNNING in wanted and each.reverted]
@@ -148,7 +150,8 @@ def _is_network_at(workload: Record, sites: Sequence[Record], data: Record) -> b
 
 def _unserved(session: Session, reservation_id: int, sites: Sequence[Record]) -> Conflict:
     """Return the error for names that their gateway could not serve so far."""
-    names, reasons = ", ".join(each.name for each in sites), "; ".join(dict.fromkeys(each.message for each in sites))
+    names = ", ".join(each.name for each in sites)
+    reasons = "; ".join(dict.fromkeys(each.message for each in sites))
     error = Conflict(
         f"reservation {reservation_id} is not served at {names} yet, and its gateway goes on trying: {reasons}",
         next_step=f"reservation watch {reservation_id} --until running",

@@ -7,7 +7,8 @@ from concurrent.futures import Future
 from workloadmanager.actors import Access, CallActor
 from workloadmanager.bcdb import Transaction
 
-COLLECTION, MODEL = "shop_item", "tfgrid.shop.item.1"
+COLLECTION = "shop_item"
+MODEL = "tfgrid.shop.item.1"
 
 
 class ShopAddItem(CallActor):

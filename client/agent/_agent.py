@@ -20,7 +20,10 @@ from ._types import Callbacks, Round, Workload, revision_of
 _MAX_BACKOFF = 60.0  # seconds
 _BUSY_INTERVAL = 0.5  # seconds between two rounds while something is in progress
 _BUSY_BACKOFF = 0.1  # when nothing has changed for long, the interval is this share of that time
-_FULL_POLL_INTERVAL, _REVERIFY_INTERVAL = 600.0, 60.0  # seconds between two polls from cursor 0
+
+# Seconds between two polls from cursor 0.
+_FULL_POLL_INTERVAL = 600.0
+_REVERIFY_INTERVAL = 60.0
 
 
 class NodeAgent:
@@ -57,7 +60,10 @@ class NodeAgent:
             raise InputError("give a signing.Key, as signing.Key.from_hex(text) returns it", path="key")
         if type(interval) not in (int, float) or not interval > 0:
             raise InputError(f"must be a number of seconds above 0, not {shown(interval)}", path="interval")
-        self._client, self._key, self._interval, self._clock = client, key, interval, clock
+        self._client = client
+        self._key = key
+        self._interval = interval
+        self._clock = clock
         self._node_id = node_id or (key.node_id if key is not None else "")
         self._callbacks = Callbacks(deploy, delete, check, replace, describe, change, refresh, verify)
         self._journal = Journal(journal, self._node_id)
@@ -101,7 +107,9 @@ class NodeAgent:
 
     def run(self, stop: threading.Event) -> None:
         """Repeat `run_once` until ``stop`` is set. Without ``check``, it backs off while the server is down."""
-        backoff, busy, busy_since = 1.0, list[str](), 0.0
+        backoff = 1.0
+        busy = list[str]()
+        busy_since = 0.0
         while not stop.is_set():
             try:
                 done = self.run_once()
@@ -111,8 +119,10 @@ class NodeAgent:
                 backoff = min(2 * backoff, self._interval if self._callbacks.check else _MAX_BACKOFF)
                 continue
             if done.in_progress != busy or done.reported:
-                busy, busy_since = done.in_progress, self._clock()
-            backoff, soon = 1.0, max(_BUSY_INTERVAL, (self._clock() - busy_since) * _BUSY_BACKOFF)
+                busy = done.in_progress
+                busy_since = self._clock()
+            backoff = 1.0
+            soon = max(_BUSY_INTERVAL, (self._clock() - busy_since) * _BUSY_BACKOFF)
             if busy or self._is_stuck:
                 self._long_poll.sleep(stop, min(self._interval, soon) if busy else self._interval)
             else:
@@ -127,8 +137,10 @@ class NodeAgent:
         Only the server ends a workload: the agent deletes nothing by its own clock. If the poll or a report fails, it
         raises the error at the end; a later round reports the results, which are in the journal.
         """
-        reports, cursor = self._reports, self.cursor
-        reports.round, reports.error = Round(), None
+        reports = self._reports
+        cursor = self.cursor
+        reports.round = Round()
+        reports.error = None
         try:
             workloads, is_full = self._poll()
         except Exception:
@@ -150,7 +162,8 @@ class NodeAgent:
 
     def _poll(self) -> tuple[list[Workload], bool]:
         """Return the node's workloads, and whether this was a full poll from cursor 0."""
-        answer, self._answer = self._answer, None
+        answer = self._answer
+        self._answer = None
         interval = _REVERIFY_INTERVAL if self._reconciler.has_refusals else _FULL_POLL_INTERVAL
         if self._callbacks.change is None or 0 <= self._clock() - self._full_poll < interval:
             workloads = self._list(self.cursor) if answer is None else answer
@@ -158,7 +171,8 @@ class NodeAgent:
             if self._callbacks.change is None or _revisions_in(workloads).items() <= self._revisions.items():
                 return workloads, False
         workloads = self._list(0)
-        self._full_poll, self._revisions = self._clock(), _revisions_in(workloads)
+        self._revisions = _revisions_in(workloads)
+        self._full_poll = self._clock()
         self._reports.settled.clear()
         return workloads, True
 

@@ -107,4 +107,5 @@ class Journal:
             raise InputError(f"{self._name} is from a newer version of this package")
         if content.node_id != self._node_id:
             raise Conflict(f"{self._name} belongs to node {content.node_id}")
-        self.cursor, self.workloads = content.cursor, content.workloads
+        self.cursor = content.cursor
+        self.workloads = content.workloads

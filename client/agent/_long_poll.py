@@ -9,7 +9,8 @@ from concurrent.futures import Future
 from ...errors import Unavailable
 from ._types import Workload
 
-_INTERVALS_PER_POLL, _MAX_WAIT = 11, 55.0  # a long poll lasts this many intervals, up to this many seconds
+_INTERVALS_PER_POLL = 11  # a long poll lasts this many intervals
+_MAX_WAIT = 55.0  # seconds of a long poll
 _RETRY_INTERVAL = 60.0  # seconds until a server without long polls is asked again
 _STOP_INTERVAL = 0.2  # seconds between checks of the stop event: a thread cannot wait for two events
 _ANSWER_TIME = 1.0  # seconds after which a poll without an answer means that the server has nothing
@@ -20,7 +21,8 @@ class LongPoll:
     """The waits of one agent. Setting the event ``news`` ends a wait early."""
 
     def __init__(self, news: threading.Event | None) -> None:
-        self._has_news, self._wakeup = news is not None, news or threading.Event()
+        self._has_news = news is not None
+        self._wakeup = news or threading.Event()
         self._poll: Future[list[Workload]] | None = None  # can span several waits
         self._sent = 0.0  # when it was sent
         self._is_stale = False
@@ -37,18 +39,22 @@ class LongPoll:
         self, stop: threading.Event, seconds: float, poll: Callable[[float], list[Workload]]
     ) -> list[Workload] | None:
         """Wait like `sleep`, or until the server has work. Return its workloads, or None if they are unknown."""
-        now, wait = time.monotonic(), min(_INTERVALS_PER_POLL * seconds, _MAX_WAIT)
+        now = time.monotonic()
+        wait = min(_INTERVALS_PER_POLL * seconds, _MAX_WAIT)
         if now - self._refused < _RETRY_INTERVAL:
             self.sleep(stop, seconds)
             return None
         if self._poll is None or (self._is_stale and self._poll.done()):
-            self._poll, self._sent, self._is_stale = self._start(poll, wait), now, False
+            self._poll = self._start(poll, wait)
+            self._sent = now
+            self._is_stale = False
         if not self._poll.done():
             self._until_woken(stop, seconds)
         waited = time.monotonic() - self._sent
         if not self._poll.done():
             return [] if waited > _ANSWER_TIME else None
-        answer, self._poll = self._poll, None
+        answer = self._poll
+        self._poll = None
         error = answer.exception()
         if error is None and (answer.result() or waited > wait / 2):  # else the server stops, or cannot wait
             return None if self._is_stale else answer.result()

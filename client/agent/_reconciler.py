@@ -19,7 +19,9 @@ class Reconciler:
     """The workloads that a node has, or has been asked for."""
 
     def __init__(self, callbacks: Callbacks, reports: Reports) -> None:
-        self._callbacks, self._reports, self._journal = callbacks, reports, reports.journal
+        self._callbacks = callbacks
+        self._reports = reports
+        self._journal = reports.journal
         self._tracked = {gwid: self._track(entry) for gwid, entry in self._journal.workloads.items()}
         self._leaving: set[str] = set()  # the workloads that the server wants to be deleted or replaced
         self._verified: dict[str, tuple[Workload, Workload]] = {}  # as last polled, and as its customer signed it
@@ -67,7 +69,8 @@ class Reconciler:
 
     def _reuses_id(self, workload: Workload) -> bool:
         """Return whether a workload has the id of an earlier one, as after a server was restored from a backup."""
-        entry, origin = self._journal.workloads.get(workload.workload_id), (workload.user, workload.created)
+        entry = self._journal.workloads.get(workload.workload_id)
+        origin = (workload.user, workload.created)
         return entry is not None and (entry.workload["user"], entry.workload["created"]) != origin
 
     def _free_id(self, workload: Workload) -> bool:
@@ -118,7 +121,8 @@ class Reconciler:
 
     def _take(self, workload: Workload) -> None:
         """Record a verified workload that is new or has a new version. Otherwise only update its host names."""
-        gwid, since = workload.workload_id, revision_of(workload.content)
+        gwid = workload.workload_id
+        since = revision_of(workload.content)
         entry = self._journal.workloads.get(gwid)
         if entry is None:
             if gwid not in self._tracked or self._tracked[gwid].entry.workload != to_dict(workload):
@@ -134,7 +138,8 @@ class Reconciler:
 
     def _answer(self, polled: Workload, refusal: str, *, is_queued: bool) -> None:
         """Report a version that is refused, and resend a result that the server has lost."""
-        gwid, since = polled.workload_id, revision_of(polled.content)
+        gwid = polled.workload_id
+        since = revision_of(polled.content)
         entry = self._journal.workloads.get(gwid)
         if entry is None and refusal:
             self._tracked[gwid] = self._track(Entry(to_dict(polled), "failed"))
@@ -179,12 +184,14 @@ class Reconciler:
 
     def _gate(self, workload: Workload, has_run: bool) -> None:  # noqa: FBT001 - see `Gate`
         """Hold a new version back until the containers of its ``depends_on`` have finished their own changes."""
-        needs, reservation_id = _options(workload.content).get("depends_on", {}), reservation_of(workload.workload_id)
+        needs = _options(workload.content).get("depends_on", {})
+        reservation_id = reservation_of(workload.workload_id)
         for other in self._tracked.values() if needs else ():
             name = _options(other.latest["content"]).get("name")
             if name not in needs or reservation_of(other.gwid) != reservation_id or other.gwid in self._leaving:
                 continue
-            entry, is_job = other.entry, needs[name] == "service_completed_successfully"
+            entry = other.entry
+            is_job = needs[name] == "service_completed_successfully"
             if entry.step or (has_run and not other.is_settled):
                 raise InProgress(f"waiting for {name}")
             is_together = entry.asked == revision_of(workload.content) and needs[name] == "service_healthy"

@@ -38,7 +38,9 @@ class Reports:
         """Save the new state of a workload, with its result. That ends a change, unless the change has not begun."""
         gwid = entry.workload["workload_id"]
         entry.data_json = "" if state == "deleted" else data_json_of(entry, data)
-        entry.state, entry.failure, entry.pending = state, failure, True
+        entry.state = state
+        entry.failure = failure
+        entry.pending = True
         entry.has_run = entry.has_run or state == "runs"
         entry.step = "waits" if entry.wanted else ""
         entry.result = None if state == "deleted" else self._result(entry)
@@ -81,13 +83,15 @@ class Reports:
         except WorkloadManagerError as error:
             self.error = error
             return
-        entry.pending, entry.result = False, None
+        entry.pending = False
+        entry.result = None
         if entry.state == "deleted" and is_final:
             del self.journal.workloads[gwid]
 
     def _result(self, entry: Entry) -> dict[str, Any]:
         """Return the report of a deployment, signed in the form of 2020 (``docs/signatures.md``, "Results")."""
-        state, message = int(ResultState.error if entry.failure else ResultState.ok), entry.failure or entry.reverted
+        state = int(ResultState.error if entry.failure else ResultState.ok)
+        message = entry.failure or entry.reverted
         if entry.failure and entry.reverted:
             new, old = (one_line(each, MAX_MESSAGE_LENGTH // 2 - 25) for each in (entry.reverted, entry.failure))
             message = f"{new}; the version that the node keeps fails too: {old}"

@@ -13,8 +13,11 @@ from ._reports import Reports, data_json_of, logger
 from ._types import Callbacks, InProgress, Workload, error_message, one_line, revision_of, workload_from
 
 _RESTORE_TIMEOUT = 120.0  # seconds for which a workload that ran before counts as running while it starts again
-_FIRST_BACKOFF, _MAX_BACKOFF = 10.0, 300.0
-"""Seconds between restarts, doubled by each failure. A restarted workload counts as running only after this time."""
+
+# Seconds between restarts, doubled by each failure. A restarted workload counts as running only after this time.
+_FIRST_BACKOFF = 10.0
+_MAX_BACKOFF = 300.0
+
 _BACKOFF_RESET = 3600.0  # seconds after which earlier failures no longer count
 
 Gate = Callable[[Workload, bool], None]
@@ -42,7 +45,8 @@ class RestartBackoff:
 
     def record_attempt(self, now: float) -> None:
         """Double the delay, and start waiting."""
-        self._since, self._delay = now, min(max(2 * self._delay, _FIRST_BACKOFF), _MAX_BACKOFF)
+        self._since = now
+        self._delay = min(max(2 * self._delay, _FIRST_BACKOFF), _MAX_BACKOFF)
 
     def is_waiting(self, now: float) -> bool:
         """Return whether it is too early for the next attempt. A clock that jumps back ends the wait."""
@@ -64,8 +68,11 @@ class TrackedWorkload:
     phase: Phase
 
     def __init__(self, entry: Entry, callbacks: Callbacks, reports: Reports, gate: Gate) -> None:
-        self.entry, self.gwid = entry, entry.workload["workload_id"]
-        self._callbacks, self._reports, self._gate = callbacks, reports, gate
+        self.entry = entry
+        self.gwid = entry.workload["workload_id"]
+        self._callbacks = callbacks
+        self._reports = reports
+        self._gate = gate
         self._objects: dict[str, tuple[dict[str, Any], Workload]] = {}
         self._data: object = None  # what the last attempt returned
         entry.has_run = entry.has_run or entry.state == "runs"
@@ -91,11 +98,14 @@ class TrackedWorkload:
 
     def take(self, workload: Workload) -> None:
         """Make a verified version the wanted one. The caller saves the journal."""
-        entry, since = self.entry, revision_of(workload.content)
+        entry = self.entry
+        since = revision_of(workload.content)
         entry.newest = entry.asked = since
         if entry.step == "changes":  # the machine can already run the superseded version
             self._begin(Phase.RESTORING)
-        entry.step, entry.reverted, entry.is_verified = "waits", "", True
+        entry.step = "waits"
+        entry.reverted = ""
+        entry.is_verified = True
         if entry.has_run:
             entry.wanted = to_dict(workload)
         else:
@@ -108,7 +118,9 @@ class TrackedWorkload:
         if self.phase is Phase.NEW or not entry.is_verified:
             if (entry.asked, entry.failure) != (since, reason):
                 logger.warning("workload %s is refused: %s", self.gwid, reason)
-                entry.asked, entry.is_verified, self.phase = since, False, Phase.DOWN
+                entry.asked = since
+                entry.is_verified = False
+                self.phase = Phase.DOWN
                 self._reports.record(entry, "failed", failure=reason)
                 self._reports.round.failed.append(self.gwid)
         elif not entry.step and (entry.asked, entry.reverted) != (since, reason):
@@ -118,7 +130,8 @@ class TrackedWorkload:
 
     def answer(self, since: int, reason: str = "") -> None:
         """Repeat the last result for the server's version ``since``. ``reason`` says why another version runs."""
-        self.entry.asked, self.entry.reverted = since, reason
+        self.entry.asked = since
+        self.entry.reverted = reason
         self._reports.repeat(self.entry)
 
     def update_hosts(self, hosts: object) -> None:
@@ -134,7 +147,8 @@ class TrackedWorkload:
         except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
             logger.warning("workload %s could not get the new names: %s", self.gwid, in_words(error))
         else:
-            entry.workload, entry.wanted = workload or {}, wanted
+            entry.workload = workload or {}
+            entry.wanted = wanted
 
     def advance(self) -> None:
         """Do what is due: deploy it, change it, or check that it runs."""
@@ -158,7 +172,9 @@ class TrackedWorkload:
             self.phase = Phase.RUNNING
 
     def _begin(self, phase: Phase) -> None:
-        self.phase, self._backoff, self._started = phase, RestartBackoff(), self._reports.clock()
+        self.phase = phase
+        self._backoff = RestartBackoff()
+        self._started = self._reports.clock()
 
     def _object(self, name: str, data: dict[str, Any]) -> Workload:
         if name not in self._objects or self._objects[name][0] is not data:
@@ -167,7 +183,8 @@ class TrackedWorkload:
 
     def _change(self, wanted: Workload) -> bool:
         """Continue a revision. Return False if the earlier version still has to be supervised or restored."""
-        entry, change = self.entry, self._callbacks.change
+        entry = self.entry
+        change = self._callbacks.change
         try:
             if entry.step == "waits":
                 self._gate(wanted, True)  # noqa: FBT003 - see `Gate`
@@ -186,7 +203,8 @@ class TrackedWorkload:
         except Exception as error:  # noqa: BLE001 - as above
             return self._abort_change(error)
         logger.info("workload %s runs revision %s", self.gwid, revision_of(wanted.content, "number"))
-        entry.workload, entry.wanted = self.latest, None
+        entry.workload = self.latest
+        entry.wanted = None
         self._begin(Phase.RUNNING)
         self._reports.record(entry, "runs", data)
         self._reports.round.changed.append(self.gwid)
@@ -197,13 +215,16 @@ class TrackedWorkload:
         entry = self.entry
         logger.warning("workload %s could not be changed: %s", self.gwid, in_words(error))
         if str(self.workload.type) != "container":
-            entry.workload, entry.wanted = self.latest, None
+            entry.workload = self.latest
+            entry.wanted = None
             self._begin(Phase.DOWN)
             self._backoff.record_attempt(self._reports.clock())
             self._fail(error_message(error))
             self._reports.round.failed.append(self.gwid)
             return True
-        entry.wanted, entry.step, entry.reverted = None, "returns", error_message(error)
+        entry.wanted = None
+        entry.step = "returns"
+        entry.reverted = error_message(error)
         self._begin(Phase.RESTORING)
         self._reports.journal.save()
         self._reports.round.reverted.append(self.gwid)
@@ -211,7 +232,9 @@ class TrackedWorkload:
 
     def _deploy(self) -> None:
         """Make an attempt to deploy it, or go on with one."""
-        workload, now, is_first = self.workload, self._reports.clock(), self.phase is Phase.NEW
+        workload = self.workload
+        now = self._reports.clock()
+        is_first = self.phase is Phase.NEW
         try:
             if not self.entry.has_run and self.entry.asked:
                 self._gate(workload, False)  # noqa: FBT003 - see `Gate`
@@ -279,13 +302,15 @@ class TrackedWorkload:
 
     def _report_other_failure(self, problem: str) -> None:
         """Keep a failed network's error up to date: its published names fail and recover one by one."""
-        entry, data = self.entry, self._callbacks.describe(self.workload)
+        entry = self.entry
+        data = self._callbacks.describe(self.workload)
         if data is not None and (problem, data_json_of(entry, data)) != (entry.failure, entry.data_json):
             self._fail(problem)
 
     def _runs(self, data: object) -> None:
         logger.info("workload %s runs", self.gwid)
-        self.phase, self._backoff.has_ended = Phase.RUNNING, False
+        self.phase = Phase.RUNNING
+        self._backoff.has_ended = False
         self._reports.round.deployed.append(self.gwid)
         self._reports.record(self.entry, "runs", data)
 

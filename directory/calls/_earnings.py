@@ -49,13 +49,17 @@ class FarmsEarnings(EntryCall):
     ) -> object:
         check_numbers(since=since, until=until, cursor=cursor, limit=limit)
         self._check_owner(self._directory.get_farm(farm_id).threebot_id, "farm_id", guests=True)
-        period, months = range(since, until or 2**63), _Months()
-        page, name_of, rows = Page(limit, self._request.page_bytes), cache(self._context.name_of), list[object]()
+        period = range(since, until or 2**63)
+        months = _Months()
+        page = Page(limit, self._request.page_bytes)
+        name_of = cache(self._context.name_of)
+        rows = list[object]()
         is_full = False
         for case, payments in self._payments(farm_id):
             months.add(case, payments, period)
             listed = [each for each in payments if _counts_at(each) in period]
-            number, customer = case.reservation.id, case.reservation.customer_tid
+            number = case.reservation.id
+            customer = case.reservation.customer_tid
             if not listed or number < cursor or (is_full := is_full or not page.has_room(len(listed))):
                 continue
             page.take(len(listed), _PAYMENT_BYTES * len(listed))
@@ -65,7 +69,9 @@ class FarmsEarnings(EntryCall):
 
     def _payments(self, farm_id: int) -> Iterator[tuple[Case, list[Payment]]]:
         """Yield the reservations on the present and former nodes of a farm, each with its payments to it."""
-        context, directory, now = self._context, self._directory, self._context.deadline_time()
+        context = self._context
+        directory = self._directory
+        now = self._context.deadline_time()
         nodes = {*[each.node_id for each in directory.list_nodes(farm_id)], *directory.former_nodes(farm_id)}
         with reading(context) as reader:
             ids = {each for node_id in nodes for each in reader.find_ids(Filter(node_id=node_id, states=_STATES))}

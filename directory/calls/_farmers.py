@@ -39,7 +39,8 @@ class NodesSetPublicIface(EntryCall):
 
     def nodes_set_public_iface(self, *, node_id: str, public: PublicInterface) -> Future[object]:
         self._check_owner(self._farmer_of(node_id), "node_id", guests=True)
-        wanted, nodes = without_unset_values(public), self._directory.nodes
+        wanted = without_unset_values(public)
+        nodes = self._directory.nodes
         refuse(value_problems("public_config", wanted, "public"))
 
         def change(transaction: Transaction) -> object:
@@ -139,7 +140,8 @@ class NodesRemove(EntryCall):
     """
 
     def nodes_remove(self, *, node_id: str, lost: bool = False) -> Future[object]:
-        context, nodes = self._context, self._directory.nodes
+        context = self._context
+        nodes = self._directory.nodes
         former = self._former(node_id) if lost else None
         if former is None:
             self._check_owner(self._farmer_of(node_id), "node_id")

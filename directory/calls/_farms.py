@@ -174,7 +174,8 @@ class FarmsEdit(EntryCall):
         contact = contact and " ".join(contact.split())
         problems = (value_problems(field, value, field) for field, value in (changed | {"contact": contact}).items())
         refuse(chain(name_problems(name) if name else (), *problems))
-        other, strict = None, not self._is_operator
+        other = None
+        strict = not self._is_operator
         if currency:
             changed["resource_prices"], other = self._in_currency(resource_prices or [], currency.strip().upper())
 
@@ -276,7 +277,8 @@ class FarmsAccept(EntryCall):
         check_numbers(**fields)
         if everybody is not None:
             fields["everybody"] = everybody
-        add, remove = add or [], remove or []
+        add = add or []
+        remove = remove or []
         self._check_customers(add, remove)
 
         def change(transaction: Transaction) -> AcceptRule:
@@ -321,7 +323,8 @@ class FarmsTerms(EntryCall):
 
     def farms_terms(self, *, farm_id: int) -> object:
         with self._context.store.read() as reader:
-            farm, terms = self._directory.farms.existing(reader, farm_id), TERMS.get(reader, farm_id)
+            farm = self._directory.farms.existing(reader, farm_id)
+            terms = TERMS.get(reader, farm_id)
         own = self._caller.tid if self._caller.role is Role.user else None
         sees_all = self._is_operator or own == farm.threebot_id
         rule = _rule_fields(terms.rule, (tid for tid in terms.rule.customers if sees_all or tid == own))

@@ -57,7 +57,8 @@ _decode = msgspec.msgpack.Decoder(NodeCapacity).decode
 
 def capacity_of_nodes(context: Context, farm_id: int = 0) -> list[NodeCapacity]:
     """Return the capacity of the nodes of a farm, or of all nodes, sorted by id."""
-    reserved, now = reserved_on_nodes(context), context.clock()
+    reserved = reserved_on_nodes(context)
+    now = context.clock()
     polled = {node_id: now - int(silence) for silence, node_id in context.meters.polls.seconds_since_poll()}
     with context.store.read() as reader:
         nodes = [_decode(stored) for _, stored in reader.documents("node")]
@@ -224,7 +225,8 @@ class NodesFind(EntryCall):
         amounts = {"memory": memory, "hdd": hdd, "ssd": ssd}
         check_numbers(cpu=cpu, **amounts, farm_id=farm_id, limit=limit, millicores=millicores, containers=containers)
         wanted = Resources(cores_of(millicores) or cpu, **amounts)
-        page, chosen = Page(limit, self._request.page_bytes), []
+        page = Page(limit, self._request.page_bytes)
+        chosen = []
         found = (each for each in capacity_of_nodes(self._context, farm_id) if node_id in ("", each.node_id))
         found = (each for each in found if each.availability.gateway or not gateways)
         found = (each for each in found if is_located(each.location, city, country))
@@ -273,7 +275,8 @@ def _amounts(resources: Resources, whole: Callable[[float], int] = floor) -> dic
 
 def _rank(node: NodeCapacity, wanted: Resources, containers: int) -> tuple[bool, bool, bool, float, str] | None:
     """Return the sort key of a node, lowest first, or None if the request does not fit."""
-    total, taken = node.total, 0.0  # the largest share that is taken, including the request
+    total = node.total
+    taken = 0.0  # the largest share that is taken, including the request
     is_known = any(total)
     if containers and node.availability.root_size:
         wanted = wanted.plus(node.root, containers)

@@ -189,7 +189,8 @@ class NodesAddProof(_NodeCall):
     """
 
     def nodes_add_proof(self, *, node_id: str, proof: Proof) -> Future[object]:
-        node_id, proofs = acting_node(self._caller, node_id), self._directory.proofs
+        node_id = acting_node(self._caller, node_id)
+        proofs = self._directory.proofs
         refuse(value_problems("proof", proof, "proof"))
         hashes = {"hardware_hash": _hash(proof.hardware), "disk_hash": _hash(proof.disks)}
         described = with_fields(proof, **hashes, created=0)
@@ -249,7 +250,9 @@ class NodesOffer(_NodeCall):
         ssh_port: int = 0,
     ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
-        images, features, registries = images or [], features or [], registries or []
+        images = images or []
+        features = features or []
+        registries = registries or []
         problems = [*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)]
         refuse([*problems, *service_problems(gateway, name_price, ssh_port)])
         lists = {"kinds": kinds, "images": images, "features": features, "registries": registries}

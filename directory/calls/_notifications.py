@@ -77,7 +77,9 @@ class UsersSetNotifications(_NotificationCall):
         self, *, tid: int, service: str = "", address: str = "", about: list[str] | None = None
     ) -> Future[object]:
         self._check_owner(tid, "tid", who="the user")
-        user, services, now = self._phonebook.get(tid), self._context.services, self._context.clock()
+        user = self._phonebook.get(tid)
+        services = self._context.services
+        now = self._context.clock()
         if service:
             if service not in services:
                 known = f"it has {', '.join(services)}" if services else "its operator can add one"

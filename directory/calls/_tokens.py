@@ -90,7 +90,8 @@ class FarmsToken(EntryCall):
     """
 
     def farms_token(self, *, farm_id: int) -> Future[object]:
-        farmer, now = self._directory.get_farm(farm_id).threebot_id, self._context.clock()
+        farmer = self._directory.get_farm(farm_id).threebot_id
+        now = self._context.clock()
         self._check_owner(farmer, "farm_id")
         secret = "".join(secrets.choice(_LETTERS) for _ in range(_LENGTH))
         token = _Token(farm_id, farmer, now + _LIFETIME, _digest(secret), self._is_operator)
@@ -152,8 +153,10 @@ class NodesJoin(EntryCall):
     """
 
     def nodes_join(self, *, node_id: str, token: str) -> Future[object]:
-        node_id, digest = acting_node(self._caller, node_id), _digest(token_in(token))
-        directory, now = self._directory, self._context.clock()
+        node_id = acting_node(self._caller, node_id)
+        digest = _digest(token_in(token))
+        directory = self._directory
+        now = self._context.clock()
 
         def change(transaction: Transaction) -> object:
             number = next(transaction.lookup(TOKENS, "digest", digest), 0)

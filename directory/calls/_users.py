@@ -28,7 +28,8 @@ class _UserCall(EntryCall):
 
     def _check_signed(self, signature: str) -> None:
         if not signature and not self._is_operator:
-            needed, typed = "the signature of the user", "the user's key, as --sign-with KEY"
+            needed = "the signature of the user"
+            typed = "the user's key, as --sign-with KEY"
             message = f"{self._call.name} needs {needed}; only the operator can leave it out"
             raise PermissionDenied(message, path="signature", next_step=typed, advice=needed)
 
@@ -112,7 +113,8 @@ class UsersList(_UserCall):
         check_numbers(cursor=cursor, limit=limit)
         if email and self._caller.role not in _SEE_ADDRESSES:
             raise PermissionDenied("only the operator can search by email address", path="email")
-        limit, size = min(limit or _MAX_PAGE_SIZE, _MAX_PAGE_SIZE), self._request.page_bytes
+        limit = min(limit or _MAX_PAGE_SIZE, _MAX_PAGE_SIZE)
+        size = self._request.page_bytes
         users = self._phonebook.page(name=name, email=email, cursor=cursor, limit=limit, size=size)
         return self._output.type(users=[self._shown(user) for user in users])
 
@@ -189,7 +191,8 @@ class UsersRemove(_UserCall):
     def users_remove(self, *, tid: int, counter: int | None = None, signature: str = "") -> Future[object]:
         self._check_change(counter, signature)
         expire_due(self._context)
-        context, what = self._context, f"threebot {tid}"
+        context = self._context
+        what = f"threebot {tid}"
         farms = Entries[FarmEntry](context.store, context.registry, "tfgrid.directory.farm.1")
 
         def change(transaction: Transaction, user: UserEntry) -> UserEntry:

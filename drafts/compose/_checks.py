@@ -11,7 +11,8 @@ from ._project import SEAL_OVERHEAD, Project, Service
 _LIMITS = Settings()
 _RESOLVER = "127.0.0.11"
 _NO_RESOLVER = f"asks Docker's name server, {_RESOLVER}, which nodes lack; use the names of services without a resolver"
-_DIGEST_BYTES, _MAX_DIGESTS = 80, 512  # the size and the number of entries in the option ``secrets``
+_DIGEST_BYTES = 80  # of an entry in the option ``secrets``
+_MAX_DIGESTS = 512  # entries in that option
 _WORKLOAD_BYTES = 1500  # the approximate size of a workload without its settings
 
 
@@ -20,7 +21,8 @@ def check_project(project: Project) -> Iterator[Problem]:
     size = _WORKLOAD_BYTES * (len(project.volumes) + 1)
     for position, service in enumerate(project.services.values()):
         options = service.options()
-        public, secret = ({"workload_id": 1, **options.public}, msgspec.json.encode(options.secret).decode())
+        public = {"workload_id": 1, **options.public}
+        secret = msgspec.json.encode(options.secret).decode()
         for problem in _refusals(service, public, secret):
             path = f"data_reservation.containers[{position}]{problem.path.removeprefix('sealed')}"
             about = problem.path.removeprefix("sealed.files.") if problem.path.startswith("sealed.files.") else ""

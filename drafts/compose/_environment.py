@@ -19,8 +19,10 @@ _Entry = tuple[Part, Value | None]  # where a variable is written, and its value
 
 def read_environment(reader: Reader, service: Service) -> None:
     """Set the environment of a service. ``environment`` wins over the files, and a later file over an earlier one."""
-    entries, of_files = dict[str, _Entry](), dict[str, Value]()
-    files, listed = service.part.get("env_file"), service.part.get("environment")
+    entries = dict[str, _Entry]()
+    of_files = dict[str, Value]()
+    files = service.part.get("env_file")
+    listed = service.part.get("environment")
     with reader.at(files):
         for part in [files] if isinstance(files.content, dict) else files.items():
             with reader.at(part):
@@ -37,7 +39,8 @@ def read_environment(reader: Reader, service: Service) -> None:
 def _of_file(reader: Reader, service: Service, part: Part, known: dict[str, Value]) -> dict[str, _Entry]:
     """Return the variables of an entry of ``env_file``, and add them to the ``known`` ones."""
     is_long = bool(isinstance(part.content, dict) and reader.table(part, keys.ENV_FILE))
-    written, form = reader.text(part.get("path") if is_long else part), reader.text(part.get("format"))
+    written = reader.text(part.get("path") if is_long else part)
+    form = reader.text(part.get("format"))
     if form not in ("", "raw"):
         raise part.get("format").error("must be raw, or left out")
     name = reader.folder.inside(written.replace("\\", "/"))

@@ -55,7 +55,9 @@ class Folder(ABC):
 
     def files_below(self, name: str) -> list[str]:
         """Return the paths of all files in a folder and below it, relative to it."""
-        found, waiting, remaining = list[str](), [""], _MAX_ENTRIES
+        found = list[str]()
+        waiting = [""]
+        remaining = _MAX_ENTRIES
         while waiting:
             inner = waiting.pop()
             if inner.count("/") >= _MAX_DEPTH:
@@ -93,7 +95,8 @@ def compose_file_in(path: Path) -> Path | None:
 
 class _OnDisk(Folder):
     def __init__(self, path: Path) -> None:
-        self._root, self._as_typed = path.resolve(), path.absolute()
+        self._root = path.resolve()
+        self._as_typed = path.absolute()
 
     def inside(self, written: str) -> str | None:
         path = Path(posixpath.normpath(written))

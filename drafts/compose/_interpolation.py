@@ -55,13 +55,18 @@ def interpolated(text: str, lookup: Lookup, advice: str = SET_VARIABLE, depth: i
     """
     if depth > _MAX_DEPTH:
         raise InputError(f"has variables that are nested more than {_MAX_DEPTH} levels deep")
-    value, pieces, at, length = Value(written=text), list[str](), 0, 0
+    value = Value(written=text)
+    pieces = list[str]()
+    at = 0
+    length = 0
     while found := _DOLLAR.search(text, at):
         pieces.append(text[at : found.start()])
-        inner, at = found["name"], found.end()
+        inner = found["name"]
+        at = found.end()
         if found[0] == "${":
             end = _closing_brace(text, at)
-            inner, at = text[at:end], end + 1
+            inner = text[at:end]
+            at = end + 1
         pieces.append("$" if inner is None else _replacement(inner, value, lookup, advice, depth))
         if (length := length + len(pieces[-1])) > _MAX_VALUE_LENGTH:
             raise InputError(f"has variables with more than {_MAX_VALUE_LENGTH // 1024} KiB together")
@@ -71,7 +76,8 @@ def interpolated(text: str, lookup: Lookup, advice: str = SET_VARIABLE, depth: i
 
 def _closing_brace(text: str, start: int) -> int:
     """Return where a ``${`` ends: at the brace that matches, or else at the last one."""
-    opened, end = 1, -1
+    opened = 1
+    end = -1
     for brace in _BRACE.finditer(text, start):
         opened, end = (opened + 1, end) if brace[0] == "{" else (opened - 1, brace.start())
         if not opened:
@@ -120,7 +126,8 @@ def _assignment(text: str, at: int, lookup: Lookup) -> tuple[str, Value | None, 
     """Return the name and the value of the line that begins at a position, and where it ends."""
     if not (head := _ASSIGNMENT.match(text, at)):
         raise InputError("is not NAME=VALUE; begin a comment with #")
-    name, at = head[1], head.end()
+    name = head[1]
+    at = head.end()
     if not head["sign"]:
         return name, None, at
     if not text.startswith(("'", '"'), at):
@@ -148,7 +155,8 @@ def raw_assignments(text: str) -> Iterator[tuple[str, Value | None]]:
 
 def together(values: Iterable[Value]) -> Value:
     """Combine the variables that several values used, without their strings."""
-    whole, written = Value(), []
+    whole = Value()
+    written = []
     for each in values:
         whole.read(each)
         written.append(each.written)

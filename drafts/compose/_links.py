@@ -17,7 +17,8 @@ _ONE_NETWORK = "is ignored: all services share one network, and no other project
 
 def read_links(reader: Reader, left_out: Collection[str]) -> None:
     """Give the services their aliases and dependencies. ``left_out`` are those of other profiles."""
-    links, services = _Links(reader, left_out), reader.project.services
+    links = _Links(reader, left_out)
+    services = reader.project.services
     if reader.top.get("networks").content:
         reader.note(reader.top.get("networks"), _ONE_NETWORK)
     for service in services.values():
@@ -33,7 +34,9 @@ def read_links(reader: Reader, left_out: Collection[str]) -> None:
 
 class _Links:
     def __init__(self, reader: Reader, left_out: Collection[str]) -> None:
-        self._reader, self._services, self._left_out = reader, reader.project.services, left_out
+        self._reader = reader
+        self._services = reader.project.services
+        self._left_out = left_out
         self._owners: dict[str, str] = {name.lower(): "" for name in reader.project.volumes}  # services, by each name
         for name, service in self._services.items():
             if reason := name_problem(name, MAX_NAME):

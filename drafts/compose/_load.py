@@ -89,7 +89,8 @@ def read_with(reader: Reader, choices: Choices, *, merges_override: bool = False
         if not any(each.refusal and name in each.unset for each in project.readings):
             reader.note(part, f"the variable {brief(name)} {reader.advice.is_unset}")
     project.notes = _in_order(project.notes, source)
-    project.shell_variables, project.files = sorted({*project.shell_variables}), list(dict.fromkeys(project.files))
+    project.shell_variables = sorted({*project.shell_variables})
+    project.files = list(dict.fromkeys(project.files))
     return project
 
 
@@ -99,7 +100,8 @@ def _in_order(problems: list[Problem], source: str) -> list[Problem]:
 
 def _read_files(reader: Reader, *, merges_override: bool) -> None:
     """Read what Docker reads beside a Compose file: ``.env``, and the override file."""
-    whole, folder = replace(reader.top, line=0), reader.folder
+    whole = replace(reader.top, line=0)
+    folder = reader.folder
     if not isinstance(whole.content, dict) or not whole.content.keys() & {"services", "include"}:
         guess = next((key for key in whole.content or () if isinstance(key, str) and near_miss(key, ["services"])), "")
         advice = f"; is {brief(guess)} meant to be that?" if guess else ""
@@ -121,7 +123,8 @@ def _read_files(reader: Reader, *, merges_override: bool) -> None:
 
 
 def _read_project(reader: Reader, choices: Choices) -> None:
-    top, project = reader.top, reader.project
+    top = reader.top
+    project = reader.project
     reader.table(top, keys.TOP)
     with reader.at(top.get(_EXTENSION)):
         _read_extension(reader)
@@ -148,7 +151,8 @@ def _read_project(reader: Reader, choices: Choices) -> None:
 
 def _read_extension(reader: Reader) -> None:
     """Read the name of the project, and the settings of the reservation in ``x-workloadmanager``."""
-    own, project = reader.top.get(_EXTENSION), reader.project
+    own = reader.top.get(_EXTENSION)
+    project = reader.project
     given = reader.table(own, keys.X_WORKLOADMANAGER)
     project.defaults = {key: text for key in ("for", "farm", "node", "gateway") if (text := reader.text(own.get(key)))}
     named = given.get("name", reader.top.get("name"))
@@ -162,7 +166,8 @@ def _read_extension(reader: Reader) -> None:
 
 def _choose_services(reader: Reader) -> set[str]:
     """Add the services that run to the project, and return the names of those that their profiles leave out."""
-    listed, left_out = reader.top.get("services"), set[str]()
+    listed = reader.top.get("services")
+    left_out = set[str]()
     variable = reader.dotenv.get("COMPOSE_PROFILES")
     chosen = {each.strip() for each in reader.used(listed, variable).text.split(",")} if variable else set()
     count = len(reader.problems)
@@ -186,7 +191,8 @@ def _choose_services(reader: Reader) -> set[str]:
 
 def _apply_choices(reader: Reader, choices: Choices, left_out: set[str]) -> None:
     """Set images and sizes: from the command line, or else from ``x-workloadmanager``."""
-    services, volumes = reader.project.services, reader.project.volumes
+    services = reader.project.services
+    volumes = reader.project.volumes
     by_name = {name: each for each in volumes.values() for name in (each.written.removeprefix("./"), each.name)}
     by_name |= {each.written: each for each in volumes.values()}
     setters: list[tuple[str, str, Mapping[str, str], Callable[[str, str], None]]] = [
@@ -221,11 +227,13 @@ def _chosen(reader: Reader, table: Part, option: str, given: Mapping[str, str]) 
 def _set_size(volume: Volume, text: str) -> None:
     if not 0 < (size := size_in(text, "GiB")) <= _MAX_VOLUME_SIZE:
         raise InputError(f"must be 1 to {_MAX_VOLUME_SIZE} GiB")
-    volume.size, volume.is_stated = size, True
+    volume.size = size
+    volume.is_stated = True
 
 
 def _read_image(reader: Reader, service: Service) -> None:
-    build, image = service.part.get("build"), service.part.get("image")
+    build = service.part.get("build")
+    image = service.part.get("image")
     if build.content is not None:
         refusal = build.problem(f"nodes build nothing; push the image, and give --image {service.name}=IMAGE")
         reader.lacks(Reading(service.name, "image", unset=("--image",)), refusal)

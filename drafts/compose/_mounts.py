@@ -42,7 +42,9 @@ class Mounts:
     """Reads the mounts of all services, which share volumes and the size limit for files."""
 
     def __init__(self, reader: Reader) -> None:
-        self._reader, self._text, self._remaining_bytes = reader, reader.text, MAX_FILES_BYTES
+        self._reader = reader
+        self._text = reader.text
+        self._remaining_bytes = MAX_FILES_BYTES
         self._volumes: dict[str, Volume] = {}  # by how they are written
 
     def read(self, service: Service) -> None:
@@ -112,7 +114,8 @@ class Mounts:
         if source == "":
             raise part.error("has nothing before its colon; is a variable not set?")
         if source and source.startswith("/") and target in ("ro", "rw"):
-            source, target = None, source
+            target = source
+            source = None
         is_folder = bool(source and (source.startswith((".", "/", "~")) or _WINDOWS.match(source)))
         return "bind" if is_folder else "volume", source or "", target, "ro" in (options or "").split(",")
 
@@ -131,7 +134,8 @@ class Mounts:
 
     def _tmpfs_options(self, part: Part) -> list[str]:
         self._reader.table(part, keys.MOUNT_TMPFS)
-        size, mode = self._text(part.get("size")), self._text(part.get("mode"))
+        size = self._text(part.get("size"))
+        mode = self._text(part.get("mode"))
         amount = int(size) if re.fullmatch("[0-9]{1,15}", size) else bytes_in(size or "0")
         return [f"size={amount}" if amount else "", f"mode={_mode(mode):03o}" if mode else ""]
 
@@ -212,7 +216,8 @@ class Mounts:
 
     def _copy(self, service: Service, name: str, paths: list[str], target: str) -> None:
         """Copy the files at some paths in a folder. An empty path stands for a single file."""
-        files, remaining = dict[str, File](), self._remaining_bytes
+        files = dict[str, File]()
+        remaining = self._remaining_bytes
         for path in paths:
             if not path.isprintable() or {":", ","} & {*path}:
                 raise InputError(f"{brief(joined(name, path))} has a name that cannot be mounted; rename it")
@@ -268,7 +273,8 @@ class Mounts:
 
 def _is_file_name(source: str, target: str) -> bool:
     """Guess whether a source that is missing is a file. A domain, as in ``./example.org:/srv/www``, is a folder."""
-    name, inner = posixpath.basename(source), posixpath.basename(target)
+    name = posixpath.basename(source)
+    inner = posixpath.basename(target)
     is_domain = name.endswith((".com", ".org", ".net", ".io")) and "." not in inner
     return bool(name and (_FILE_NAME.fullmatch(name) or _SETTINGS.fullmatch(inner))) and not is_domain
 

@@ -51,7 +51,8 @@ def read_pasted(text: str, values: Mapping[str, str]) -> Pasted:
         problems = [*error.problems]
     else:
         notes = [each for each in project.notes if not each.path.endswith(".build")]  # which is refused
-        problems, project.notes = [], _in_order([*notes, *_folders(project)])
+        problems = []
+        project.notes = _in_order([*notes, *_folders(project)])
     if len(reader.uses) > MAX_VARIABLES:
         return Pasted(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
     variables = sorted((_variable(*each) for each in reader.uses.items()), key=lambda each: each.line)

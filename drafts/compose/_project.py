@@ -13,8 +13,9 @@ from ..inputs._options import WrittenOptions
 from ..inputs._site_syntax import Publication
 from ._tree import Part
 
-MILLICORES, MEMORY, VOLUME_SIZE = 250, 1024, 5
-"""The default sizes, in thousandths of a core, MiB and GiB."""
+MILLICORES = 250  # by default
+MEMORY = 1024  # MiB by default
+VOLUME_SIZE = 5  # GiB by default
 SEAL_OVERHEAD = 48  # the bytes that a sealed box adds
 
 _WORKLOAD = re.compile(r"data_reservation\.(containers|volumes)\[([0-9]+)\](?:\.(\w+)(.*))?")

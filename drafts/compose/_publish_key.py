@@ -54,12 +54,14 @@ def _read(reader: Reader, part: Part, text: str) -> tuple[Service, Publication]:
         advice = near_miss(key, services) or f"; there are {brief(', '.join(services), 200) or 'none'}, and {_FORM}"
         raise InputError(f'there is no service "{brief(key, 80)}"{advice}')
     try:
-        number, name = port_in(port), web_name(name)
+        number = port_in(port)
+        name = web_name(name)
     except InputError as error:
         raise InputError(f"{error.message}; {_FORM}") from error
     ports = () if number else tcp_ports(reader, services[key])
     wanted = Publication(name, number, ports=ports, origin=part.problem(""))
-    named, at = f"={name}" * bool(name), f":{number}" * bool(number)
+    named = f"={name}" * bool(name)
+    at = f":{number}" * bool(number)
     return services[key], replace(
         wanted, port_example=f"{key}:{{}}{named}", name_example="" if name else f"{key}{at}=NAME"
     )

@@ -45,11 +45,17 @@ class Reader:
     """
 
     def __init__(self, top: Part, folder: Folder, shell: Mapping[str, str], *, may_keep: bool) -> None:
-        self.top, self.folder, self._shell, self._may_keep = top, folder, shell, may_keep
-        self.project, self.problems = Project(), list[Problem]()
-        self.dotenv, self.empty = dict[str, Value](), dict[str, Part]()
+        self.top = top
+        self.folder = folder
+        self._shell = shell
+        self._may_keep = may_keep
+        self.project = Project()
+        self.problems = list[Problem]()
+        self.dotenv = dict[str, Value]()
+        self.empty = dict[str, Part]()
         self.uses = dict[str, list[tuple[Part, str]]]()
-        self.advice, self._total_length = Advice(), 0
+        self.advice = Advice()
+        self._total_length = 0
 
     @contextmanager
     def at(self, part: Part) -> Iterator[None]:
@@ -106,7 +112,8 @@ class Reader:
 
     def passed_on(self, part: Part, name: str) -> Value:
         """Return the value of a variable that the file names without a value."""
-        variable, value = self.variable(name), Value(written=f"${{{name}}}")
+        variable = self.variable(name)
+        value = Value(written=f"${{{name}}}")
         value.text = value.read(variable or Value(unset={name: True}))
         value.given |= {name: value.text} if variable else {}
         return self.used(part, value)
@@ -174,7 +181,9 @@ class Reader:
 
     def read_variables(self, name: str, into: dict[str, Value], *, is_raw: bool = False) -> list[str]:
         """Add the variables of a file to those before it, which it can use. Return the names without a value."""
-        text, whole, alone = self.text_file(name), Part(None, source=name), []
+        text = self.text_file(name)
+        whole = Part(None, source=name)
+        alone = []
         self.spend(whole, len(text) + len(into))
 
         def lookup(variable: str) -> Value | None:

@@ -24,8 +24,10 @@ _PORT = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 _CORES = re.compile(r"[0-9]{1,6}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}")
 _RESTARTS = {"always": "", "unless-stopped": "", "any": "", "no": "no", "false": "no", "none": "no"}
 _RESTARTS |= {"on-failure": "on-failure"}
-_MIN_MILLICORES, _MAX_CORES = 10, 1024
-_MIN_MEMORY, _MAX_MEMORY = 6, 2**24  # MiB; the least is Docker's
+_MIN_MILLICORES = 10
+_MAX_CORES = 1024
+_MIN_MEMORY = 6  # MiB, as in Docker
+_MAX_MEMORY = 2**24  # MiB
 
 
 def read_settings(reader: Reader, service: Service) -> None:
@@ -60,7 +62,8 @@ def set_memory(service: Service, mebibytes: int) -> None:
 
 def _split_command(text: str) -> list[str]:
     """Split a command as Compose does: unlike in a shell, a backslash escapes any character in double quotes."""
-    argv, is_open = list[str](), False
+    argv = list[str]()
+    is_open = False
     for single, double, escaped, plain, space, other in (each.groups() for each in _PIECE.finditer(text)):
         if other in ("'", '"', "\\"):
             raise InputError("has a quotation mark that is not closed, or ends with a backslash")
@@ -80,7 +83,9 @@ class _Settings:
     """Reads the keys of one service, each by the method of its name."""
 
     def __init__(self, reader: Reader, service: Service) -> None:
-        self._reader, self._service, self._text = reader, service, reader.text
+        self._reader = reader
+        self._service = service
+        self._text = reader.text
 
     def _set(self, name: str, value: object) -> None:
         if value:
@@ -106,7 +111,8 @@ class _Settings:
         self._arguments(part, "entrypoint")
 
     def healthcheck(self, part: Part) -> None:
-        table, check = self._reader.table(part, keys.HEALTHCHECK), dict[str, Any]()
+        table = self._reader.table(part, keys.HEALTHCHECK)
+        check = dict[str, Any]()
         test = table.pop("test", Part(None))
         if self._reader.truth(table.pop("disable", Part(None))):
             self._set("healthcheck", {"test": ["NONE"]})
@@ -186,7 +192,8 @@ class _Settings:
     def deploy(self, part: Part) -> None:
         table = self._reader.table
         table(part, keys.DEPLOY)
-        resources, policy = part.get("resources"), part.get("restart_policy")
+        resources = part.get("resources")
+        policy = part.get("restart_policy")
         limits = resources.get("limits")
         for inner, known in (
             (resources, keys.RESOURCES),

@@ -54,7 +54,8 @@ def finish(
 ) -> Finished:
     """Complete placed data: fill in defaults, resolve mounts, check images, and seal secrets."""
     reservation = complete(manager.registry, {**file.fields, DATA: placed}, now, taken)
-    data, file.published = reservation[DATA], [each for _, each in names_in(placed)]
+    data = reservation[DATA]
+    file.published = [each for _, each in names_in(placed)]
     problems = mount_by_name(manager, data, secrets.volume_names())
     images = check_images(manager, data["containers"], secrets.options, sources.logins, asks=sources.asks_registries)
     listed, unsealable = secrets.seal(manager, data, images.logins)

@@ -13,9 +13,16 @@ class ProjectFile(OrderFile):
     """The fields of a Compose project, which names no customer, expiry, node or network."""
 
     def __init__(self, project: Project) -> None:
-        self.project, self.name, self.fields = project, project.name, {DATA: project.data()}
-        self.options, self.listed_options, self.option_owners, self.problems = {}, [], [], []
-        self.published, self._names, self._no_objects = [], {}, set()
+        self.project = project
+        self.name = project.name
+        self.fields = {DATA: project.data()}
+        self.options = {}
+        self.listed_options = []
+        self.option_owners = []
+        self.problems = []
+        self.published = []
+        self._names = {}
+        self._no_objects = set()
 
     @property
     def is_json(self) -> bool:
@@ -37,7 +44,8 @@ class ProjectFile(OrderFile):
 
     def needs(self) -> dict[tuple[str, int], list[Need]]:
         """Return the variables and files that each container depends on."""
-        found, services = defaultdict[tuple[str, int], list[Need]](list), list(self.project.services)
+        found = defaultdict[tuple[str, int], list[Need]](list)
+        services = list(self.project.services)
         for each in self.project.readings:
             label = f"{each.field}.{each.name}" if each.name else each.field
             need = Need(label, each.written, each.given, each.unset, each.refusal)

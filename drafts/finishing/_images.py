@@ -50,9 +50,11 @@ def check_images(
     """
     checked = Checked({}, [], [])
     images = {at: each["flist"] for at, each in enumerate(containers) if image_form(each["flist"]) == "docker"}
-    stored, free = cache(logins.stored), set[int]()
+    stored = cache(logins.stored)
+    free = set[int]()
     for at, image in images.items():
-        own, registry = options.get(("containers", at), WrittenOptions()), registry_of(image)
+        own = options.get(("containers", at), WrittenOptions())
+        registry = registry_of(image)
         login = own.secret.get("registry_login") or (own.sends_login is not False and logins.given.get(registry))
         if login := login or (own.sends_login and stored(image)):
             checked.logins[at] = login
@@ -120,7 +122,8 @@ def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_ports: 
 
 
 def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:
-    registry, name = registry_of(image), image.removeprefix("docker://")
+    registry = registry_of(image)
+    name = image.removeprefix("docker://")
     if answer.outcome == "missing":
         yield f"Warning: there is no image {name}. Check its name and its tag before you pay."
     elif answer.outcome == "denied" and has_login:
@@ -136,7 +139,8 @@ def _architecture_mismatch(answer: Answer, node: FoundNode) -> str:
     """Return why a node cannot run an image; empty if it can, or if that is not known."""
     if not answer.architectures or answer.architectures & {node.architecture, _ALSO_RUNS.get(node.architecture)}:
         return ""
-    made, advice = " and ".join(sorted(answer.architectures)), f"build it for linux/{node.architecture}"
+    made = " and ".join(sorted(answer.architectures))
+    advice = f"build it for linux/{node.architecture}"
     return f"is made only for {made}, but node {node.name or node.node_id} has {node.architecture}; {advice}"
 
 

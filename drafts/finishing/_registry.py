@@ -22,7 +22,10 @@ from ..inputs._site_syntax import tcp_ports_in
 Key = TypeVar("Key")
 Value = TypeVar("Value")
 
-DNS_TIMEOUT, RESPONSE_TIMEOUT = 1.0, 5.0  # seconds, for all registries together
+# Seconds, for all registries together.
+DNS_TIMEOUT = 1.0
+RESPONSE_TIMEOUT = 5.0
+
 _MAX_RESPONSE_BYTES = 4 * 2**20
 _MANIFESTS = (
     "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, "
@@ -61,7 +64,8 @@ def _within(seconds: float, function: Callable[[Key], Value], keys: Iterable[Key
         with suppress(OSError, HTTPException, ValueError, LookupError, TypeError, AttributeError, RecursionError):
             results[key] = function(key)
 
-    threads, deadline = [Thread(target=run, args=(key,), daemon=True) for key in {*keys}], monotonic() + seconds
+    threads = [Thread(target=run, args=(key,), daemon=True) for key in {*keys}]
+    deadline = monotonic() + seconds
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -124,7 +128,9 @@ class _Repository(HTTPRedirectHandler):
     """A repository at a registry. It authenticates when it is challenged."""
 
     def __init__(self, origin: str, name: str, login: RegistryLogin | None) -> None:
-        self._origin, self._name, self._authorization = origin, name, ""
+        self._origin = origin
+        self._name = name
+        self._authorization = ""
         pair = f"{login.username}:{login.password}" if login else ""
         self._basic = pair and f"Basic {base64.b64encode(pair.encode()).decode()}"
         self._opener = build_opener(self, ProxyHandler({} if _is_loopback(origin) else None))
@@ -169,7 +175,8 @@ class _Repository(HTTPRedirectHandler):
 
     def _checked(self, url: str) -> str:
         """Refuse a URL from the registry unless it has the same origin, or is public HTTPS. This prevents SSRF."""
-        parts, own = urlsplit(url), urlsplit(self._origin)
+        parts = urlsplit(url)
+        own = urlsplit(self._origin)
         is_own = (parts.scheme, parts.hostname) == (own.scheme, own.hostname)
         if not is_own and (parts.scheme != "https" or _is_loopback(url) or not may_pull_from(parts.netloc)):
             raise ValueError(f"the registry refers to {url}")

@@ -52,13 +52,17 @@ class Secrets:
         *,
         may_keep: bool = False,
     ) -> None:
-        self._file, self._data = file, data
-        self._values, self._variables, self._files = dict[str, str](), list[str](), list[str]()
+        self._file = file
+        self._data = data
+        self._values = dict[str, str]()
+        self._variables = list[str]()
+        self._files = list[str]()
         self.options: dict[tuple[str, int], WrittenOptions] = {}
         self.needs = defaultdict[tuple[str, int], list[Need]](list)
         if isinstance(file, ProjectFile):
             self._values = {each.path: each.holder[each.name] for each in _secrets_in(data)}
-            self._variables, self._files = file.project.shell_variables, file.project.files
+            self._variables = file.project.shell_variables
+            self._files = file.project.files
             self.options = file.project.options()
             self.needs |= file.needs()
         else:
@@ -74,7 +78,8 @@ class Secrets:
             written = str(secret.holder[secret.name])
             if names := variables_in(written):
                 self._variables += names
-                need, self._values[secret.path] = _need(f"environment.{secret.name}", written, variables), ""
+                need = _need(f"environment.{secret.name}", written, variables)
+                self._values[secret.path] = ""
                 try:
                     self._values[secret.path] = _not_empty(interpolate(written, variables))
                 except InputError as error:
@@ -84,7 +89,8 @@ class Secrets:
     def _read_options(
         self, kind: str, position: int, typed: Mapping[str, Any], variables: Mapping[str, str], read: ReadFile
     ) -> None:
-        path, missing = f"{DATA}.{kind}[{position}]", set[str]()
+        path = f"{DATA}.{kind}[{position}]"
+        missing = set[str]()
 
         def noting(name: str) -> File:
             try:
@@ -156,7 +162,8 @@ class Secrets:
 
         ``logins`` are by container index.
         """
-        listed, problems = list[dict[str, Any]](), list[Problem]()
+        listed = list[dict[str, Any]]()
+        problems = list[Problem]()
 
         def sealed(node_id: str, text: str, path: str) -> str:
             try:
@@ -173,8 +180,10 @@ class Secrets:
             secret.holder[secret.name] = sealed(secret.node_id, value, secret.path) if value else ""
         self._file.option_owners = []
         for kind, position in sorted({*self.options, *(("containers", each) for each in logins)}):
-            options, workload = self.options.get((kind, position), WrittenOptions()), data[kind][position]
-            entry, hidden = {"workload_id": workload["workload_id"], **options.public}, dict(options.secret)
+            options = self.options.get((kind, position), WrittenOptions())
+            workload = data[kind][position]
+            entry = {"workload_id": workload["workload_id"], **options.public}
+            hidden = dict(options.secret)
             path = f"{DATA}.{kind}[{position}]"
             if kind == "containers" and position in logins:
                 hidden["registry_login"] = logins[position]
@@ -189,7 +198,8 @@ class Secrets:
 def _secrets_in(data: Mapping[str, Any]) -> Iterator[_Secret]:
     for kind, field in _SECRET_FIELDS.items():
         for position, workload in enumerate(data.get(kind, ())):
-            path, value = f"{DATA}.{kind}[{position}].{field}", workload[field]
+            path = f"{DATA}.{kind}[{position}].{field}"
+            value = workload[field]
             if isinstance(value, str):
                 yield _Secret(path, (kind, position), workload["node_id"], workload, field)
             else:

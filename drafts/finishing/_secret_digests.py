@@ -18,7 +18,9 @@ from ...rules import SEALABLE, read_options
 from ...signing import Key
 
 _DIGITS = 32  # of a digest
-_ENVIRONMENT, _VARIABLE, _WITHOUT = "environment.", "variable.", "without."
+_ENVIRONMENT = "environment."
+_VARIABLE = "variable."
+_WITHOUT = "without."
 
 
 class Need(NamedTuple):
@@ -66,10 +68,15 @@ class Keeper:
     """
 
     def __init__(self, key: Key, new: Entry, earlier: Sequence[Entry], path: str) -> None:
-        self._seed, self._new, self._earlier, self._path = bytes.fromhex(key.seed_hex()), new, earlier, path
+        self._seed = bytes.fromhex(key.seed_hex())
+        self._new = new
+        self._earlier = earlier
+        self._path = path
         self._old = earlier[0] if earlier else Entry({"environment": {}, "secret_environment": {}}, {})
-        self._digests, self._in_box = dict[str, str](), list[Need]()
-        self.kept, self.problems = list[str](), list[Problem]()
+        self._digests = dict[str, str]()
+        self._in_box = list[Need]()
+        self.kept = list[str]()
+        self.problems = list[Problem]()
 
     def keep(self, values: Mapping[str, object], needs: Sequence[Need], were_set: Collection[str]) -> None:
         """Update the container. ``values`` has the plaintexts by label; ``were_set`` is from `variables_set`."""
@@ -104,8 +111,10 @@ class Keeper:
 
     def _keep(self, need: Need, were_set: Collection[str]) -> None:
         """Keep a sealed value that this computer cannot rebuild, if its definition in the file is unchanged."""
-        old, name = self._old, need.label.removeprefix(_ENVIRONMENT)
-        is_variable, is_local = name != need.label, need.unset == (need.written,)
+        old = self._old
+        name = need.label.removeprefix(_ENVIRONMENT)
+        is_variable = name != need.label
+        is_local = need.unset == (need.written,)
         labels = [each for each in old.digests if f"{each}/".startswith(f"{need.label}/")]  # also of a folder
         has_it = (
             name in old.fields["secret_environment"] if is_variable else "sealed" in old.options and not old.digests
@@ -128,13 +137,16 @@ class Keeper:
             self.problems.append(Problem(f"{message}; set it, or set it to nothing", f"{self._path}.{where}"))
 
     def _is_as_before(self, need: Need) -> bool:
-        old, labels = self._old.digests, [f"{_VARIABLE}{name}" for name in need.given]
+        old = self._old.digests
+        labels = [f"{_VARIABLE}{name}" for name in need.given]
         is_same = old[need.label][_DIGITS:] == self._digest(need.label, need.written)
         return is_same and all(old.get(label) == self._digests[label] for label in labels)
 
     def _keep_env_file(self, need: Need) -> None:
         """Keep the variables that came from a missing ``env_file``, unless it was missing before, too."""
-        mark, new, old = f"{_WITHOUT}{need.written}", self._new.fields, self._old.fields
+        mark = f"{_WITHOUT}{need.written}"
+        new = self._new.fields
+        old = self._old.fields
         if not self._earlier or (mark in self._old.digests and not need.refusal):
             self.problems += [need.refusal] if need.refusal else []
             self._digests[mark] = self._digest(mark, "")

@@ -13,7 +13,8 @@ from ._lookup import gwid_of
 from ._site_syntax import Publication
 from ._types import Manager
 
-DATA, DATA_MODEL = "data_reservation", "tfgrid.workloads.reservation.data.1"
+DATA = "data_reservation"
+DATA_MODEL = "tfgrid.workloads.reservation.data.1"
 KINDS = ("containers", "volumes", "zdbs", "networks", "kubernetes")
 PROVISIONING = DAY  # the default deadline for the signatures of a reservation, in seconds
 PAYING = 7 * DAY  # the default deadline if it has to be paid, too
@@ -73,10 +74,12 @@ def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, in
 
     ``names`` has the index of each volume by its name. ``7/data`` is a volume of reservation 7.
     """
-    ids, problems = {name.lower(): f"-{data['volumes'][at]['workload_id']}" for name, at in names.items()}, []
+    ids = {name.lower(): f"-{data['volumes'][at]['workload_id']}" for name, at in names.items()}
+    problems = []
     for position, container in enumerate(data["containers"]):
         for index, mount in enumerate(container["volumes"]):
-            name, path = mount["volume_id"], f"{DATA}.containers[{position}].volumes[{index}].volume_id"
+            name = mount["volume_id"]
+            path = f"{DATA}.containers[{position}].volumes[{index}].volume_id"
             try:
                 mount["volume_id"] = ids.get(name.lower()) or gwid_of(manager, name)
             except (InputError, NotFound) as error:

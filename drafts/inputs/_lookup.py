@@ -89,7 +89,8 @@ def _id_of(
         names = list[str]()
         with suppress(WorkloadManagerError):  # a server may hide the names from strangers
             names += [] if is_number else [each.name for each in every()]
-        similar, farmer = near_miss(text, names), " --farmer NAME" if kind == "farm" else ""
+        similar = near_miss(text, names)
+        farmer = " --farmer NAME" if kind == "farm" else ""
         is_new = is_local and text[:1].isalpha() and not similar
         next_step = f"{kind} add {quote(text)}{farmer}" if is_new else f"{kind} list"
         raise NotFound(f'there is no {kind} "{printable(text)}"{similar}', next_step=next_step) from error

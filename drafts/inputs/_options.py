@@ -88,8 +88,10 @@ class _Reader:
     """Reads the options of one workload."""
 
     def __init__(self, variables: Mapping[str, str], read_file: ReadFile) -> None:
-        self._variables, self._read_file = variables, read_file
-        self.options, self.problems = WrittenOptions(), list[Problem]()
+        self._variables = variables
+        self._read_file = read_file
+        self.options = WrittenOptions()
+        self.problems = list[Problem]()
 
     @contextmanager
     def at(self, path: str) -> Iterator[None]:
@@ -125,7 +127,8 @@ class _Reader:
     def _add(self, name: str, written: object, value: object, texts: list[str]) -> None:
         """Store an option; as a secret if it uses a variable."""
         if any(map(variables_in, texts)):
-            self.options.secret[name], self.options.outline[name] = value, written
+            self.options.secret[name] = value
+            self.options.outline[name] = written
         else:
             self.options.public[name] = value
 

@@ -71,8 +71,10 @@ class OrderFile:
     """
 
     def __init__(self, manager: Manager | None, text: str, source: str, now: int) -> None:
-        self._registry, self._now = manager.registry if manager else own_registry(), now
-        self._text, self.name = read_order_text(text, source), ""
+        self._registry = manager.registry if manager else own_registry()
+        self._now = now
+        self._text = read_order_text(text, source)
+        self.name = ""
         self._user: Callable[[str], int] = cache(partial(user_of, manager)) if manager else lambda _: 1
         self._node: Callable[[str], str] = cache(partial(node_of, manager)) if manager else str
         self._names: dict[str, str] = {}
@@ -316,9 +318,11 @@ class OrderFile:
         def owner(found: re.Match[str]) -> str:
             return self.option_owners[at] if (at := int(found[1])) < len(self.option_owners) else found[0]
 
-        path, message = _LISTED_OPTION.sub(owner, problem.path), _LISTED_OPTION.sub(owner, problem.message)
+        path = _LISTED_OPTION.sub(owner, problem.path)
+        message = _LISTED_OPTION.sub(owner, problem.message)
         if path != problem.path and path.endswith("].millicores"):
-            path, message = path.replace("millicores", "capacity.cpu"), "is less than the minimum, 0.01 cores"
+            path = path.replace("millicores", "capacity.cpu")
+            message = "is less than the minimum, 0.01 cores"
         return replace(problem, path=path, message=message)
 
     def _located(self, problem: Problem) -> Problem:
@@ -331,7 +335,8 @@ class OrderFile:
             problem = replace(problem, path=f"{DATA}.expiration_reservation")
         if is_derived and problem.path.endswith(".ipaddress"):
             problem = replace(problem, message=_NO_FREE_ADDRESS)
-        parts, before = [], ""
+        parts = []
+        before = ""
         for part in _PARTS.findall(problem.path):
             before += part
             parts.append(f".{self._names[before]}" if before in self._names else part)

@@ -99,7 +99,9 @@ def image_address(text: str, *, path: str = "") -> str:
         if IMAGE_NAME.fullmatch(text.lower().removeprefix(_OCI)):
             reason = "has capital letters, which names of images never have"
         raise InputError(f'"{printable(text)}" {reason}; {EXAMPLES}', path=path)
-    host, path, version = found["host"] or "docker.io/", found["path"], found["version"] or ":latest"
+    host = found["host"] or "docker.io/"
+    path = found["path"]
+    version = found["version"] or ":latest"
     if host == "docker.io/" and "/" not in path:
         path = f"library/{path}"
     return f"{_OCI}{host}{path}{version}"

@@ -17,7 +17,8 @@ MAX_PORT = 65535
 
 _FIELDS = ("name", "port", "gateway")
 _SCHEME = re.compile(r"^https?://", re.IGNORECASE)
-_MAX_INPUT_LENGTH, _MAX_LABEL_LENGTH = 1000, 63
+_MAX_INPUT_LENGTH = 1000
+_MAX_LABEL_LENGTH = 63
 _NOT_IN_NAMES = {
     "*": "has a wildcard; publish each name by itself",
     "/": "has a path; a name leads to one container as a whole",
@@ -105,7 +106,8 @@ def publication_of(text: str, *, path: str) -> Publication:
     """Parse ``NAME[:PORT]``. Errors get ``path``."""
     name, _, port = _SCHEME.sub("", text.strip()).partition(":")
     try:
-        number, name = port_in(port.removesuffix("/")), web_name(name)
+        number = port_in(port.removesuffix("/"))
+        name = web_name(name)
     except InputError as error:
         raise InputError.of([Problem(f"{error.message}; the form is NAME[:PORT]", path)]) from error
     return Publication(name, number, origin=Problem("", path), port_example=f"{name}:{{}}")
@@ -113,7 +115,9 @@ def publication_of(text: str, *, path: str) -> Publication:
 
 def read_publications(value: object, path: str) -> tuple[list[Publication], list[Problem]]:
     """Read the field ``publish`` of a container in an order file. Return its entries, and all errors."""
-    entries, found, problems = value if isinstance(value, list) else [value], list[Publication](), list[Problem]()
+    entries = value if isinstance(value, list) else [value]
+    found = list[Publication]()
+    problems = list[Problem]()
     if len(entries) > MAX_SITES:
         return [], [Problem(TOO_MANY, path)]
     for position, entry in enumerate(entries):
@@ -136,7 +140,8 @@ def truth_of(text: str) -> bool | None:
 
 
 def _of_table(table: Mapping[str, Any], path: str) -> Publication:
-    fields, problems = dict[str, Any](), list[Problem]()
+    fields = dict[str, Any]()
+    problems = list[Problem]()
     readers: dict[str, Callable[[str], object]] = {"name": web_name, "port": port_in, "gateway": str.strip}
     for typed, value in table.items():
         try:

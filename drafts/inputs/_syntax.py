@@ -44,7 +44,8 @@ def read_order_text(text: str, source: str) -> OrderText:
 
     Content that begins with ``{`` is tried as JSON first, whatever the extension.
     """
-    text, form = _unwrapped(text, source), EXTENSIONS.get(Path(source).suffix.lower())
+    text = _unwrapped(text, source)
+    form = EXTENSIONS.get(Path(source).suffix.lower())
     if form == "json" or text.lstrip().startswith("{"):
         try:
             return OrderText(json.loads(text), source, line=lambda _: 0, is_json=True)
@@ -130,7 +131,8 @@ class _YamlText:
     """A YAML document as plain data, with the line of each field by its path."""
 
     def __init__(self, text: str, source: str, known_tags: Collection[str]) -> None:
-        self._source, self._known_tags = source, known_tags
+        self._source = source
+        self._known_tags = known_tags
         self._parts = self._characters = 0
         self.lines: dict[str, int] = {}
         self.tags: dict[str, str] = {}

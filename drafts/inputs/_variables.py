@@ -29,7 +29,8 @@ def interpolate(text: str, variables: Mapping[str, str], *, is_command: bool = F
             return "$"
         if not found["name"]:
             raise InputError("has ${ without a variable such as ${NAME} or ${NAME:-default}; write $${ to keep it")
-        value, sign = variables.get(found["name"]), found["sign"] or ""
+        value = variables.get(found["name"])
+        sign = found["sign"] or ""
         if value is not None and (value or ":" not in sign):
             return value
         if not sign.endswith("-"):
@@ -38,7 +39,8 @@ def interpolate(text: str, variables: Mapping[str, str], *, is_command: bool = F
 
     result = _REFERENCE.sub(replacement, text)
     if missing:
-        names, first = list(dict.fromkeys(missing)), missing[0]
+        names = list(dict.fromkeys(missing))
+        first = missing[0]
         what = f"variable {first} is" if len(names) == 1 else f"variables {', '.join(names)} are"
         otherwise = f", or write $${{{first}}} to leave it to the shell in the container" * is_command
         raise InputError(f"the {what} not set: export {first}=…{otherwise}")

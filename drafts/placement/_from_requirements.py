@@ -38,7 +38,9 @@ def draft_of(
     placements = choose_nodes(manager, requirements, requirements.parts())
     node_ids = list(dict.fromkeys(each.node.node_id for each in placements))
     used = {node_id: manager.directory.get_node(node_id) for node_id in node_ids}
-    nodes, network, remarks = list(used.values()), None, list[str]()
+    nodes = list(used.values())
+    network = None
+    remarks = list[str]()
     named: list[Fields] = [
         {"node_id": placement.node.node_id, "flist": each.image, "publish": each.publish}
         for each, placement in zip(requirements.containers, placements, strict=False)
@@ -183,7 +185,8 @@ def _container(
 
 def _machines(requirements: Requirements, placements: _Placements, network: Network) -> Iterator[dict[str, Any]]:
     """Yield the machines of a cluster: a master, and workers that join it."""
-    secret, masters = token_hex(16), list[str]()
+    secret = token_hex(16)
+    masters = list[str]()
     for node, _ in placements:
         address = network.next_address(node.node_id)
         yield {

@@ -31,9 +31,13 @@ class Gateways:
     """
 
     def __init__(self, manager: Manager, node_ids: Sequence[str], requested: str, fixed: str = "") -> None:
-        self._manager, self._members, self._fixed = manager, node_ids, fixed
-        self._is_off, self._is_old_server = requested.strip().lower() == NO_GATEWAY, False
-        self._entry, self._farmer_of = cache(manager.directory.get_node), cache(partial(_farmer_of, manager))
+        self._manager = manager
+        self._members = node_ids
+        self._fixed = fixed
+        self._is_off = requested.strip().lower() == NO_GATEWAY
+        self._is_old_server = False
+        self._entry = cache(manager.directory.get_node)
+        self._farmer_of = cache(partial(_farmer_of, manager))
         self.used = list[str]()
         try:
             self._requested = self._use(self._named(requested)) if requested and not self._is_off else None
@@ -45,7 +49,8 @@ class Gateways:
         try:
             found = self._manager.nodes_find(gateways=True).nodes
         except InputError:
-            self._is_old_server, found = True, []
+            self._is_old_server = True
+            found = []
         return {each.node_id: each for each in found}
 
     @property

@@ -125,7 +125,9 @@ def make_network(
     subnets = islice(cidr.subnets(new_prefix=24), 1, None)
     members = _new_peers(nodes, subnets, ports or {}, gateways)
     hub = _hub_of(members)
-    everyone, access, private_endpoint = [*members], "", ""
+    everyone = [*members]
+    access = ""
+    private_endpoint = ""
     if hub and with_access:
         private_key, public_key = ("", computer) if computer else _new_keys(seed, members[0].public_key)
         subnet = IPv4Network((cidr[-254], 32))  # the second address of the last /24
@@ -221,7 +223,8 @@ def _peers_in(resources: Sequence[Mapping[str, Any]], hosts: Sequence[Sequence[s
 
 def _free_address(network: Mapping[str, Any]) -> IPv4Network:
     """Return an address in the last unused /24. Each device needs its own, as that decides its tunnel address."""
-    resources, cidr = network["network_resources"], IPv4Network(network["iprange"], strict=False)
+    resources = network["network_resources"]
+    cidr = IPv4Network(network["iprange"], strict=False)
     texts = {text for each in resources for peer in each["peers"] for text in peer["allowed_iprange"]}
     used = [ip_network(text, strict=False) for text in texts | {each["iprange"] for each in resources}]
     for first in range(int(cidr.broadcast_address) - 255, int(cidr.network_address) - 1, -256)[:256]:
@@ -281,7 +284,8 @@ def _new_peers(
     gateways: Collection[str],
 ) -> list[_Peer]:
     """Return the nodes of a new network, with new keys, free ports and their hosts."""
-    members, used = list[_Peer](), set[int]()
+    members = list[_Peer]()
+    used = set[int]()
     for node, subnet, found in zip(nodes, subnets, _hosts_of(nodes, gateways), strict=False):
         port = _free_port(node.node_id, {*node.wg_ports, *ports.get(node.node_id, ()), *used})
         used.add(port)  # several nodes can be on one machine

@@ -17,7 +17,11 @@ from ..inputs._requirements import FLIST, IMAGE, Part, Requirements
 from ..inputs._types import FoundNode, Manager
 
 UNLIMITED = Resources(*[2**60] * len(Resources._fields))
-GONE_AFTER, OFFLINE_AFTER = DAY, 20 * 60  # seconds without a poll or a report
+
+# Seconds without a poll or a report.
+GONE_AFTER = DAY
+OFFLINE_AFTER = 20 * 60
+
 OFFERS = {
     "container": "containers",
     "volume": "volumes",
@@ -73,7 +77,9 @@ def farms_with_capacity(
     Raises:
         Unavailable: even all farms together cannot run the parts.
     """
-    farms, parts, able = defaultdict[int, list[FoundNode]](list), parts or requirements.parts(), {}
+    farms = defaultdict[int, list[FoundNode]](list)
+    parts = parts or requirements.parts()
+    able = {}
     for node in () if requirements.nodes else _candidates(manager, requirements, parts):
         farms[node.farm_id].append(node)
     for farm_id, nodes in farms.items():
@@ -142,10 +148,8 @@ def placement_remarks(placements: Iterable[Placement], names: Mapping[str, str])
 
 def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[FoundNode]:
     """Return the nodes that fit all parts, or else all schedulable nodes; the best first."""
-    resources, disks = (
-        reduce(Resources.plus, (part.resources for part in parts)),
-        tuple(size for part in parts for size in part.disks),
-    )
+    resources = reduce(Resources.plus, (part.resources for part in parts))
+    disks = tuple(size for part in parts for size in part.disks)
     whole = Part(resources, frozenset(_needs(parts)), sum(part.containers for part in parts), disks)
     fitting: dict[str, FoundNode] = {}
     for disk in dict.fromkeys((Resources(ssd=sum(disks)), Resources(hdd=sum(disks)))):
@@ -190,7 +194,8 @@ def _risks(node: FoundNode) -> tuple[bool, bool]:
 
 def _fitting(nodes: Sequence[FoundNode], parts: Sequence[Part]) -> list[Placement]:
     """Place each part on the first node that fits (first fit), which uses few nodes. ``nodes`` is sorted best first."""
-    left, placements = {node.node_id: _free(node) for node in nodes}, []
+    left = {node.node_id: _free(node) for node in nodes}
+    placements = []
     for part in parts:
         able = [node for node in nodes if part.needs <= _offer_of(node)]
         able = able or [node for node in nodes if not node.known and part.needs <= _taken_by(node)]
@@ -292,7 +297,8 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
             )
         if missing := _needs(parts[turn :: len(nodes)]) - _taken_by(node):
             raise Unavailable(f"{name} does not offer {_describe_offers(missing)}", path="nodes")
-    left, placements = {node.node_id: _free(node) for node in nodes}, []
+    left = {node.node_id: _free(node) for node in nodes}
+    placements = []
     for node, part in zip(cycle(nodes), parts, strict=False):
         placement, left[node.node_id] = _place(node, part, left[node.node_id])
         placements.append(placement)

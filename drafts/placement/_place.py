@@ -50,7 +50,8 @@ def place_workloads(
     """
     data = deepcopy(dict(written))
     remarks = _put_on_node(manager, data, whole, options, requirements) if lacks_nodes(data) else []
-    containers, node_ids = data.get("containers") or [], []
+    containers = data.get("containers") or []
+    node_ids = []
     if not lacks_network(written):
         publish(containers, Gateways(manager, members_in(whole), requirements.gateway, _FIXED_NETWORK), defaults)
         return Draft(data, "", remarks)
@@ -88,7 +89,8 @@ def _put_on_node(
     lists = [data.get(kind) or () for kind in _KINDS]
     lists += [network.get("network_resources") or () for network in data.get("networks") or ()]
     named = {each["node_id"] for parts in lists for each in parts if each.get("node_id")}
-    part, placements = part_of(data, whole, options), list[Placement]()
+    part = part_of(data, whole, options)
+    placements = list[Placement]()
     if requirements.nodes or not named:
         placements = choose_nodes(manager, requirements, [part._replace(needs=part.needs | requirements.features)])
     elif len(named) > 1:
@@ -120,7 +122,10 @@ def _takes_any_disk(kind: str, written: Fields, complete: Fields) -> bool:
 
 def part_of(written: Fields, whole: Fields, options: OptionsAt) -> Part:
     """Return what the workloads without a node need together."""
-    resources, needs, containers, disks = Resources(), {"network"} if _outside(written) else set[str](), 0, []
+    resources = Resources()
+    needs = {"network"} if _outside(written) else set[str]()
+    containers = 0
+    disks = []
     for kind, position, workload in _without_node(whole):
         own = options.get((kind, position))
         needs |= {_KINDS[kind], "options"} if own else {_KINDS[kind]}

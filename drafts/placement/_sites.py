@@ -53,9 +53,11 @@ def route_of(manager: Manager, node_ids: Sequence[str], requested: str, names: I
     Raises:
         InputError: a name has no gateway.
     """
-    gateways, domain = Gateways(manager, node_ids, requested), ""
+    gateways = Gateways(manager, node_ids, requested)
+    domain = ""
     chosen = [gateways.for_name(each.name, each.gateway) for each in names]
-    is_public, used = not all(map(is_behind_nat, gateways.nodes())), [*gateways.used]
+    is_public = not all(map(is_behind_nat, gateways.nodes()))
+    used = [*gateways.used]
     with suppress(InputError):
         domain = gateways.domain_of(gateways.for_name("", ""))
     return Route(used, chosen, domain, is_public or bool(used))
@@ -70,7 +72,8 @@ def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults
     wanted = [(container, each) for container in containers for each in container.pop("publish", ())]
     if len(wanted) > MAX_SITES:
         raise InputError.of([wanted[MAX_SITES][1].problem(TOO_MANY)])
-    made, problems = dict[tuple[str, str], tuple[Fields, Publication]](), list[Problem]()
+    made = dict[tuple[str, str], tuple[Fields, Publication]]()
+    problems = list[Problem]()
     for container, each in wanted:
         try:
             name, gateway = _name_and_gateway(each, gateways, defaults.name, present)

@@ -107,7 +107,8 @@ class Present:
         """Return the public names of the containers in `latest`."""
         if not self.waiting:
             return [*self.current.sites]
-        names, staying = {each.name for each in self.waiting.sites}, self.waiting.of("containers")
+        names = {each.name for each in self.waiting.sites}
+        staying = self.waiting.of("containers")
         earlier = (each for each in self.current.sites if each.workload_id not in staying and each.name not in names)
         return [*self.waiting.sites, *earlier]
 

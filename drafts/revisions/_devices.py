@@ -29,7 +29,8 @@ class Device(NamedTuple):
 
 def devices_in(data: Data, text: str) -> tuple[Device, ...]:
     """Return the devices in ``data``, with the names that the signed JSON ``text`` gives them."""
-    peers, labels = client_peers(data), device_labels(text)
+    peers = client_peers(data)
+    labels = device_labels(text)
     subnets = [ip_network(each.iprange, strict=False) for one in data.networks for each in one.network_resources]
     numbers = Counter(each for peer in peers for each in peer.allowed_iprange)
     alone = {each for each, number in numbers.items() if number == 1}

@@ -113,7 +113,8 @@ def _apply(container: Entry, own: Edit) -> None:
     if own.environment is not None:
         fields["environment"] = {**own.environment}
     if own.secret_environment is not None:  # a digest must not outlive its value, or `up` would take it for its own
-        before, fields["secret_environment"] = fields["secret_environment"], {**own.secret_environment}
+        before = fields["secret_environment"]
+        fields["secret_environment"] = {**own.secret_environment}
         gone = {f"environment.{name}" for name, text in before.items() if own.secret_environment.get(name) != text}
         _set(options, "secrets", {label: each for label, each in container.digests.items() if label not in gone})
 
@@ -128,9 +129,11 @@ def _set(options: Fields, name: str, value: object) -> None:
 def _sites(manager: Manager, present: Present, edits: Edits) -> list[Site]:
     """Return the public names after some edits. An existing name keeps its gateway."""
     wanted = {number: each.publish for number, each in edits.containers.items() if each.publish is not None}
-    kept, containers = [each for each in present.current.sites if each.workload_id not in wanted], list[Fields]()
+    kept = [each for each in present.current.sites if each.workload_id not in wanted]
+    containers = list[Fields]()
     for number, names in wanted.items():
-        left, new = [each for each in present.current.sites if each.workload_id == number], []
+        left = [each for each in present.current.sites if each.workload_id == number]
+        new = []
         for name in names:
             if site := next((each for each in left if each.name == name.name), None):
                 left.remove(site)
@@ -171,7 +174,8 @@ def add_device(manager: Manager, present: Present, name: str, public_key: str, n
         InputError: the ``name`` is empty, too long or taken; or the key is in the network already.
         Conflict: no device can reach the network, or it has no free address.
     """
-    name, known = " ".join(name.split()), (present.waiting or present.current).devices
+    name = " ".join(name.split())
+    known = (present.waiting or present.current).devices
     if not 0 < len(name) <= MAX_DEVICE_NAME:
         raise InputError(f"give the device a name of up to {MAX_DEVICE_NAME} letters, such as Phone", path="name")
     if any(each.name.casefold() == name.casefold() for each in known):
@@ -180,7 +184,8 @@ def add_device(manager: Manager, present: Present, name: str, public_key: str, n
         raise InputError("the device has no key; send the form again, with JavaScript on", path="public_key")
     if any(each.public_key == public_key for each in (*known, *present.current.devices)):
         raise InputError("this device is added already", path="public_key")
-    number, data = entrance(manager, present)[0], with_devices(present, _unchanged(present))
+    number = entrance(manager, present)[0]
+    data = with_devices(present, _unchanged(present))
     network = next(each for each in data["networks"] if each["workload_id"] == number)
     add_peer(network, public_key, manager.directory.get_node)
     data["devices"].append(Device(public_key, "", (), name, now).as_dict())

@@ -32,9 +32,12 @@ class Matching:
     """
 
     def __init__(self, manager: Manager, file: OrderFile, whole: Fields, present: Present) -> None:
-        self._manager, self._file, self._present = manager, file, present
+        self._manager = manager
+        self._file = file
+        self._present = present
         self.data: Fields = deepcopy(file.fields[DATA])
-        self.pairs, self.problems = dict[tuple[str, int], Entry](), list[Problem]()
+        self.pairs = dict[tuple[str, int], Entry]()
+        self.problems = list[Problem]()
         for kind in _NOUNS:
             self.data[kind] = self.data.get(kind) or []
             self._match(kind)
@@ -48,7 +51,8 @@ class Matching:
         self._keep_the_rest(whole)
 
     def _match(self, kind: str) -> None:
-        written, left = self.data[kind], self._present.latest(kind)
+        written = self.data[kind]
+        left = self._present.latest(kind)
         names = [[name.lower() for name in self._file.names_of(kind, at)] for at in range(len(written))]
 
         def is_anonymous(at: int) -> bool:
@@ -117,7 +121,8 @@ class Matching:
             (workload["type"],) = place_on(self._manager, workload["node_id"], part).types
 
     def _keep_the_rest(self, whole: Fields) -> None:
-        old, data = self._present.current.data, self.data
+        old = self._present.current.data
+        data = self.data
         for kind in FIXED_KINDS:
             if sorted(_sizes(whole, kind)) != sorted(_sizes(old, kind)):
                 message = f"cannot change; reservation {self._present.id} keeps the {len(old[kind])} that it has"

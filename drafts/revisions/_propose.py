@@ -57,7 +57,8 @@ def label_of(present: Present, number: int) -> str:
 def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[int]) -> set[int]:
     """Resolve ``7-2``, ``2``, ``7/db`` or ``db`` to the ids of containers and volumes. Refuse those in ``staying``."""
     workloads = present.current.of("containers") | present.current.of("volumes")
-    known, names = dict[str, int](), list[str]()
+    known = dict[str, int]()
+    names = list[str]()
     for number, each in workloads.items():
         name = each.options.get("name", "").lower()
         names += [name or format_gwid(present.id, number)] * (number not in staying)
@@ -99,8 +100,10 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
 
 def with_devices(present: Present, data: Fields) -> Fields:
     """Return ``data`` with the named devices of the latest revision, which files cannot describe."""
-    latest, networks = present.waiting or present.current, deepcopy(data["networks"])
-    named, staying = [each for each in latest.devices if each.name], {each.public_key for each in latest.devices}
+    latest = present.waiting or present.current
+    networks = deepcopy(data["networks"])
+    named = [each for each in latest.devices if each.name]
+    staying = {each.public_key for each in latest.devices}
     for device in present.current.devices:
         if device.name and device.public_key not in staying:
             remove_peer(networks, device)

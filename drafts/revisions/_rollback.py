@@ -34,7 +34,8 @@ def rollback(
     """
     if not present.runs:
         raise Conflict(f"reservation {present.id} does not run", next_step=f"reservation get {present.id}")
-    number, history = to or _last_good(manager, present), f"reservation history {present.id}"
+    number = to or _last_good(manager, present)
+    history = f"reservation history {present.id}"
     (revision,) = manager.reservation_revisions(reservation_id=present.id, number=number).revisions
     if number > 1 and not revision.since:
         raise InputError(f"revision {number} never counted: it is {revision.outcome}", path="--to", next_step=history)
@@ -63,7 +64,8 @@ def _last_good(manager: Manager, present: Present) -> int:
 
 def _containers(present: Present, earlier: Version, digests: Mapping[int, str]) -> Iterator[Entry]:
     """Yield the containers of an earlier version. One that was removed since gets a new id and a new address."""
-    now, free = present.current.of("containers"), count(present.last_id + 1)
+    now = present.current.of("containers")
+    free = count(present.last_id + 1)
     named = {each.options["name"].lower(): number for number, each in now.items() if "name" in each.options}
     running = {parse_gwid(each.workload_id).workload_id: each.image_digest for each in present.reply.status.workloads}
     for old_id, (fields, options) in deepcopy(earlier.of("containers")).items():

@@ -41,10 +41,13 @@ def republish(
 
 def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:
     """Return the names that a reservation has after a change, as its status will list them."""
-    present, gateways, found = change.present, Gateways(manager, (), ""), []
+    present = change.present
+    gateways = Gateways(manager, (), "")
+    found = []
     known = {(each.name, each.node_id): each for each in present.reply.status.sites}
     for site in sites_of(change.text) if change.text else (present.waiting or present.current).sites:
-        old, domain = known.get((site.name, site.node_id)), gateways.domain_of(site.node_id)
+        old = known.get((site.name, site.node_id))
+        domain = gateways.domain_of(site.node_id)
         is_own = domain and not is_below(site.name, domain)
         cname = proof_of(present.reply.reservation.customer_tid, domain) if is_own else ""
         about = site.name, f"https://{site.name}", site.port, format_gwid(present.id, site.workload_id), site.node_id
@@ -54,7 +57,8 @@ def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:
 
 def _named(texts: Iterable[str], sites: Sequence[Site], gateways: Gateways) -> set[str]:
     """Return the full host names of the sites that the customer names."""
-    names, known = set[str](), sorted({site.name for site in sites})
+    names = set[str]()
+    known = sorted({site.name for site in sites})
     for text in texts:
         try:
             site = site_named(web_name(text), sites, gateways)

@@ -85,7 +85,8 @@ class Containers:
         self, workload: LocalWorkload, arguments: Sequence[object], environment: Mapping[str, str], log_file: Path
     ) -> None:
         """Run ``podman create``. Variables go through stdin, because every user of the host can read arguments."""
-        lines, secrets = [], list[object]()
+        lines = []
+        secrets = list[object]()
         for name, value in environment.items():
             line = f"{name}={value}"
             if "\n" not in line and "\r" not in line and line[0] not in "# \t" and len(line.encode()) < _MAX_ENV_LINE:

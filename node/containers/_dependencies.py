@@ -29,7 +29,8 @@ class Dependencies:
 
     def networks(self, task: Task) -> list[Namespace]:
         """Return the networks of a container, in the order of its connections."""
-        find, names = self._networks.find, [each["network_id"] for each in task.workload.spec["network_connection"]]
+        find = self._networks.find
+        names = [each["network_id"] for each in task.workload.spec["network_connection"]]
         return [
             self._wait_for(task, partial(find, task.workload.customer, name), f"its network {name} is not on this node")
             for name in names

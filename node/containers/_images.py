@@ -29,7 +29,8 @@ logger = logging.getLogger(__name__)
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}.get(platform.machine(), platform.machine())
 """The CPU architecture of this machine, as OCI images name it."""
 
-_SCHEME, _LOCAL = "docker://", "localhost/"
+_SCHEME = "docker://"
+_LOCAL = "localhost/"
 _ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
 _DURATIONS = {
     "interval": "Interval",
@@ -75,9 +76,13 @@ class Images:
     """Provides containers with their images. ``workloads`` is the folder with the records that pin them."""
 
     def __init__(self, storage: Storage, farmers: Podman, workloads: Path, allowed_registries: Sequence[str]) -> None:
-        self._storage, self._podman, self._farmers, self._workloads = storage, storage.podman, farmers, workloads
+        self._storage = storage
+        self._podman = storage.podman
+        self._farmers = farmers
+        self._workloads = workloads
         self._registries = Registries(storage, allowed_registries)
-        self._by_customer, self._by_name = KeyedSemaphore(_PULLS_PER_CUSTOMER), KeyedSemaphore(1)
+        self._by_customer = KeyedSemaphore(_PULLS_PER_CUSTOMER)
+        self._by_name = KeyedSemaphore(1)
         self._lock = threading.Lock()  # keeps images from being removed while one is pinned
         self._users: set[str] = set()  # the names of the containers that hold the storage
         self._pulls = 0
@@ -214,7 +219,8 @@ class Images:
 
 def _write_image(folder: Path, layers: Sequence[tuple[str, int]]) -> None:
     """Write the manifest and configuration of an image whose layers, as digest and size, are already in the storage."""
-    kind, rootfs = "application/vnd.oci.image", {"type": "layers", "diff_ids": [digest for digest, _ in layers]}
+    kind = "application/vnd.oci.image"
+    rootfs = {"type": "layers", "diff_ids": [digest for digest, _ in layers]}
     config = json.dumps({"architecture": ARCHITECTURE, "os": "linux", "config": {}, "rootfs": rootfs}).encode()
     config_hash = sha256(config).hexdigest()
     manifest = {

@@ -24,7 +24,9 @@ class LegacyContainers:
     """Finds the containers of version 0.2, and removes what it kept in the farmer's podman."""
 
     def __init__(self, node_id: str, node_folder: Path, farmers: Podman) -> None:
-        self._node_id, self._folder, self._farmers = node_id, node_folder, farmers
+        self._node_id = node_id
+        self._folder = node_folder
+        self._farmers = farmers
 
     def adopt(self, workload: LocalWorkload) -> Record | None:
         """Create and return the record of a container of version 0.2. Return None for any other."""

@@ -30,7 +30,9 @@ from ._watcher import Unhealthy, Watcher, describe_end, is_shutting_down, report
 from ._zdb import is_configured, start_zdb, zdb_result_data
 
 # How many run at once, so that no customer starves the others.
-_STARTS_PER_CUSTOMER, _STOPS_PER_CUSTOMER, _CHECKS_PER_CUSTOMER = 2, 8, 4
+_STARTS_PER_CUSTOMER = 2
+_STOPS_PER_CUSTOMER = 8
+_CHECKS_PER_CUSTOMER = 4
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _NO_PROGRAM = re.compile(r'exec: "(?P<runc>.*?)": |executable file `(?P<crun>.*?)`')
 
@@ -73,7 +75,8 @@ class ContainerLifecycle:
                 addresses = self.networks.attach(workload, namespaces, state.pid)
         else:
             state, addresses = self._start_container(task, record, found, options)
-        task.has_started, task.pid = True, state.pid
+        task.has_started = True
+        task.pid = state.pid
         # Version 0.2 did not run health checks, and an upgrade changes nothing for a container that runs.
         image = Image("") if record.is_inherited or not record.image else record.image
         check = healthcheck_of(options.healthcheck, image.healthcheck)
@@ -99,7 +102,8 @@ class ContainerLifecycle:
             image = self.images.provide(task, workload, record, image_name)
             self._remove(workload, record, state)
             log_file = self.logs.create(netns.name, workload.gwid)
-            record.is_inherited, record.log_offset = False, log_file.stat().st_size
+            record.log_offset = log_file.stat().st_size
+            record.is_inherited = False
             workload.save_record(record)
             start_zdb(self.containers, workload, image, netns, log_file, self.unseal)
             state = self.containers.podman.state(workload.name)
@@ -153,14 +157,17 @@ class ContainerLifecycle:
 
         As under Compose, a new container is created while its dependencies are still starting.
         """
-        workload, had_image, is_new = task.workload, record.image is not None, not (old.status or record.is_prepared)
+        workload = task.workload
+        had_image = record.image is not None
+        is_new = not (old.status or record.is_prepared)
         self.images.hold_storage(workload)
         image = self.images.provide(task, workload, record, image_name(workload), options.registry_login)
         task.result_data = report_of(workload, record)
         if old.since <= workload.since:  # a rollback does not wait for dependencies
             self.dependencies.wait_for_containers(task, has_run=record.is_prepared, to_exist=is_new)
         task.set("pending")
-        namespaces, volumes = self.dependencies.networks(task), self.dependencies.volumes(task)
+        namespaces = self.dependencies.networks(task)
+        volumes = self.dependencies.volumes(task)
         with self._starts.take(workload.customer, task):
             self._remove(workload, record, old, is_replaced=True)
             disk = mount_disk(workload.folder, self.root_size, workload.uid_base)
@@ -174,11 +181,13 @@ class ContainerLifecycle:
                 state = self.containers.prepare(
                     workload, options, record, image, disk=disk, volumes=volumes, log_file=log_file
                 )
-            addresses, task.is_created = self.networks.attach(workload, namespaces, state.pid), True
+            addresses = self.networks.attach(workload, namespaces, state.pid)
+            task.is_created = True
         if is_new:
             self.dependencies.wait_for_containers(task, has_run=False)
             task.set("pending")
-        record.is_prepared, record.log_offset = True, log_file.stat().st_size
+        record.log_offset = log_file.stat().st_size
+        record.is_prepared = True
         record.boot_id = _BOOT_ID.read_text(encoding="ascii")
         workload.save_record(record)
         with _program_errors():
@@ -210,7 +219,8 @@ class ContainerLifecycle:
 
     @staticmethod
     def _finish_job(task: Task, record: Record) -> None:
-        task.result_data, task.has_started = report_of(task.workload, record), True
+        task.result_data = report_of(task.workload, record)
+        task.has_started = True
         if record.failure:
             raise RuntimeError(record.failure)
 

@@ -22,7 +22,8 @@ from ..system._tasks import Task, seconds_until
 
 _DEFAULTS = Healthcheck(interval=30, timeout=30, start_interval=1, retries=3)
 _EXEC_GRACE_PERIOD = 5.0  # seconds that podman may need before the command starts
-_QUOTED_OUTPUT, _MAX_OUTPUT = 400, 2**24  # bytes
+_QUOTED_OUTPUT = 400  # bytes
+_MAX_OUTPUT = 2**24  # bytes
 _CANCEL_INTERVAL = 0.2  # seconds
 _HTTP_TIMEOUT = 2.0  # seconds
 _MAX_PORTS = 8
@@ -42,7 +43,9 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
     """Run a health check in a task's container, whose init process is ``pid``. Return why it fails, or ""."""
     argv = check.test[1:] if check.test[0] == "CMD" else ("/bin/sh", "-c", check.test[1])
     marker = f"WORKLOADMANAGER_HEALTHCHECK={token_hex(8)}"
-    deadline, output, size = time.monotonic() + check.timeout + _EXEC_GRACE_PERIOD, b"", 0
+    deadline = time.monotonic() + check.timeout + _EXEC_GRACE_PERIOD
+    output = b""
+    size = 0
     command = ("podman", "exec", "--env", marker, task.workload.name, *argv)
     with spawn(command, env=podman.env, stderr=subprocess.STDOUT) as process:
         assert process.stdout  # noqa: S101 - for the type checker
@@ -56,7 +59,8 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
                 if not (piece := os.read(process.stdout.fileno(), 65_536)):
                     with suppress(subprocess.TimeoutExpired):
                         return _failure_of(process.wait(max(seconds_until(deadline), 0)), output)
-                output, size = (output + piece)[-_QUOTED_OUTPUT:], size + len(piece)
+                output = (output + piece)[-_QUOTED_OUTPUT:]
+                size = size + len(piece)
         finally:
             if process.poll() is None:
                 _kill_marked(pid, marker)

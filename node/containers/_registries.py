@@ -25,7 +25,8 @@ from ..system._process import run, spawn
 PULL_TIMEOUT = 3600.0  # seconds
 NO_SPACE = "it does not fit into the space that this node has for images"
 
-_FIRST_GID, _GIDS = 2**30 - 2**24, 2**24  # of pulls; below those of customers
+_FIRST_GID = 2**30 - 2**24  # of pulls; below those of customers
+_GIDS = 2**24
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 _CAUSES = {
     ("toomanyrequests", "429 too many"): "the registry allows no more pulls for now; give a registry_login, or wait",
@@ -45,7 +46,8 @@ def full_name(image: str) -> str:
     found = IMAGE_NAME.fullmatch(image)
     if found is None:
         raise RuntimeError(f"{image} is not the name of an image, such as docker.io/library/nginx:1.27")
-    host, path = registry_of(image), found["path"]
+    host = registry_of(image)
+    path = found["path"]
     return f"{host}/{'library/' * (host == 'docker.io' and '/' not in path)}{path}{found['version'] or ':latest'}"
 
 
@@ -53,7 +55,8 @@ class Registries:
     """Pulls from registries. ``allowed`` lists the hosts in the LAN that customers may pull from."""
 
     def __init__(self, storage: Storage, allowed: Sequence[str]) -> None:
-        self._storage, self._allowed = storage, allowed
+        self._storage = storage
+        self._allowed = allowed
         self._proxies = {name: text for name, text in os.environ.items() if name.upper() in _PROXIES}
 
     def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None]) -> str:
@@ -61,7 +64,8 @@ class Registries:
         registry = registry_of(name)
         if not may_pull_from(registry, self._allowed):
             raise RuntimeError(_refusal(registry))
-        lan, exceptions = Lan.read(), [*self._allowed, *self._mirrors, *self._proxy_hosts()]
+        lan = Lan.read()
+        exceptions = [*self._allowed, *self._mirrors, *self._proxy_hosts()]
         with TemporaryDirectory(dir=self._storage.downloads) as folder, _egress_filter(lan, exceptions) as gid:
             Path(folder, "auth.json").write_text(self._auth_file(registry, login), encoding="utf-8")
             env = {**(self._storage.podman.env or {}), **self._proxies}

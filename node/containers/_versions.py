@@ -24,7 +24,8 @@ from ._volume_populate import COPY_TIMEOUT
 
 logger = logging.getLogger(__name__)
 
-_PAST_IMAGES, _MAX_PAST_IMAGES = "images.json", 100  # those that a container has had, by digest
+_PAST_IMAGES = "images.json"  # those that a container has had, by digest
+_MAX_PAST_IMAGES = 100
 _MIN_FREE_SHARE = 0.1  # of its disk, which a new version needs
 
 
@@ -57,10 +58,12 @@ class Versions:
 
     def prepare(self, task: Task, earlier: LocalWorkload) -> None:
         """Pull and validate a new version while the earlier one still runs."""
-        workload, before = task.workload, earlier.load_record() or self._legacy.adopt(earlier)
+        workload = task.workload
+        before = earlier.load_record() or self._legacy.adopt(earlier)
         self._images.hold_storage(workload)
         if before and not before.image_name:
-            before.image_name, before.pull = image_name(earlier), earlier.options.pull
+            before.image_name = image_name(earlier)
+            before.pull = earlier.options.pull
         if before and before.image:
             _remember_image(workload, before.image)
         record = self.record_of(workload, before)
@@ -104,11 +107,13 @@ class Versions:
             logger.warning("earlier versions of workload %s could not be removed: %s", task.workload.gwid, error)
 
     def _release_others(self, task: Task) -> None:
-        workload, records = task.workload, task.workload.records()
+        workload = task.workload
+        records = task.workload.records()
         self._images.hold_storage(workload)
         has_started = workload.since in records and records[workload.since].is_prepared
         state = self._containers.podman.state(workload.name)
-        is_mounted, released = (workload.folder / "disk").is_mount(), []
+        is_mounted = (workload.folder / "disk").is_mount()
+        released = []
         for since, record in records.items():
             has_data = record.is_prepared and ((since < workload.since and not has_started) or not is_mounted)
             if since != workload.since and not has_data and not (state.status and state.since == since):

@@ -16,7 +16,8 @@ from ...private_files import sync
 from ..system._process import LIBC, run
 
 _OPENAT2 = 437  # the number of this system call, on all architectures
-_RESOLVE_IN_ROOT, _RESOLVE_NO_MAGICLINKS = 0x10, 0x02
+_RESOLVE_IN_ROOT = 0x10
+_RESOLVE_NO_MAGICLINKS = 0x02
 _STAGING = ".workloadmanager-copy"  # belongs to host root, so no container can enter it
 COPY_TIMEOUT = 3600.0  # seconds
 

@@ -22,9 +22,12 @@ _SETTLE_TIME = 3.0  # seconds that a program without a health check has to run, 
 _EARLY_PROBE_INTERVAL = 0.1  # seconds between HTTP probes in that time
 _HEALTH_TIMEOUT_FACTOR = 6  # a new version has this multiple of its trial time to pass its health check
 _FIRST_CHECK_DELAY = 0.25  # seconds after the start
-_MIN_INTERVAL, _MIN_HEALTHY_INTERVAL = 0.5, 30.0  # seconds between health checks: each costs the node a podman command
-_PROBE_TIMEOUT, _UNEXPOSED_PROBE_TIMEOUT = 600.0, 30.0  # seconds of HTTP probing, with and without EXPOSE
-_MAX_LISTED, _MAX_LISTED_LENGTH = 32, 200  # of an image's ports and volumes in a result
+_MIN_INTERVAL = 0.5  # seconds between health checks: each costs the node a podman command
+_MIN_HEALTHY_INTERVAL = 30.0  # seconds
+_PROBE_TIMEOUT = 600.0  # seconds of HTTP probing
+_UNEXPOSED_PROBE_TIMEOUT = 30.0  # the same without EXPOSE
+_MAX_LISTED = 32  # ports and volumes of an image in a result
+_MAX_LISTED_LENGTH = 200  # characters of each
 _KILLED = 137  # the exit code of a program that got SIGKILL
 
 
@@ -86,7 +89,8 @@ class Watcher:
         self._trial = trial = self._task.trial
         self._task.set("pending", "waiting for its health check to pass" if check else "starting")
         settle_time = trial.seconds if trial else _SETTLE_TIME
-        next_check, next_probe = self._started + (_FIRST_CHECK_DELAY if check else settle_time), math.inf
+        next_check = self._started + (_FIRST_CHECK_DELAY if check else settle_time)
+        next_probe = math.inf
         if trial and trial.has_to_end:
             self._task.set("pending", "waiting for it to complete")
             next_check = math.inf
@@ -132,12 +136,14 @@ class Watcher:
         if self._trial and (delay := self._advance_trial(self._trial, check, problem)):
             return delay
         if not problem or not check:
-            self._was_healthy, self._failures = True, 0
+            self._was_healthy = True
+            self._failures = 0
             self._task.set("ok")
             return max(check.interval, _MIN_HEALTHY_INTERVAL) if check else math.inf
         self._failures += 1
         if self._was_healthy:
-            is_unhealthy, interval = self._failures >= check.retries, check.interval
+            is_unhealthy = self._failures >= check.retries
+            interval = check.interval
         else:  # it is checked more often than its interval says, but gets its full time
             is_unhealthy = self._age > check.start_period + check.retries * check.interval
             interval = min(check.start_interval, check.interval)

@@ -10,7 +10,8 @@ from ..system._podman_storage import Storage
 from ..system._process import short_hash
 from ..system._workload import Image, LocalWorkload, Record
 
-_IMAGE_SPACE, _ROOT_SIZE = 2**25, 2**24  # bytes
+_IMAGE_SPACE = 2**25  # bytes
+_ROOT_SIZE = 2**24  # bytes
 _CUSTOMER = "32766"
 
 
@@ -23,13 +24,15 @@ def run_test_container(folder: Path) -> None:
     spec |= {"capacity": {"cpu": 1, "memory": 64}}
     workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", folder / "container")
     storage = Storage(make_traversable(folder), _IMAGE_SPACE)
-    containers, podman = Containers(storage.podman, str), storage.podman
+    containers = Containers(storage.podman, str)
+    podman = storage.podman
     try:
         storage.open()
         remove_container(podman, workload.name, podman.state(workload.name))  # of a test that was killed
         with tarfile.open(folder / "image.tar", "w") as archive:
             entry = tarfile.TarInfo("etc")
-            entry.type, entry.mode = tarfile.DIRTYPE, 0o755
+            entry.type = tarfile.DIRTYPE
+            entry.mode = 0o755
             archive.addfile(entry)
         image = Image(podman("import", "--quiet", folder / "image.tar").split()[-1].removeprefix("sha256:"))
         options = WorkloadOptions(init=True, entrypoint=("/run/podman-init", "-P"))

@@ -47,7 +47,8 @@ def examine_gateway(node_folder: Path, options: GatewayOptions | None = None) ->
 
 def _dns(options: GatewayOptions) -> Check:
     """Check that the wildcard record of the domain points to this machine."""
-    record, here = f"*.{options.domain}", options.listen or "this machine"
+    record = f"*.{options.domain}"
+    here = options.listen or "this machine"
     advice = f"add an A record for {record} with the public address of {here}"
     try:
         addresses = look_up(f"check-{token_hex(4)}.{options.domain}").addresses

@@ -198,7 +198,8 @@ def check_containers_once(folder: Path) -> list[Check]:
 
     A success is cached in the file ``tested`` until podman, the kernel or ``containers.conf`` changes.
     """
-    stamp, setup = folder / "tested", f"{_podman().sentence}\n{os.uname().release}\n"
+    stamp = folder / "tested"
+    setup = f"{_podman().sentence}\n{os.uname().release}\n"
     with suppress(RuntimeError):  # the test container reports invalid settings
         setup += f"{machine_settings()}\n"
     if stamp.exists() and stamp.read_text(encoding="utf-8") == setup:

@@ -31,7 +31,8 @@ FREE_PORTS = (
 
 _UID = 2**30 - 1  # unused on the host, and below the UIDs of customers
 _ASK_PORTS = range(2020, 2120)  # for Caddy's `ask` endpoint, which allows certificates on demand
-_START_TIMEOUT, _STOP_TIMEOUT = 30.0, 10.0  # seconds
+_START_TIMEOUT = 30.0  # seconds
+_STOP_TIMEOUT = 10.0  # seconds
 _GO_TUNING = {"GOGC": "400", "GOMEMLIMIT": "512MiB"}
 """Caddy's heap is small, so with Go's defaults it spends much of its time on garbage collection."""
 _INHERITED_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
@@ -195,7 +196,9 @@ class Caddy:
     """Starts, finds and stops a gateway's Caddy. Call `configure`, `ensure_running` and `stop` from one thread."""
 
     def __init__(self, folder: Path, names: Path) -> None:
-        self._folder, self._names, self._home = folder, names, folder / "caddy"
+        self._folder = folder
+        self._names = names
+        self._home = folder / "caddy"
         self._child: subprocess.Popen[bytes] | None = None  # None if an earlier agent started it
         self.hosts: frozenset[str] = frozenset()  # of the farmer's own sites; they can have wildcards
 
@@ -213,7 +216,8 @@ class Caddy:
         (self._folder / "sites").mkdir(exist_ok=True)
         sites = [(path.name, path.read_bytes()) for path in sorted(self._folder.glob("sites/*.caddy"))]
         settings = _CADDYFILE.template, options.listen, options.acme, self._names, sites, _environment()
-        digest, setup = short_hash(*settings, Path(program).stat().st_mtime), read_setup(self._folder)
+        digest = short_hash(*settings, Path(program).stat().st_mtime)
+        setup = read_setup(self._folder)
         if setup and setup.digest == digest and find_caddy(self._folder):
             setup = setup._replace(options=options)
         else:
@@ -233,7 +237,8 @@ class Caddy:
             if problem := port_problem(setup.options.listen, port):
                 raise _refusal(problem, FREE_PORTS)
         child = self._child = self._spawn()
-        deadline, address = time.monotonic() + _START_TIMEOUT, setup.options.listen or "127.0.0.1"
+        deadline = time.monotonic() + _START_TIMEOUT
+        address = setup.options.listen or "127.0.0.1"
         while not (accepts("127.0.0.1", setup.ask_port) and all(accepts(address, port) for port in PORTS)):
             if child.poll() is not None or time.monotonic() > deadline:
                 child.kill()

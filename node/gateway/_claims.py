@@ -15,7 +15,8 @@ from ...rules import Route, is_below
 from ..system._loop_disks import make_traversable
 from ..system._workload import LocalWorkload
 
-_FIRST_PORT, _END_PORT = 10_000, 65_536
+_FIRST_PORT = 10_000
+_END_PORT = 65_536
 
 Key = tuple[str, str]
 """The `LocalWorkload.name` of a network, which stays unique after a server is restored, and a host name."""
@@ -45,13 +46,16 @@ class Claims:
     """The claims of a gateway, in the order of their arrival. Any thread can read; change them from one at a time."""
 
     def __init__(self, file: Path, domain: str) -> None:
-        self._file, self._domain, content = file, domain, _Content()
+        self._file = file
+        self._domain = domain
+        content = _Content()
         try:
             with suppress(FileNotFoundError):
                 content = msgspec.json.decode(file.read_bytes(), type=_Content)
         except ValueError as error:
             raise Unavailable(f"{file} is damaged, or from a newer version: {error}") from error
-        self._claims, self._last_port = {each.key: each for each in content.claims}, content.last_port
+        self._claims = {each.key: each for each in content.claims}
+        self._last_port = content.last_port
 
     def __iter__(self) -> Iterator[Claim]:
         return iter(self._claims.values())
@@ -66,14 +70,16 @@ class Claims:
     def would_replace(self, key: Key) -> bool:
         """Return whether granting a claim takes the name from an earlier reservation of the same customer."""
         claims = self._claims
-        claim, winner = claims.get(key), self.winners().get(key[1])
+        claim = claims.get(key)
+        winner = self.winners().get(key[1])
         if claim is None or winner is None or winner.customer != claim.customer:
             return False
         return next((each for each in claims if each in (key, winner.key)), key) != key
 
     def set_routes(self, workload: LocalWorkload, routes: Iterable[Route]) -> None:
         """Replace the claims of a network. Names that it already had keep their position and their state."""
-        wanted, ports = {(workload.name, each.name): each for each in routes}, self._free_ports()
+        wanted = {(workload.name, each.name): each for each in routes}
+        ports = self._free_ports()
         claims = {key: each for key, each in self._claims.items() if key[0] != workload.name or key in wanted}
         for key, route in wanted.items():
             if key not in claims:

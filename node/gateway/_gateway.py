@@ -60,10 +60,15 @@ class Gateway:
         notify: Callable[[], None],
     ) -> None:
         names = Path("/run/workloadmanager", f"names-{short_hash(node_id)}")
-        self._options, self._domain, self._notify = options, options.domain if options else "", notify
-        self._caddy, self._routes = Caddy(folder, names), Routes(names, networks)
-        self._claims, self._lock = Claims(folder / "claims.json", self._domain), threading.Lock()
-        self._blocked_file, self._blocked = folder / "blocked", frozenset[str]()
+        self._options = options
+        self._domain = options.domain if options else ""
+        self._notify = notify
+        self._caddy = Caddy(folder, names)
+        self._routes = Routes(names, networks)
+        self._claims = Claims(folder / "claims.json", self._domain)
+        self._lock = threading.Lock()
+        self._blocked_file = folder / "blocked"
+        self._blocked = frozenset[str]()
         self._invalid_entries: set[str] = set()  # the entries of that file that were already logged
         self._decided: dict[str, float] = {}  # by custom domain: when the DNS lookup that decided its owner began
         self._is_down = False
@@ -110,7 +115,8 @@ class Gateway:
 
     def blocker_of(self, key: Key) -> tuple[str, bool]:
         """Return the problem of a claim that its customer cannot fix, if any, and whether it has lost its name."""
-        name, claim = key[1], self._claims.get(key)
+        name = key[1]
+        claim = self._claims.get(key)
         is_lost = claim is None or claim.state == "lost"
         if self._options is None:
             return "this node is no longer a gateway; order the names at another one", is_lost
@@ -127,7 +133,8 @@ class Gateway:
             InProgress: it waits for its container.
             RuntimeError: it has failed. The message is for its customer.
         """
-        name, (blocker, is_lost) = key[1], self.blocker_of(key)
+        name = key[1]
+        blocker, is_lost = self.blocker_of(key)
         if blocker or (claim := self._claims.get(key)) is None:
             raise RuntimeError(blocker or f"{name} is not published")
         if is_lost and is_below(name, self._domain):
@@ -144,7 +151,8 @@ class Gateway:
         self._request_certificate(name)
 
     def _problem_of(self, route: Route, iprange: str) -> str:
-        name, label = route.name, route.name.removesuffix(f".{self._domain}")
+        name = route.name
+        label = route.name.removesuffix(f".{self._domain}")
         if not is_host_name(name):
             return f"{brief(name, 80)!r} is not a host name"
         if is_below(name, self._domain) and ("." in label or label.startswith(RESERVED_PREFIX)):
@@ -156,7 +164,8 @@ class Gateway:
 
     def _verify_ownership(self, claim: Claim) -> bool:
         """Raise unless DNS names the claim's customer as the domain's owner. Return whether the name points here."""
-        name, started = claim.route.name, time.monotonic()
+        name = claim.route.name
+        started = time.monotonic()
         try:
             proof = find_proof(name, self._domain)
         except NoAnswer:
@@ -175,7 +184,8 @@ class Gateway:
 
     def _grant(self, claim: Claim, address: str) -> None:
         if self._claims.would_replace(claim.key) and not accepts(address, claim.port):
-            name, port = claim.route.name, claim.route.port
+            name = claim.route.name
+            port = claim.route.port
             raise InProgress(f"{name} stays with the earlier reservation until port {port} of this one answers")
         with self._changing():
             if self._claims.get(claim.key) != claim:  # the claim changed during the checks
@@ -185,7 +195,8 @@ class Gateway:
     def _request_certificate(self, name: str) -> None:
         """Make a TLS handshake with Caddy, which makes it obtain or renew the certificate."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # it is the machine's own Caddy
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE  # it is the machine's own Caddy
         address = (self._options and self._options.listen) or "127.0.0.1", 443
         deadline = time.monotonic() + _CADDY_TIMEOUT
         while True:

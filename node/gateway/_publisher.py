@@ -14,7 +14,11 @@ from ._claims import Key
 from ._gateway import Gateway
 
 _CHECK_INTERVAL = 600.0  # seconds between checks of a published name's DNS proof and certificate
-_FIRST_BACKOFF, _MAX_BACKOFF = 1.0, 60.0  # seconds between retries of a name that fails
+
+# Seconds between retries of a name that fails.
+_FIRST_BACKOFF = 1.0
+_MAX_BACKOFF = 60.0
+
 _MOVE_INTERVAL = 0.5  # seconds between probes of the container to which a name moves
 _MOVE_TIMEOUT = 600.0  # seconds after which such a container counts as failed
 
@@ -35,8 +39,11 @@ class Publisher:
     def __init__(self, gateway: Gateway, workload: LocalWorkload, notify: Callable[[], None]) -> None:
         routes, self._problems = gateway.read(workload)
         self._names = [_Name((workload.name, each.name), ("pending", f"publishing {each.name}")) for each in routes]
-        self._gateway, self._notify, self._started = gateway, notify, time.monotonic()
-        self._generation, self._has_outcome = gateway.generation, False
+        self._gateway = gateway
+        self._notify = notify
+        self._started = time.monotonic()
+        self._generation = gateway.generation
+        self._has_outcome = False
 
     def has_news(self) -> bool:
         """Return whether `advance` should be called before it is due."""
@@ -44,12 +51,14 @@ class Publisher:
 
     def advance(self) -> float:
         """Begin the attempts that are due, and return when to be called again, by `time.monotonic`."""
-        self._generation, self._has_outcome = self._gateway.generation, False
+        self._generation = self._gateway.generation
+        self._has_outcome = False
         due = math.inf
         for name in (each for each in self._names if not each.is_busy):
             blocker = self._gateway.blocker_of(name.key)
             if name.due <= time.monotonic() or blocker != name.blocker:
-                name.blocker, name.is_busy = blocker, True
+                name.blocker = blocker
+                name.is_busy = True
                 threading.Thread(target=self._attempt, args=(name,), name=name.key[1], daemon=True).start()
             else:
                 due = min(due, name.due)
@@ -73,6 +82,10 @@ class Publisher:
             name.status = "failed", str(error) if isinstance(error, RuntimeError) else in_words(error)
             delay = name.backoff = min(max(1.5 * name.backoff, _FIRST_BACKOFF), _MAX_BACKOFF)
         else:
-            name.status, name.backoff, delay = ("ok", ""), 0.0, _CHECK_INTERVAL
-        name.due, name.is_busy, self._has_outcome = time.monotonic() + delay, False, True
+            name.status = ("ok", "")
+            name.backoff = 0.0
+            delay = _CHECK_INTERVAL
+        name.due = time.monotonic() + delay
+        name.is_busy = False
+        self._has_outcome = True
         self._notify()

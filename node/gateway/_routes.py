@@ -55,7 +55,8 @@ class Routes:
     """Keeps the files and the nftables rules in sync with the claims. Call it from one thread at a time."""
 
     def __init__(self, folder: Path, networks: NetworkManager) -> None:
-        self._folder, self._networks = folder, networks
+        self._folder = folder
+        self._networks = networks
         self._tables: dict[str, _Table] = {}  # as last written, by the name of the namespace
 
     def open(self) -> None:
@@ -86,7 +87,8 @@ class Routes:
 
     def _sync_tables(self, claims: Iterable[Claim], closed: Collection[int]) -> None:
         self._tables = {name: table for name, table in self._tables.items() if table.netns.egress}
-        namespaces, listed = {name: each.netns for name, each in self._tables.items()}, defaultdict(list)
+        namespaces = {name: each.netns for name, each in self._tables.items()}
+        listed = defaultdict(list)
         for claim in claims:
             if netns := self._networks.find(claim.customer, claim.network):
                 namespaces[netns.name] = netns
@@ -117,7 +119,8 @@ class Routes:
     @staticmethod
     def _point(folder: Path, address: str, port: int) -> None:
         """Create or rename a name's only file. Without an address, an earlier agent's file for the same port stays."""
-        present, wanted = next(folder.glob("*"), None), folder / f"{address or _NOWHERE}:{port}"
+        present = next(folder.glob("*"), None)
+        wanted = folder / f"{address or _NOWHERE}:{port}"
         if present is None:
             folder.mkdir(exist_ok=True)
             folder.chmod(0o755)

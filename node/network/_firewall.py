@@ -25,7 +25,8 @@ HOST_GATEWAY = "169.254.0.1"  # the host end of every egress veth, and the DNS s
 SSH_MARK = 0x776D0022  # marks the sockets of the SSH listener, which must not open connections
 
 _SYSCTLS = Path("/proc/sys/net")
-_FORWARDING, _FORWARDING_6 = "ipv4/ip_forward", "ipv6/conf/all/forwarding"
+_FORWARDING = "ipv4/ip_forward"
+_FORWARDING_6 = "ipv6/conf/all/forwarding"
 _DNS_MARK = "0x776d6e73"  # marks DNS queries of containers; other ports of the gateway can be DNATed to the LAN
 _CONNECTION_SHARE = 16  # one network may use 1/16 of the host's conntrack table
 _NETLINK_NETFILTER = 12
@@ -110,7 +111,8 @@ class Firewall:
     """Keeps the rules and the sysctls in sync with the host's routes. Thread-safe."""
 
     def __init__(self, resolver: str, *, has_public_addresses: bool) -> None:
-        self._resolver, self._has_public_addresses = resolver, has_public_addresses
+        self._resolver = resolver
+        self._has_public_addresses = has_public_addresses
         self._written: dict[str, str] = {}  # the rules by the path of their namespace
 
     def protect(self, netns_path: str) -> None:
@@ -128,7 +130,8 @@ class Firewall:
         with _LOCK:
             if not self._written.keys() - {CURRENT_NETNS}:
                 return
-            lan, resolver = Lan.read(), self._resolver or own_resolver()
+            lan = Lan.read()
+            resolver = self._resolver or own_resolver()
             rules = _namespace_rules(lan)
             for path in [only] if only else self._written.keys() - {CURRENT_NETNS}:
                 self._write(path, rules)
@@ -147,7 +150,8 @@ class Firewall:
             if self._written.keys() - {CURRENT_NETNS} or _host_veths():
                 return
             self._written.clear()
-            original, is_router = _original_sysctls(), _read(_FORWARDING) == "1"
+            original = _original_sysctls()
+            is_router = _read(_FORWARDING) == "1"
             for name, value in reversed(original.items()):
                 if not (is_router and name.startswith("ipv4/")):  # another program has turned forwarding on since
                     _set(name, value)
@@ -181,7 +185,8 @@ def _namespace_rules(lan: Lan) -> str:
 
 def _host_rules(lan: Lan, resolver: str) -> str:
     """Return the host's rules. On interfaces where the node enabled forwarding, only customer traffic is forwarded."""
-    original, others = _original_sysctls(), []
+    original = _original_sysctls()
+    others = []
     opened = [name.split("/")[2] for name, value in original.items() if name.startswith("ipv4/") and value == "0"]
     if opened and _read(_FORWARDING) == "0":
         others.append(f"meta nfproto ipv4 iifname {nft_list(map(json.dumps, opened))} drop")
@@ -238,7 +243,8 @@ def _original_sysctls() -> dict[str, str]:
 
 
 def _save_original(sysctls: Mapping[str, str]) -> None:
-    file, text = _original_file(), json.dumps(sysctls, sort_keys=True).encode()
+    file = _original_file()
+    text = json.dumps(sysctls, sort_keys=True).encode()
     if not file.exists() or file.read_bytes() != text:
         make_traversable(file.parent)
         replace_private_file(file, text)
@@ -248,8 +254,12 @@ class ChangeMonitor:
     """Listens on netlink for changes of the host's addresses, routes, forwarding and nftables rules."""
 
     def __init__(self) -> None:
-        addresses_and_routes, forwarding, rules = 0x550, 1 << 23, 1 << 6  # the multicast groups of netlink
-        self._sockets, self._poll = list[socket.socket](), select.poll()
+        # The multicast groups of netlink.
+        addresses_and_routes = 0x550
+        forwarding = 1 << 23
+        rules = 1 << 6
+        self._sockets = list[socket.socket]()
+        self._poll = select.poll()
         for protocol, groups in (
             (socket.NETLINK_ROUTE, addresses_and_routes | forwarding),
             (_NETLINK_NETFILTER, rules),

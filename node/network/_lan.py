@@ -31,7 +31,8 @@ class Lan(NamedTuple):
 
     @classmethod
     def read(cls) -> Self:
-        networks, public = {ip_network(each) for each in _ALWAYS}, set[str]()
+        networks = {ip_network(each) for each in _ALWAYS}
+        public = set[str]()
         uplinks = {4: set[str](), 6: set[str]()}
         for version in (4, 6) if has_ipv6() else (4,):
             for route in json.loads(ip(f"-{version} -json route show table all") or "[]"):

@@ -32,7 +32,8 @@ class LogServer:
     """Listens at the node's address in each customer network. Thread-safe."""
 
     def __init__(self, logs: Logs) -> None:
-        self._logs, self._lock = logs, threading.Lock()
+        self._logs = logs
+        self._lock = threading.Lock()
         self._servers: dict[str, tuple[Namespace, str, asyncio.Server]] = {}  # with their addresses, by namespace name
         self._loop = asyncio.new_event_loop()  # for all networks: a socket stays in the namespace where it was made
         threading.Thread(target=self._loop.run_forever, name="api", daemon=True).start()

@@ -33,8 +33,15 @@ from ._wireguard import check_port, configure_tunnel, create_tunnel
 # Both pools are in 198.18.0.0/15, which RFC 2544 reserves for benchmarks, so they collide with no real network.
 EGRESS_POOL = IPv4Network("198.18.0.0/16")  # one address for each namespace
 _DUAL_STACK_POOL = IPv4Network("198.19.0.0/16")  # one address for each container in an IPv6 network
-_UPSTREAM_6, _DOWNSTREAM_6 = "fe80::1", "fe80::2"  # the two ends of the veth pairs that carry public addresses
-_BRIDGE, _EGRESS = "bridge", "out"  # interface names inside a namespace
+
+# The two ends of the veth pairs that carry public addresses.
+_UPSTREAM_6 = "fe80::1"
+_DOWNSTREAM_6 = "fe80::2"
+
+# Interface names inside a namespace.
+_BRIDGE = "bridge"
+_EGRESS = "out"
+
 _FIRST_TABLE = 100  # the routing table of a container's second network is this plus 1
 
 
@@ -180,7 +187,8 @@ class NetworkManager:
 
     def _add_public_address(self, netns: Namespace, pid: int, container_name: str) -> str:
         """Route a public IPv6 address to a container, through the namespace and its firewall, and return it."""
-        address, veth = self._public_address(container_name), f"p{short_hash(container_name)}"
+        address = self._public_address(container_name)
+        veth = f"p{short_hash(container_name)}"
         if veth not in netns.interfaces() and "public" in _interfaces_of(pid):
             return address  # version 0.2 connected it to the host directly
         _ensure_veth(netns, veth, pid, "public", _mac(container_name))
@@ -261,8 +269,10 @@ def _ensure_egress(netns: Namespace) -> None:
 
 def _attach(netns: Namespace, pid: int, index: int, veth: str, address: str) -> None:
     """Connect a container to a bridge. Its first network, on ``eth0``, has its default route."""
-    interface, is_ipv6 = f"eth{index}", ":" in address
-    outside, mac = [f"link set {veth} master {_BRIDGE} up"], _mac(netns.name, address)
+    interface = f"eth{index}"
+    is_ipv6 = ":" in address
+    outside = [f"link set {veth} master {_BRIDGE} up"]
+    mac = _mac(netns.name, address)
     if _ensure_veth(netns, veth, pid, interface, mac):  # an interface of version 0.2 has a random MAC
         # If the bridge has asked for the address while no container had it, it would ask again only after a second.
         outside += [f"neighbour replace {address} lladdr {mac} dev {_BRIDGE} nud stale"]

@@ -71,7 +71,8 @@ def find_endpoints(network: Mapping[str, Any], resource: Mapping[str, Any], host
     An endpoint in the farmer's LAN has to be another node of the network, or a customer could send packets to any
     neighbour. Without ``hosts_of``, the port of such a node is enough.
     """
-    found, peers = Endpoints({}, [], []), [peer for peer in resource["peers"] if peer["endpoint"]]
+    found = Endpoints({}, [], [])
+    peers = [peer for peer in resource["peers"] if peer["endpoint"]]
     lan = Lan.read() if peers else None
 
     def is_node(address: IPv4Address | IPv6Address, port: int) -> bool:

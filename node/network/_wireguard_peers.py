@@ -18,7 +18,10 @@ from ._wireguard import NodeHosts, find_endpoints, has_host_names, set_endpoints
 
 logger = logging.getLogger(__name__)
 
-_RESOLVE_INTERVAL, _RESOLVE_BACKOFF = 300.0, 10.0  # seconds until the names of peers are looked up again
+# Seconds until the names of peers are looked up again.
+_RESOLVE_INTERVAL = 300.0
+_RESOLVE_BACKOFF = 10.0
+
 _KEEPALIVE_INTERVAL = 5.0  # seconds
 _DISCARD_PORT = 9
 
@@ -29,8 +32,13 @@ class Peers:
     def __init__(
         self, workload: LocalWorkload, resource: Mapping[str, Any], netns: Namespace, hosts_of: NodeHosts | None
     ) -> None:
-        self._workload, self._resource, self._netns, self._hosts_of = workload, resource, netns, hosts_of
-        self._known, self._due, self._last_keepalive = dict[str, str](), -math.inf, -math.inf
+        self._workload = workload
+        self._resource = resource
+        self._netns = netns
+        self._hosts_of = hosts_of
+        self._known = dict[str, str]()
+        self._due = -math.inf
+        self._last_keepalive = -math.inf
         self._hubs = list(_hubs_of(workload.spec, resource))
         self.status: tuple[State, str] = "pending", ""
         self.result_data: dict[str, object] = {}  # for the network's result
@@ -55,7 +63,8 @@ class Peers:
             return _RESOLVE_BACKOFF
         netns = self._netns
         set_endpoints(netns.wireguard_interface, netns.path, dict(found.usable.items() - self._known.items()))
-        self._known, self.result_data = found.usable, {"not_called": found.in_lan[:32]} if found.in_lan else {}
+        self._known = found.usable
+        self.result_data = {"not_called": found.in_lan[:32]} if found.in_lan else {}
         if found.unresolved:
             self.status = "failed", f"the host name {found.unresolved[0]} of one of its peers cannot be resolved"
             return _RESOLVE_BACKOFF

@@ -141,7 +141,8 @@ async def _to_client(descriptor: int, writer: asyncssh.SSHWriter[bytes], congest
 
 
 async def _until_ready(descriptor: int, *, to_write: bool = False) -> None:
-    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
     add, remove = (loop.add_writer, loop.remove_writer) if to_write else (loop.add_reader, loop.remove_reader)
     add(descriptor, ready.set)
     try:

@@ -22,8 +22,11 @@ from typing import NamedTuple
 NOT_FROZEN = 125  # the exit status if the container cannot be paused
 
 _LIBC = ctypes.CDLL(None, use_errno=True)
-_CLONE_NEWUSER, _PR_SET_CHILD_SUBREAPER = 0x10000000, 36
-_GRACE_PERIOD, _KILL_TIMEOUT, _POLL_INTERVAL = 3.0, 10.0, 0.1  # seconds
+_CLONE_NEWUSER = 0x10000000
+_PR_SET_CHILD_SUBREAPER = 36
+_GRACE_PERIOD = 3.0  # seconds
+_KILL_TIMEOUT = 10.0  # seconds
+_POLL_INTERVAL = 0.1  # seconds
 _THAW_ATTEMPTS = 3
 
 
@@ -100,7 +103,9 @@ def _check(result: int) -> None:
 
 def _hang_up(child: subprocess.Popen[bytes]) -> None:
     """Send SIGHUP to the session of a command that still runs in its container, and later SIGKILL."""
-    started, sessions, signalled = time.monotonic(), set[int](), set[int]()
+    started = time.monotonic()
+    sessions = set[int]()
+    signalled = set[int]()
     while (age := time.monotonic() - started) < _KILL_TIMEOUT:
         has_ended = child.poll() is not None  # before the scan: until it exits, podman can still start the command
         parents, inside = _processes()
@@ -117,7 +122,9 @@ def _hang_up(child: subprocess.Popen[bytes]) -> None:
 
 def _processes() -> tuple[dict[int, int], dict[int, int]]:
     """Return the parents of all processes, and the sessions of those in containers."""
-    parents, inside, own = {}, {}, Path("/proc/self/ns/pid").readlink()
+    parents = {}
+    inside = {}
+    own = Path("/proc/self/ns/pid").readlink()
     for folder in Path("/proc").glob("[0-9]*"):
         with suppress(OSError, ValueError):  # it has ended
             state, parent, _, session, *_ = (folder / "stat").read_bytes().rpartition(b")")[2].split()

@@ -26,10 +26,13 @@ class Keys:
     """
 
     def __init__(self, manager: Any, folder: Path) -> None:  # noqa: ANN401 - `Client` or `WorkloadManager`
-        self._manager, self._store, self._lock = manager, TrustStore(folder), threading.Lock()
+        self._manager = manager
+        self._store = TrustStore(folder)
+        self._lock = threading.Lock()
         self._followed: dict[int, tuple[str, Customer]] = {}  # by threebot id: a pinned key, and its latest rotation
         self._wanted: dict[int, tuple[Origin, list[socket.socket]]] = {}  # with the lines of the waiting logins
-        self._changed, self._is_closed = threading.Condition(), False
+        self._changed = threading.Condition()
+        self._is_closed = False
         threading.Thread(target=self._follow_all, name="ssh keys", daemon=True).start()
 
     def close(self) -> None:

@@ -22,10 +22,14 @@ from . import _channels as channels
 from . import _messages as messages
 from ._sandbox import confine
 
-_MAX_ANONYMOUS, _MAX_ANONYMOUS_PER_SOURCE = 256, 16  # connections that are not logged in yet
+# Connections that are not logged in yet.
+_MAX_ANONYMOUS = 256
+_MAX_ANONYMOUS_PER_SOURCE = 16
+
 _LOOK_UP_TIMEOUT = 3.0  # seconds that a login waits for the node's server
 _ACCEPT_BACKOFF = 0.1  # seconds after an error, such as a lack of descriptors
-_ED25519, _SIGNATURE = b"ssh-ed25519", b"\0\0\0\x0bssh-ed25519\0\0\0\x40"
+_ED25519 = b"ssh-ed25519"
+_SIGNATURE = b"\0\0\0\x0bssh-ed25519\0\0\0\x40"
 _SETTINGS: dict[str, Any] = {
     **ssh_protocol.ALGORITHMS,
     "server_version": "workloadmanager",
@@ -59,7 +63,8 @@ class Listener:
     """Accepts connections, and limits the number of those that have not logged in."""
 
     def __init__(self, public_key: bytes, questions: socket.socket, events: socket.socket) -> None:
-        self._questions, self._events = questions, events
+        self._questions = questions
+        self._events = events
         host_key = _HostKey(public_key, lambda digest: self.ask(messages.Sign(digest))[0].signature)
         self._options = asyncssh.SSHServerConnectionOptions(server_host_keys=[host_key], **_SETTINGS)
         self._accepting: dict[str, asyncio.Task[None]] = {}
@@ -136,8 +141,12 @@ class _Server(asyncssh.SSHServer):
     """One connection."""
 
     def __init__(self, listener: Listener, client: socket.socket) -> None:
-        self._listener, self._client, self._login, self._has_looked_up = listener, client, 0, False
-        self._congested, self._tasks = partial(channels.is_congested, client), set[asyncio.Task[None]]()
+        self._listener = listener
+        self._client = client
+        self._login = 0
+        self._has_looked_up = False
+        self._congested = partial(channels.is_congested, client)
+        self._tasks = set[asyncio.Task[None]]()
 
     def connection_made(self, conn: asyncssh.SSHServerConnection) -> None:
         self._connection = conn
@@ -162,7 +171,8 @@ class _Server(asyncssh.SSHServer):
         if answer.kind == "overloaded":
             self._connection.disconnect(asyncssh.DISC_TOO_MANY_CONNECTIONS, answer.message)
         if answer.number:
-            self._login, self._listener.logins[answer.number] = answer.number, self._connection
+            self._login = answer.number
+            self._listener.logins[answer.number] = self._connection
             self._listener.anonymous.pop(self._client, None)
         return bool(self._login)
 
@@ -205,7 +215,8 @@ class _Server(asyncssh.SSHServer):
                 )
             if not descriptors:
                 raise asyncssh.ChannelOpenError(asyncssh.OPEN_CONNECT_FAILED, answer.message if answer else "")
-            remote, sockets = stack.enter_context(socket.socket(fileno=descriptors[0])), stack.pop_all()
+            remote = stack.enter_context(socket.socket(fileno=descriptors[0]))
+            sockets = stack.pop_all()
 
         async def serve(reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]) -> None:
             with sockets:
@@ -224,7 +235,8 @@ def _range_of(address: str) -> str:
 
 async def _warm_up() -> None:
     """Log in to itself once, to trigger lazy imports. After `confine`, they would fail."""
-    key, (one, other) = asyncssh.generate_private_key("ssh-ed25519"), socket.socketpair()
+    key = asyncssh.generate_private_key("ssh-ed25519")
+    one, other = socket.socketpair()
     known = asyncssh.import_authorized_keys(key.export_public_key().decode())
     as_client: dict[str, Any] = {"known_hosts": None, "agent_path": None, "gss_host": None, "x509_trusted_certs": None}
     server, client = await asyncio.gather(

@@ -37,10 +37,13 @@ class Logins:
     """The logins at one listener. Thread-safe."""
 
     def __init__(self, key: signing.Key, inside: Inside, keys: Keys) -> None:
-        self._key, self._inside, self._keys = key, inside, keys
+        self._key = key
+        self._inside = inside
+        self._keys = keys
         self._logins: dict[int, _Login] = {}
         self._work: dict[Work, tuple[int, int, str]] = {}  # with its login, its customer, and its name in `LIMITS`
-        self._numbers, self._lock = itertools.count(1), threading.Lock()
+        self._numbers = itertools.count(1)
+        self._lock = threading.Lock()
 
     def answer(self, question: messages.Question) -> tuple[Answer, list[int]]:
         """Answer at once. The caller closes the descriptors."""
@@ -59,7 +62,8 @@ class Logins:
                     make = partial(Work, has_streams=True, terminal=terminal)
                     return Answer(), self._start(number, "tools", make, partial(Tools.run, text=request))
                 case messages.Connect(number, host, port):
-                    make, do = partial(Work, has_streams=False), partial(Tools.connect, host=host, port=port)
+                    make = partial(Work, has_streams=False)
+                    do = partial(Tools.connect, host=host, port=port)
                     return Answer(), self._start(number, "forwarded connections", make, do)
         except (WorkloadManagerError, OSError, RuntimeError) as error:
             return _failure(error), []
@@ -90,7 +94,8 @@ class Logins:
         raise PermissionDenied("this is no hash")
 
     def _look_up(self, user: str) -> int:
-        owner, (own, theirs) = self._keys.owner_of(user), messages.pair()
+        owner = self._keys.owner_of(user)
+        own, theirs = messages.pair()
         if owner:
             self._keys.look_up(owner[0], own)
         else:
@@ -99,7 +104,8 @@ class Logins:
 
     def _log_in(self, proof: messages.LogIn) -> int:
         """Verify that the customer has signed a request to log in as this workload (RFC 4252, section 7)."""
-        owner, user = self._keys.owner_of(proof.user), proof.user.encode()
+        owner = self._keys.owner_of(proof.user)
+        user = proof.user.encode()
         request = b"\x32" + len(user).to_bytes(4) + user + b"\0\0\0\x0essh-connection"
         is_request = proof.data.startswith(b"\0\0\0\x20") and proof.data.startswith(request, 36)  # after the session id
         if not (owner and is_request and rules.verifies(bytes.fromhex(owner[1]), proof.data, proof.signature)):
@@ -114,7 +120,8 @@ class Logins:
         return number
 
     def _reason_to_revoke(self, login: _Login) -> str:
-        gwid, origin = login.tools.gwid, login.tools.origin
+        gwid = login.tools.gwid
+        origin = login.tools.origin
         owner = self._keys.owner_of(gwid)
         if not (owner and owner[0] == origin and self._inside.task_of(gwid, origin)):
             return f"{gwid} is deleted"

@@ -25,13 +25,17 @@ class Ports:
     """
 
     def __init__(self, port: int) -> None:
-        self.port, self.problem, self.changed = 0, "", os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
+        self.port = 0
+        self.problem = ""
+        self.changed = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
         self._sockets: dict[str, socket.socket] = {}  # by the name of their namespace; empty for the machine
         self._addresses: dict[str, tuple[Namespace, str]] = {}  # with their addresses
-        self._retired, self._lock = list[socket.socket](), threading.Lock()
+        self._retired = list[socket.socket]()
+        self._lock = threading.Lock()
         try:
             if port:
-                self._sockets[""], self.port = _public_socket(port), port
+                self._sockets[""] = _public_socket(port)
+                self.port = port
         except OSError as error:
             self.problem = f"{_why_not(port, error)}, so customers have no shell and cannot copy data; {_ADVICE}"
 
@@ -46,7 +50,8 @@ class Ports:
             with enter_netns(netns.path):  # the listener can still hold the previous socket
                 address = netns.gateway, ssh_protocol.NETWORK_PORT
                 server = socket.create_server(address, family=family, backlog=_BACKLOG, reuse_port=True)
-            self._sockets[netns.name], self._addresses[netns.name] = marked(server), (netns, netns.gateway)
+            self._sockets[netns.name] = marked(server)
+            self._addresses[netns.name] = (netns, netns.gateway)
 
     def close(self, netns_name: str) -> None:
         """Stop listening in a network."""

@@ -14,7 +14,8 @@ USER = FIRST_UID - 1
 """A UID for the listener alone. `nobody` would be shared with other services."""
 
 _CLONE_NEWNET = 0x40000000
-_PR_SET_PDEATHSIG, _PR_SET_NO_NEW_PRIVS = 1, 38
+_PR_SET_PDEATHSIG = 1
+_PR_SET_NO_NEW_PRIVS = 38
 _LIMITS = {resource.RLIMIT_DATA: 2**30, resource.RLIMIT_NPROC: 256, resource.RLIMIT_CORE: 0}
 
 

@@ -28,15 +28,22 @@ logger = logging.getLogger(__name__)
 _CHECK_INTERVAL = 0.5  # seconds between checks for logins to revoke
 _RESTART_BACKOFF = 1.0  # seconds
 _SEND_TIMEOUT = 60.0  # seconds after which a listener that takes no messages is replaced
-_MAX_LOG_LINES, _MAX_LOG_LINE_LENGTH = 200, 500  # limits what one listener can write to the node's log
+
+# These limit what one listener can write to the node's log.
+_MAX_LOG_LINES = 200
+_MAX_LOG_LINE_LENGTH = 500
 
 
 class SshServer:
     """Serves SSH at the sockets of `Ports`, from `start` until `close`."""
 
     def __init__(self, manager: Any, key: signing.Key, folder: Path, ports: Ports, inside: Inside) -> None:  # noqa: ANN401 - a client
-        self._key, self._ports, self._inside, self._open_keys = key, ports, inside, partial(Keys, manager, folder)
-        self._closed, self._thread = threading.Event(), threading.Thread(target=self._serve, name="ssh", daemon=True)
+        self._key = key
+        self._ports = ports
+        self._inside = inside
+        self._open_keys = partial(Keys, manager, folder)
+        self._closed = threading.Event()
+        self._thread = threading.Thread(target=self._serve, name="ssh", daemon=True)
 
     def start(self) -> None:
         """Start serving. Call it once the agent knows its workloads. Idempotent."""
@@ -124,7 +131,8 @@ def _answer(questions: socket.socket, logins: Logins) -> None:
                     return
                 answer, descriptors = logins.answer(question)
             except (msgspec.DecodeError, UnicodeError):  # it passes on untrusted input, such as user names
-                answer, descriptors = messages.Answer(kind="input", message="the node does not take this request"), []
+                answer = messages.Answer(kind="input", message="the node does not take this request")
+                descriptors = []
             try:
                 messages.send(questions, answer, descriptors)
             finally:

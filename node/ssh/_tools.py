@@ -52,7 +52,8 @@ class Tools:
             request = msgspec.json.decode(text, type=protocol.Request) if text else protocol.Exec()
         except msgspec.DecodeError as error:
             raise InputError(f"the node does not understand the request: {error}") from error
-        task, status = self._task(), 0
+        task = self._task()
+        status = 0
         if task.workload.kind not in ("container", *["zdb"] * isinstance(request, protocol.Logs)):
             raise InputError(f"{self.gwid} is a {task.workload.kind}, not a container")
         if work.terminal and not isinstance(request, protocol.Exec):
@@ -148,7 +149,8 @@ class Tools:
         with ExitStack() as stack:
             if runs(task):
                 process, is_there = stack.enter_context(process_of(task))
-                root, inner = process / "root", path
+                root = process / "root"
+                inner = path
             else:
                 root, inner = self._persistent_source(task, path)
                 is_there = root.exists
@@ -186,7 +188,8 @@ class Tools:
             raise Unavailable(f"the import into {path} is incomplete: it ended with status {status}")
 
     def _jump(self, task: Task, host: str, port: int) -> socket.socket:
-        workload, networks = task.workload, self._inside.networks
+        workload = task.workload
+        networks = self._inside.networks
         own = networks.resource_of(workload)
         others = {node_address(each["iprange"]) for each in workload.spec["network_resources"] if each is not own}
         if host not in others or port != protocol.NETWORK_PORT:

@@ -16,13 +16,17 @@ _SAMPLE_TIME = 0.5  # seconds over which the use of the cores is measured
 
 def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], object]) -> protocol.UsageReport:
     """Measure a container, which can have ended. ``volumes`` are by mount point."""
-    resources, cores, memory = container_resources(task.workload.spec["capacity"]), 0.0, 0
+    resources = container_resources(task.workload.spec["capacity"])
+    cores = 0.0
+    memory = 0
     if is_running := runs(task):
         lines = (line.split(":", 2) for line in Path(f"/proc/{task.pid}/cgroup").read_text("utf-8").splitlines())
         groups = {name: _CGROUPS / name / path.lstrip("/") for _, names, path in lines for name in names.split(",")}
-        started, before = time.monotonic(), _processor_seconds(groups)
+        started = time.monotonic()
+        before = _processor_seconds(groups)
         wait(_SAMPLE_TIME)
-        cores, memory = (_processor_seconds(groups) - before) / (time.monotonic() - started), _memory(groups)
+        cores = (_processor_seconds(groups) - before) / (time.monotonic() - started)
+        memory = _memory(groups)
     disks = {"/": task.workload.folder / "disk", **volumes}
     return protocol.UsageReport(
         is_running,
@@ -41,9 +45,13 @@ def _processor_seconds(groups: Mapping[str, Path]) -> float:
 def _memory(groups: Mapping[str, Path]) -> int:
     """Return the bytes in use, without the cache that the kernel can drop, as ``docker stats`` does."""
     if "memory" in groups:
-        group, file, cache = groups["memory"], "memory.usage_in_bytes", "total_inactive_file"
+        group = groups["memory"]
+        file = "memory.usage_in_bytes"
+        cache = "total_inactive_file"
     else:
-        group, file, cache = groups[""], "memory.current", "inactive_file"
+        group = groups[""]
+        file = "memory.current"
+        cache = "inactive_file"
     return max(int((group / file).read_bytes()) - _stat_value(group / "memory.stat", cache), 0)
 
 

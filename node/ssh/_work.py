@@ -20,7 +20,9 @@ class Work:
     """``theirs`` are the descriptors for the listener: the line, and a terminal or three pipes if it has streams."""
 
     def __init__(self, *, has_streams: bool, terminal: str = "") -> None:
-        self.terminal, self._streams, self.theirs = terminal, list[int](), list[int]()
+        self.terminal = terminal
+        self._streams = list[int]()
+        self.theirs = list[int]()
         self._line, other = _messages.pair()
         self._line.setblocking(False)  # noqa: FBT003 - its only argument
         self.theirs.append(other.detach())
@@ -69,7 +71,8 @@ class Work:
 
     def write(self, data: bytes) -> None:
         """Write to its stdout."""
-        stdout, rest = self._streams[1], memoryview(data)
+        stdout = self._streams[1]
+        rest = memoryview(data)
         os.set_blocking(stdout, False)
         while rest:
             self.wait(None, stdout, select.POLLOUT)

@@ -57,7 +57,8 @@ def follow(path: Path, lines: int) -> Generator[bytes, None, None]:
         with path.open("rb") as file:
             if lines:
                 _seek_last_lines(file, lines)
-            is_current, lines = True, 0
+            is_current = True
+            lines = 0
             while is_current:  # until podman rotates the file
                 is_current = path.samefile(f"/proc/self/fd/{file.fileno()}")  # before the end is read
                 while whole := _whole_lines(file):

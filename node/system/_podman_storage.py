@@ -30,7 +30,12 @@ from ._process import run, short_hash
 logger = logging.getLogger(__name__)
 
 MACHINE_SHARE = 0.1  # of the disk, which the machine keeps for itself
-_IMAGE_SHARE, _MIN_IMAGE_SPACE, _MAX_IMAGE_SPACE = 0.2, 2**26, 20 * GIB  # the default size, from the usable disk
+
+# The default size, from the usable disk.
+_IMAGE_SHARE = 0.2
+_MIN_IMAGE_SPACE = 2**26
+_MAX_IMAGE_SPACE = 20 * GIB
+
 _SYNC_TIMEOUT = 600.0  # seconds
 _BYTES_PER_INODE = 8192  # images have many small files
 _INHERITED_VARIABLES = ("PATH", "CONTAINERS_REGISTRIES_CONF", "SSL_CERT_FILE", "SSL_CERT_DIR")
@@ -50,10 +55,13 @@ class Storage:
     """The podman storage of the node in a folder. Call `open` before `podman`."""
 
     def __init__(self, node_folder: Path, size: int) -> None:
-        self._home, self._size = node_folder / "podman", size
+        self._home = node_folder / "podman"
+        self._size = size
         self._runtime = Path("/run/workloadmanager", short_hash(self._home))  # podman 4.3 takes at most 50 characters
-        self._file, self._mountpoint = self._home / "images.img", self._home / "images"
-        self._lock, self._is_open = threading.Lock(), False
+        self._file = self._home / "images.img"
+        self._mountpoint = self._home / "images"
+        self._lock = threading.Lock()
+        self._is_open = False
         self.downloads = self._mountpoint / "downloads"
         self.podman = Podman(_environment(self._home))
 

@@ -58,7 +58,8 @@ def run(
     Raises:
         RuntimeError: it failed. The message is the relevant line of its stderr.
     """
-    deadline, data = time.monotonic() + timeout, stdin.encode() or None
+    deadline = time.monotonic() + timeout
+    data = stdin.encode() or None
     with spawn(argv, env=env, gid=gid) as process:
         try:
             while (output := _output_of(process, data, _WATCH_INTERVAL if watch else timeout)) is None:

@@ -43,7 +43,8 @@ class Task:
     def __init__(
         self, workload: LocalWorkload, changed: threading.Condition, news: threading.Event, *, deletes: bool
     ) -> None:
-        self.workload, self.deletes = workload, deletes
+        self.workload = workload
+        self.deletes = deletes
         self.status: tuple[State, str] = "pending", ""  # with what it waits for, or why it failed
         self.result_data: Mapping[str, object] | None = None  # sent to the server with its result
         self.is_created = False  # its network is set up, or its container exists and has populated its volumes
@@ -58,7 +59,9 @@ class Task:
         self.has_stopped = False  # whether that container is stopped now
         self.waits_for_users = False  # for a volume: it can grow only after its containers have stopped
         self.knows_users = False  # for a volume: whether the containers that mount it have been told to stop
-        self._changed, self._news, self._is_cancelled = changed, news, False
+        self._changed = changed
+        self._news = news
+        self._is_cancelled = False
         self._wakeup = os.eventfd(0, os.EFD_CLOEXEC)
 
     @property
@@ -114,7 +117,9 @@ class Task:
             outcome = "failed", str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
         finally:
             with self._changed:
-                self.status, self.finished, self.is_finished = outcome, time.monotonic(), True
+                self.status = outcome
+                self.finished = time.monotonic()
+                self.is_finished = True
                 self._news.set()
                 os.close(self._wakeup)
                 self._changed.notify_all()
@@ -136,7 +141,8 @@ class Tasks:
 
     def __init__(self, changed: threading.Condition, news: threading.Event) -> None:
         self._tasks: dict[str, Task] = {}
-        self._changed, self._news = changed, news
+        self._changed = changed
+        self._news = news
 
     def __iter__(self) -> Iterator[Task]:
         return iter(list(self._tasks.values()))
@@ -154,8 +160,10 @@ class Tasks:
         paused_for: Task | None = None,
     ) -> Task:
         """Start a task, and cancel the workload's previous one."""
-        previous, task = self._tasks.get(workload.name), Task(workload, self._changed, self._news, deletes=deletes)
-        task.trial, task.paused_for = trial, paused_for
+        previous = self._tasks.get(workload.name)
+        task = Task(workload, self._changed, self._news, deletes=deletes)
+        task.trial = trial
+        task.paused_for = paused_for
         if previous:
             previous.cancel()
             task.result_data = previous.result_data
@@ -176,7 +184,8 @@ class KeyedSemaphore:
     """A semaphore for each key, such as a customer. A task that waits for it can be cancelled."""
 
     def __init__(self, limit: int) -> None:
-        self._limit, self._lock = limit, threading.Lock()
+        self._limit = limit
+        self._lock = threading.Lock()
         self._semaphores: dict[Hashable, threading.Semaphore] = {}
         self._users = defaultdict[Hashable, int](int)
 

@@ -28,7 +28,9 @@ class Trust:
     """Verifies each workload against its customer's signed JSON. Call it from one thread at a time."""
 
     def __init__(self, manager: Any, node_id: str, folder: Path) -> None:  # noqa: ANN401 - `Client` or `WorkloadManager`
-        self._manager, self._node_id, self._store = manager, node_id, TrustStore(folder)
+        self._manager = manager
+        self._node_id = node_id
+        self._store = TrustStore(folder)
         self._has_warned = False
 
     def close(self) -> None:
@@ -142,7 +144,8 @@ class Trust:
     def _signer(self, origin: Origin, text: Text) -> tuple[str, int]:
         """Verify a text's signature. Return the key to pin and its rotation counter, or no key if the pin stays."""
         with self._store.transaction():
-            customer, unverified = self._store.customer(origin.tid), self._store.unverified(origin.tid)
+            customer = self._store.customer(origin.tid)
+            unverified = self._store.unverified(origin.tid)
         if _is_signed(customer.key, origin, text):
             return "", 0
         history = self._manager.reservation_keys(reservation_id=origin.reservation_id)
@@ -178,7 +181,8 @@ class Trust:
 
     def _workload_in(self, text: Text, origin: Origin, polled: Workload, stamp: rules.Stamp) -> Workload:
         """Build a workload from a verified text, as an honest server would."""
-        case, number = _case_of(self._manager.registry, origin, text), rules.parse_gwid(polled.workload_id).workload_id
+        case = _case_of(self._manager.registry, origin, text)
+        number = rules.parse_gwid(polled.workload_id).workload_id
         if not any(each.row == (self._node_id, number) for each in case.placements):
             raise _refusal("the text that its customer signed does not have it on this node")
         if text.number > 1:
@@ -242,13 +246,16 @@ def _is_signed(key: str, origin: Origin, text: Text) -> bool:
 
 def _successors(customer: Customer, history: Any) -> Iterator[tuple[str, int]]:  # noqa: ANN401 - a reply
     """Yield the pinned key and then its chain of signed rotations, each with its counter."""
-    key, counter = customer.key, customer.counter
+    key = customer.key
+    counter = customer.counter
     yield key, counter
     for change, signature in zip(history.changes, history.signatures, strict=False):
-        found, raw = _KEY_CHANGE.fullmatch(change), rules.signature_bytes(signature)
+        found = _KEY_CHANGE.fullmatch(change)
+        raw = rules.signature_bytes(signature)
         is_next = found and raw and int(found[1]) == customer.tid and int(found[2]) > counter
         if found and raw and is_next and rules.verifies(bytes.fromhex(key), change.encode(), raw):
-            key, counter = str(json.loads(found[3]).get("pubkey", key)).lower(), int(found[2])
+            key = str(json.loads(found[3]).get("pubkey", key)).lower()
+            counter = int(found[2])
             yield key, counter
 
 
@@ -271,7 +278,8 @@ def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
     reservation: Any = registry.get("tfgrid.workloads.reservation.1").convert({"next_action": "deploy"})
     about = {"id": origin.reservation_id, "customer_tid": origin.tid, "epoch": origin.created}
     reservation = with_fields(reservation, data_reservation=data, **about)
-    placements, terms = rules.placements_of(data), rules.Terms(sites=rules.sites_of(text.json))
+    placements = rules.placements_of(data)
+    terms = rules.Terms(sites=rules.sites_of(text.json))
     return Case(reservation, placements=placements, terms=terms, options=rules.options_of(text.json))
 
 

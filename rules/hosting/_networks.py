@@ -87,7 +87,8 @@ def _network(network: Network, path: str) -> Iterator[Problem]:
     nodes: dict[str, str] = {}
     subnets: list[tuple[Cidr, int]] = []
     for index, resource in enumerate(network.network_resources):
-        where, subnet = f"{path}.network_resources[{index}]", read_cidr(resource.iprange)
+        where = f"{path}.network_resources[{index}]"
+        subnet = read_cidr(resource.iprange)
         if resource.node_id and (earlier := nodes.setdefault(resource.node_id, where)) != where:
             yield Problem(f"node {resource.node_id!r} is in this network already, as {earlier}", f"{where}.node_id")
         if subnet is None:
@@ -114,7 +115,8 @@ def _overlaps(subnets: Sequence[tuple[Cidr, int]], path: str) -> Iterator[Proble
 
 def _wireguard(resource: NetworkResource, path: str, ports: dict[tuple[str, int], str]) -> Iterator[Problem]:
     """Check a node's end of the tunnels, and its peers. ``ports`` collects the ports of all nodes."""
-    port, own = resource.wireguard_listen_port, f"{path}.wireguard_listen_port"
+    port = resource.wireguard_listen_port
+    own = f"{path}.wireguard_listen_port"
     if not formats.is_port(port):
         yield formats.wrong_port(port, own)
     elif (earlier := ports.setdefault((resource.node_id, port), own)) != own:

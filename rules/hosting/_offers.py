@@ -55,7 +55,9 @@ def image_form(address: str) -> str:
 def check_availability(found: WorkloadRef, nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that the nodes of a workload take it. Nodes that are not in ``nodes`` take everything."""
     for index, node_id in enumerate(found.node_ids):
-        node, path, kind = nodes.get(node_id, AVAILABLE), found.node_path(index), found.kind.name
+        node = nodes.get(node_id, AVAILABLE)
+        path = found.node_path(index)
+        kind = found.kind.name
         if node.waits:
             yield Problem(f"node {node_id!r} gets no orders until its farmer approves it; {_OTHERS}", path)
         elif node.paused:

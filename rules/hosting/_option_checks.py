@@ -21,9 +21,14 @@ MAX_FILES_BYTES = 128 * 1024
 
 _MAX_ENTRIES = {"aliases": 16, "tmpfs": 32, "files": 128, "depends_on": 64, "secrets": 512}
 _MAX_NAMES_BYTES = 16 * 1024  # of all names and aliases, as each container gets them all
-_MAX_COMMAND_BYTES, _MAX_LOGIN_BYTES, _MAX_PATH_BYTES = 64 * 1024, 16 * 1024, 1024
-MAX_NAME, MAX_ALIAS = 63, 253
-_MAX_SECONDS, _MAX_RETRIES, _MAX_SHM_SIZE = 86400, 10_000, 2**44
+_MAX_COMMAND_BYTES = 64 * 1024
+_MAX_LOGIN_BYTES = 16 * 1024
+_MAX_PATH_BYTES = 1024
+MAX_NAME = 63
+MAX_ALIAS = 253
+_MAX_SECONDS = 86400
+_MAX_RETRIES = 10_000
+_MAX_SHM_SIZE = 2**44
 _MIN_MILLICORES = 10
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?"
@@ -44,7 +49,8 @@ def check_options(options: Options, by_id: Mapping[int, WorkloadRef]) -> Iterato
     """Check the options of a reservation, whose workloads are ``by_id``."""
     entries: dict[int, _Entry] = {}
     for position, each in enumerate(options):
-        path, number = f"{OPTIONS_PATH}[{position}]", each.workload_id
+        path = f"{OPTIONS_PATH}[{position}]"
+        number = each.workload_id
         found = by_id.get(number)
         if not number:
             continue  # reported when it was read
@@ -73,7 +79,8 @@ def _container(options: WorkloadOptions, path: str, found: WorkloadRef) -> Itera
     container = found.workload
     yield from check_fields(options, path, container.entrypoint, [mount.mountpoint for mount in container.volumes])
     cores = int(container_resources({"cpu": container.capacity.cpu, "memory": 0}).cpu)
-    minimum, maximum = max((cores - 1) * 1000 + 1, _MIN_MILLICORES), cores * 1000
+    minimum = max((cores - 1) * 1000 + 1, _MIN_MILLICORES)
+    maximum = cores * 1000
     if options.millicores and not minimum <= options.millicores <= maximum:
         message = f"is {options.millicores}; with capacity.cpu {cores} it is {minimum} to {maximum}"
         yield Problem(message, f"{path}.millicores")
@@ -178,7 +185,8 @@ def _mount_targets(options: WorkloadOptions, path: str, mountpoints: Iterable[st
     wanted += [(f"files.{brief(name)}", name, "a file") for name in options.files]
     files: dict[str, str] = {}
     for field, text, what in wanted:
-        where, target = f"{path}.{field}", read_path(text) or ""
+        where = f"{path}.{field}"
+        target = read_path(text) or ""
         if not _is_path(text) or ":" in text or "," in text:
             yield Problem("is not an absolute path in the container without .., : and ,", where)
         elif f"{target}/".startswith(tuple(f"{each}/" for each in _OF_THE_NODE)) or target == "/dev":

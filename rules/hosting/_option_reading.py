@@ -33,7 +33,8 @@ def read_options(listed: object) -> tuple[Options, list[Problem]]:
         return (), []
     if not isinstance(listed, list | tuple):
         return (), [Problem("must be a list, with an object for each workload that has options", OPTIONS_PATH)]
-    options, problems = [], list[Problem]()
+    options = []
+    problems = list[Problem]()
     for position, entry in enumerate(listed):
         path = f"{OPTIONS_PATH}[{position}]"
         options.append(read_part(WorkloadOptions, entry, path, problems) or WorkloadOptions())
@@ -54,7 +55,8 @@ def unseal_options(
     """
     if not options.sealed:
         return options
-    fields, problems = object_of(unseal(options.sealed), "sealed"), list[Problem]()
+    fields = object_of(unseal(options.sealed), "sealed")
+    problems = list[Problem]()
     hidden = read_part(WorkloadOptions, fields, "sealed", problems) or WorkloadOptions()
     given = {name: getattr(hidden, name) for name in msgspec.to_builtins(hidden)}
     for name in given:
@@ -88,14 +90,17 @@ def _fields_of(kind: type[msgspec.Struct]) -> dict[str, msgspec.structs.FieldInf
 
 def read_part(kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
     """Read an object field by field, as msgspec stops at the first error. Return None if a required one is missing."""
-    given, known, read = _plain(value), _fields_of(kind), dict[str, object]()
+    given = _plain(value)
+    known = _fields_of(kind)
+    read = dict[str, object]()
     if not isinstance(given, Mapping):
         problems.append(Problem(f"must be an object with the fields {', '.join(known)}", path))
         return None
     for name, part in given.items():
         where = f"{path}.{brief(str(name), 40)}"
         if name not in known:
-            close, what = closest(str(name), known), "a field of a name" if kind is Site else "an option"
+            close = closest(str(name), known)
+            what = "a field of a name" if kind is Site else "an option"
             problems.append(Problem(f"is not {what}" + (f"; did you mean {close}?" if close else ""), where))
         elif part is not None and (found := _read(known[name].type, part, where, problems)) is not None:
             read[name] = found

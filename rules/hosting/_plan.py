@@ -53,7 +53,8 @@ class Difference(msgspec.Struct, frozen=True):
 
 def plan_of(case: Case, proposal: Proposal) -> tuple[Difference, ...]:
     """Return what a revision does to each workload that it touches, by workload id."""
-    before, after = _present(case), _by_id(workloads_of(proposal.data, proposal.options))
+    before = _present(case)
+    after = _by_id(workloads_of(proposal.data, proposal.options))
     routes = routes_of(case.reservation.data_reservation, case.terms.sites), routes_of(proposal.data, proposal.sites)
     plan = [_difference(before.get(number), after.get(number), routes) for number in sorted({*before, *after})]
     return tuple(filter(None, plan))
@@ -76,9 +77,11 @@ def _difference(old: WorkloadRef | None, new: WorkloadRef | None, routes: tuple[
         values = _fields_of(found)
         sizes = ", ".join(_labelled(field, values[field]) for field in _UNITS if field in values)
         return Difference(*what, "add" if new else "remove", (), sizes, found.node_ids)
-    before, after = _fields_of(old), _fields_of(new)
+    before = _fields_of(old)
+    after = _fields_of(new)
     fields = [field for field in {**before, **after} if before.get(field) != after.get(field)]
-    nodes, details = new.node_ids, [_details(fields, old, new)] * bool(fields)
+    nodes = new.node_ids
+    details = [_details(fields, old, new)] * bool(fields)
     if new.kind is WorkloadKind.network:
         names = {each: _changed_names(*[part.get((each, what[0]), []) for part in routes]) for each in nodes}
         fields += [f"publish.{name}" for changed in names.values() for name in changed]
@@ -109,7 +112,9 @@ def _fields_of(found: WorkloadRef) -> dict[str, object]:
 
 
 def _details(fields: list[str], old: WorkloadRef, new: WorkloadRef) -> str:
-    before, after, parts = _fields_of(old), _fields_of(new), dict[str, list[str]]()
+    before = _fields_of(old)
+    after = _fields_of(new)
+    parts = dict[str, list[str]]()
     for field in fields:
         group, _, name = field.partition(".")
         if field in _UNITS and field in before and field in after:
@@ -148,12 +153,15 @@ def _value(field: str, value: object) -> str:
 
 def check_plan(case: Case, proposal: Proposal) -> Iterator[Problem]:
     """Check that a revision changes only what can change, and loses no data that it does not name."""
-    data, before, found = proposal.data, _present(case), workloads_of(proposal.data, proposal.options)
+    data = proposal.data
+    before = _present(case)
+    found = workloads_of(proposal.data, proposal.options)
     for field in _FIXED:
         if getattr(data, field) != getattr(case.reservation.data_reservation, field):
             advice = "extend the reservation instead" if field == "expiration_reservation" else "keep it as it is"
             yield Problem(f"cannot change; {advice}", f"data_reservation.{field}")
-    nodes, after = {each.node_id for each in case.placements}, _by_id(found)
+    nodes = {each.node_id for each in case.placements}
+    after = _by_id(found)
     for each in found:
         if after[number := each.workload.workload_id] is not each:
             yield Problem(f"is {number}, which {after[number].path} has too", f"{each.path}.workload_id")
@@ -172,7 +180,8 @@ def _check_change(old: WorkloadRef, new: WorkloadRef) -> Iterator[Problem]:
     if old.kind is not new.kind:
         yield Problem(f"is the id of a {old.kind.name}; ids are never used again", f"{new.path}.workload_id")
         return
-    before, after = _fields_of(old), _fields_of(new)
+    before = _fields_of(old)
+    after = _fields_of(new)
     changed = {field.partition(".")[0] for field in {**before, **after} if before.get(field) != after.get(field)}
     fixed = (
         changed & _OF_THE_NODE
@@ -219,7 +228,9 @@ def _check_removal(
 
 def _possible_users(case: Case, volume: WorkloadRef, after: Mapping[int, WorkloadRef]) -> list[str]:
     """Return the remaining containers that mount a volume, or may still run an earlier version that does."""
-    number, node_id, present = volume.workload.workload_id, volume.workload.node_id, _present(case)
+    number = volume.workload.workload_id
+    node_id = volume.workload.node_id
+    present = _present(case)
     names = (number, format_gwid(case.reservation.id, number))
     unsettled = {each.workload_id for each in (*reverted(case), *case.failed())}
     users = []

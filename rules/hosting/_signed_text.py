@@ -109,7 +109,8 @@ def device_labels(json: str) -> dict[str, tuple[str, int]]:
 
     The server does not validate ``devices``. So malformed entries are left out, and a malformed time is 0.
     """
-    listed, labels = object_of(json or "{}", "json").get("devices"), {}
+    listed = object_of(json or "{}", "json").get("devices")
+    labels = {}
     for each in listed if isinstance(listed, list) else ():
         if isinstance(each, dict) and all(isinstance(each.get(field), str) for field in ("name", "public_key")):
             added = each.get("added")
@@ -139,7 +140,8 @@ def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object])
     ``signed`` is the parsed text, or None if the client sent none. ``in_data`` is from `split_extras`. If there is a
     text, it counts, and ``in_data`` has to agree with it.
     """
-    problems, name = list[Problem](), in_data.get("name")
+    problems = list[Problem]()
+    name = in_data.get("name")
     options, sites = (_read_list(field, signed, in_data.get(field), problems) for field in _LISTS)
     if signed is None:
         problems += check_name(name, "data_reservation.name") if name else ()
@@ -152,7 +154,8 @@ def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object])
 
 def _read_list(field: str, signed: Mapping[str, Any] | None, in_data: object, problems: list[Problem]) -> Any:  # noqa: ANN401 - of `_LISTS`
     """Return a list of the signed text, or else of ``data_reservation``. Add its errors to ``problems``."""
-    read, listed = _LISTS[field], in_data if signed is None else signed.get(field)
+    read = _LISTS[field]
+    listed = in_data if signed is None else signed.get(field)
     if listed is None and in_data is None:
         return ()
     entries, errors = read(listed if signed is None or is_about_workloads(listed) else None)
@@ -176,7 +179,8 @@ def check_unknown_workloads(signed: Mapping[str, Any], model_fields: Collection[
 
 def heading_of(signed: Mapping[str, Any]) -> Heading:
     """Read the heading of a revision from its parsed text; raise `InputError` with all validation errors."""
-    read, problems = {}, []
+    read = {}
+    problems = []
     for field in msgspec.structs.fields(Heading):
         if field.required or signed.get(field.name) is not None:
             try:

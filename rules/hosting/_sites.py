@@ -92,7 +92,8 @@ def check_sites(
     """Check the public names of a reservation, but not who holds them. ``kept`` ones skip the gateway's checks."""
     seen = set[tuple[str, str]]()
     for position, site in enumerate(sites):
-        path, key = f"{SITES_PATH}[{position}]", (site.node_id, site.name)
+        path = f"{SITES_PATH}[{position}]"
+        key = (site.node_id, site.name)
         if not is_host_name(site.name):
             wanted = "a host name in lowercase ASCII, such as choir.example.org"
             yield Problem(f"must be {wanted}, not {brief(site.name, 80)!r}", f"{path}.name")

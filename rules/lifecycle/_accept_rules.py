@@ -13,7 +13,8 @@ from ..reservation._resources import NOTHING, Resources, reserved_by
 from ..reservation._terms import Acceptance, Price
 from ._extending import extended
 
-_TRUSTED, _FREE = "accepted_as_trusted", "accepted_as_free"
+_TRUSTED = "accepted_as_trusted"
+_FREE = "accepted_as_free"
 ACCEPTED = {_TRUSTED: "the farmer trusts this customer", _FREE: "the farmer accepts whatever costs nothing"}
 """The reason for each kind of acceptance. The keys appear in the history as its ``call``."""
 
@@ -54,7 +55,8 @@ def acceptance_of(
         others: returns the customer's other reservations that are not over.
         fits: returns whether the given resources fit on their nodes without overbooking.
     """
-    number, nodes = asked_number(case), case.nodes_of(farmer) - case.lost_nodes()
+    number = asked_number(case)
+    nodes = case.nodes_of(farmer) - case.lost_nodes()
     own = {rules.get(node_id, AcceptRule()) for node_id in nodes}
     distrusting = [rule for rule in own if case.reservation.customer_tid not in rule.customers]
     if not distrusting:
@@ -88,7 +90,9 @@ def _acceptances(case: Case) -> list[Acceptance]:
 
 def with_acceptance(case: Case, acceptance: Acceptance) -> Case:
     """Return a case with an acceptance added to its terms. The state does not change."""
-    terms, farmer, growth = case.terms, acceptance.tid, case.growth
+    terms = case.terms
+    farmer = acceptance.tid
+    growth = case.growth
     if growth and terms.changes:
         accepted = with_fields(growth, accepted=(*growth.accepted, acceptance))
         return case.changed(growths=(*terms.changes.growths[:-1], accepted))

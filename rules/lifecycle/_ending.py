@@ -25,7 +25,9 @@ def mark_lost(case: Case, event: events.NodeLost, now: int) -> Step:
 def mark_found(case: Case, event: events.NodeFound, _now: int) -> Step:
     """Wait for the node again."""
     lost = {node_id: since for node_id, since in case.terms.lost.items() if node_id != event.node_id}
-    requests, dropped, own = case.terms.requests, case.terms.dropped, case.nodes_of(case.owner_of(event.node_id))
+    requests = case.terms.requests
+    dropped = case.terms.dropped
+    own = case.nodes_of(case.owner_of(event.node_id))
     if requests and event.node_id not in dropped and own <= {*requests[-1].without}:
         # The extension was priced without this farmer's nodes. Add this one, or it would be free.
         without = tuple([each for each in requests[-1].without if each != event.node_id])
@@ -54,7 +56,8 @@ def _delete_at(case: Case, nodes: set[str]) -> Step:
 
     Refunds for the lost ones among them stay due, even if they come back.
     """
-    terms, rows = case.terms, tuple([each.row for each in case.not_yet_deleted() if each.node_id in nodes])
+    terms = case.terms
+    rows = tuple([each.row for each in case.not_yet_deleted() if each.node_id in nodes])
     lost = {node_id: since for node_id, (since, _) in terms.lost.items() if node_id in nodes}
     retries = tuple([row for row in terms.retries if row[0] not in nodes])
     return Step(case.agreed_on(retries=retries, gone={**lost, **terms.gone}), enqueue=rows)

@@ -100,7 +100,9 @@ def _follow(case: Case, row: Row | None, event: events.Event, now: int) -> Step:
     dequeue: tuple[QueueRow, ...] = ()
     while row is not None:
         done = row.does(case, event, now)
-        case, enqueue, dequeue = done.case, enqueue + done.enqueue, dequeue + done.dequeue
+        case = done.case
+        enqueue = enqueue + done.enqueue
+        dequeue = dequeue + done.dequeue
         if row.target is not row.state:
             moves.append(row.target)
         row = _row(row.target, case, None, now)
@@ -159,7 +161,8 @@ def _is_known(case: Case, event: events.Event) -> bool:
 
 def _fitting(case: Case, event: events.ResultReported, limit: int) -> events.ResultReported:
     """Refuse a report that makes all results too large. A deletion is accepted, without its text."""
-    before, after = _size_of_results(case), _size_of_results(keep_result(case, event, 0).case)
+    before = _size_of_results(case)
+    after = _size_of_results(keep_result(case, event, 0).case)
     if after <= max(limit, before):
         return event
     if is_deletion(event.result):
@@ -204,7 +207,8 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
         PermissionDenied: this person cannot sign this.
         InputError: ``until`` is too far away.
     """
-    requests, signature = case.terms.requests, "?"
+    requests = case.terms.requests
+    signature = "?"
     if purpose is Purpose.customer and tid == case.reservation.customer_tid:
         return apply(case, events.CustomerSigned(signature), now).case
     if case.proposal and (purpose in _STEPS[3] or (purpose is Purpose.decline and case.growth)):

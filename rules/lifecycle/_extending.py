@@ -72,7 +72,8 @@ def _has_grown(case: Case) -> bool:
     """Return whether a reservation needs more capacity than its latest request was priced for, or soon will."""
     if (changes := case.terms.changes) is None:
         return False
-    request, used = case.terms.requests[-1], present_shares(case)
+    request = case.terms.requests[-1]
+    used = present_shares(case)
     if not request.shares:  # it is for the original capacity
         return case.growth is not None or any(each.since for each in changes.growths)
     return exceeds(used, request.shares) or (case.proposal is not None and is_larger(case, case.proposal))
@@ -83,7 +84,8 @@ def _has_grown(case: Case) -> bool:
 
 def keep_request(case: Case, event: events.Answered, _now: int) -> Step:
     """Keep the request; drop the answers to earlier ones, and a waiting revision that adds capacity."""
-    answer, lost = event.answer, tuple(sorted(case.lost_nodes()))
+    answer = event.answer
+    lost = tuple(sorted(case.lost_nodes()))
     request = Request(event.until, answer.signature, answer.epoch, lost, present_shares(case))
     after = case.agreed_on(requests=(*case.terms.requests, request), agreed=(), declined=())
     if case.proposal and quorum(after, Purpose.extend_paid).missing and is_larger(case, case.proposal):
@@ -103,7 +105,8 @@ def move_end(case: Case, event: events.Answered, _now: int) -> Step:
 
 def extended(case: Case, farmer: int) -> Case:
     """Return a case whose latest request applies to a farmer's nodes, with the capacity that it was priced for."""
-    request, changes = case.terms.requests[-1], case.terms.changes
+    request = case.terms.requests[-1]
+    changes = case.terms.changes
     after = case.agreed_on(ends={**case.terms.ends, farmer: request.until})
     if changes is None:
         return after

@@ -60,9 +60,11 @@ def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: 
 def _envelope(
     case: Case, found: WorkloadRef, node_id: str, workload_schema: Schema, *, is_polled: bool = False
 ) -> Workload:
-    reservation, number = case.reservation, found.workload.workload_id
+    reservation = case.reservation
+    number = found.workload.workload_id
     placements = [each for each in case.placements if each.workload_id == number and node_id in ("", each.node_id)]
-    to_delete, duration = all(case.is_ending(*each.row) for each in placements), _POLLED_DURATION
+    to_delete = all(case.is_ending(*each.row) for each in placements)
+    duration = _POLLED_DURATION
     if not is_polled:
         duration = case.end_of_workload(number, node_id) - reservation.epoch
     empty = cast("Workload", workload_schema.type())
@@ -90,7 +92,8 @@ def _content(case: Case, found: WorkloadRef, node_id: str) -> dict[str, Any]:
         if own := routes.get((content["node_id"], found.workload.workload_id)):
             content["publish"] = msgspec.to_builtins(own)
     if found.kind is WorkloadKind.container:
-        capacity, defaults = content["capacity"], container_resources(content["capacity"])._asdict()
+        capacity = content["capacity"]
+        defaults = container_resources(content["capacity"])._asdict()
         capacity |= {name: defaults[name] for name, amount in capacity.items() if amount == NOT_SET}
         for mount in content["volumes"]:
             if local := local_workload_id(mount["volume_id"]):
@@ -111,7 +114,8 @@ def _hosts(case: Case, container: Container) -> dict[str, list[str]]:
     """Return the names of the containers that share a network with a container, by their addresses there."""
     names = {each.workload_id: [*filter(None, [each.name]), *each.aliases] for each in case.options}
     names |= {number: [] for number in case.removed}
-    networks, hosts = {each.network_id for each in container.network_connection}, dict[str, list[str]]()
+    networks = {each.network_id for each in container.network_connection}
+    hosts = dict[str, list[str]]()
     for other in case.reservation.data_reservation.containers:
         for connection in other.network_connection if names.get(other.workload_id) else ():
             if connection.network_id in networks:

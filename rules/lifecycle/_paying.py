@@ -57,7 +57,8 @@ def hold_ends(case: Case, _event: object, now: int) -> bool:
 
 def run_all(case: Case, event: events.FarmerSigned | events.Accepted, now: int) -> Step:
     """Queue every workload; if it has a price and waited for over an hour, its end moves by that time."""
-    terms, now = case.terms, events.priced_time(event, now, case.terms.lag)
+    terms = case.terms
+    now = events.priced_time(event, now, case.terms.lag)
     if terms.prices and (waited := now - (terms.priced or case.reservation.epoch)) > MAX_WAIT:
         case = case.agreed_on(delay=waited)
     return Step(case, enqueue=tuple([each.row for each in case.placements]))

@@ -11,7 +11,8 @@ def check_signer(
     case: Case, event: events.Signed | events.Answered | events.RevisionAnswered, allowed: tuple[int, ...] = ()
 ) -> None:
     """Refuse a signer who is not ``allowed`` (by default, not listed), or who extends after signing the deletion."""
-    tid, allowed = event.answer.tid, allowed or signers_of(case, event.purpose)
+    tid = event.answer.tid
+    allowed = allowed or signers_of(case, event.purpose)
     if tid not in allowed:
         raise PermissionDenied(
             f"threebot {tid} may not sign reservation {case.reservation.id} for {event.purpose}; "

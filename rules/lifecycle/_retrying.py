@@ -37,7 +37,8 @@ def delete_first(case: Case, event: events.Retried, _now: int) -> Step:
 
 def run_again(case: Case, event: events.Reported, _now: int) -> Step:
     """Forget its result, and queue it to run."""
-    row, gwid = (event.node_id, event.workload_id), format_gwid(case.reservation.id, event.workload_id)
+    row = (event.node_id, event.workload_id)
+    gwid = format_gwid(case.reservation.id, event.workload_id)
     retries = tuple([each for each in case.terms.retries if each != row])
     results = {key: result for key, result in case.results().items() if key != (gwid, event.node_id)}
     return Step(case.with_results(results).agreed_on(retries=retries), enqueue=(row,))
@@ -68,7 +69,8 @@ def _loss(case: Case, failed: list[Placement]) -> str:
 
 def _users_of(case: Case, failed: list[Placement]) -> list[Placement]:
     """Return the containers on the same node that mount a failed volume, or are in a failed network."""
-    data, nodes = case.reservation.data_reservation, {each.node_id for each in failed}
+    data = case.reservation.data_reservation
+    nodes = {each.node_id for each in failed}
     number = failed[0].workload_id
     names = {each.name for each in data.networks if each.workload_id == number}
     users = {

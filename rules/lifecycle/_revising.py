@@ -26,7 +26,8 @@ _MAX_UNPAID = 16  # growths that never took effect are kept, in case their payme
 
 def is_next(case: Case, event: events.Proposed, _now: int) -> bool:
     """Its customer signs the successor of the current revision; it cannot grow while an extension waits."""
-    changes, proposal = changes_of(case), event.proposal
+    changes = changes_of(case)
+    proposal = event.proposal
     if proposal.number != changes.latest + 1 or event.base != changes.digest:
         number = case.reservation.id
         message = (
@@ -112,7 +113,8 @@ def _check_waiting(case: Case, event: events.RevisionAnswered) -> None:
 
 def keep_proposal(case: Case, event: events.Proposed, now: int) -> Step:
     """Keep the revision; it replaces a waiting one and its signatures."""
-    changes, proposal = changes_of(case), event.proposal
+    changes = changes_of(case)
+    proposal = event.proposal
     growth = growth_of(case, proposal, event.tariffs, event.free_nodes, now)
     unpaid = [each for each in changes.growths if not (each.since or each.paid)][: -_MAX_UNPAID + 1]
     growths = (*[each for each in changes.growths if each not in unpaid], *filter(None, [growth]))
@@ -134,7 +136,8 @@ def count_payment(case: Case, event: events.RevisionAnswered, _now: int) -> Step
         with_fields(each, paid=(*each.paid, answer)) if each.revision == answer.number else each
         for each in case.growths
     ]
-    paid, growth = case.changed(growths=tuple(growths)), _growth(case, answer.number)
+    paid = case.changed(growths=tuple(growths))
+    growth = _growth(case, answer.number)
     return Step(with_waived(paid, answer.tid, 0, answer.number) if growth and growth.since else paid)
 
 
@@ -145,10 +148,13 @@ def drop_proposal(case: Case, event: events.RevisionAnswered, _now: int) -> Step
 
 def roll_out(case: Case, event: events.Event, now: int) -> Step:
     """The revision takes effect; queue the workloads that it touches."""
-    changes, proposal, growth = changes_of(case), case.proposal, case.growth
+    changes = changes_of(case)
+    proposal = case.proposal
+    growth = case.growth
     if proposal is None:
         return Step(case)
-    plan, since = plan_of(case, proposal), max(now, proposal.epoch, changes.since + 1)
+    plan = plan_of(case, proposal)
+    since = max(now, proposal.epoch, changes.since + 1)
     rows = tuple([row for each in plan for row in each.rows])
     stamps = {row: Stamp(proposal.number, since) for each in plan if each.action != "remove" for row in each.rows}
     removed = (*changes.removed, *[each.workload_id for each in plan if each.action == "remove"])
@@ -172,7 +178,8 @@ def roll_out(case: Case, event: events.Event, now: int) -> Step:
 
 def forget(case: Case, event: events.Reported, _now: int) -> Step:
     """Forget the workload, clear the queue."""
-    changes, number = changes_of(case), event.workload_id
+    changes = changes_of(case)
+    number = event.workload_id
     row: QueueRow = (event.node_id, number)
     after = without_workloads(case, {number}).changed(
         removed=tuple([each for each in changes.removed if each != number]),
@@ -191,12 +198,14 @@ def changes_of(case: Case) -> Changes:
 
 def is_repeat(case: Case, event: events.Proposed | events.RevisionAnswered) -> bool:
     """Return whether a reservation already has this revision, or this signature of one."""
-    changes, proposal = case.terms.changes, case.proposal
+    changes = case.terms.changes
+    proposal = case.proposal
     if changes is None:
         return False
     if isinstance(event, events.Proposed):
         return event.proposal.digest in (changes.digest, proposal.digest if proposal else "")
-    tid, number = event.answer.tid, event.answer.number
+    tid = event.answer.tid
+    number = event.answer.number
     if event.purpose is Purpose.change_paid:
         return (growth := _growth(case, number)) is not None and any(each.tid == tid for each in growth.paid)
     if event.purpose is Purpose.decline:
@@ -207,7 +216,8 @@ def is_repeat(case: Case, event: events.Proposed | events.RevisionAnswered) -> b
 
 def without_workloads(case: Case, workload_ids: Collection[int]) -> Case:
     """Return a case without some containers and volumes, and without their results, options and progress."""
-    data, gwids = case.reservation.data_reservation, {format_gwid(case.reservation.id, each) for each in workload_ids}
+    data = case.reservation.data_reservation
+    gwids = {format_gwid(case.reservation.id, each) for each in workload_ids}
     kept = {name: [each for each in getattr(data, name) if each.workload_id not in workload_ids] for name in _FAMILIES}
     after = case.with_results({key: result for key, result in case.results().items() if key[0] not in gwids})
     parts = {name: getattr(case, name) for name in ("placements", "options", "progress")}

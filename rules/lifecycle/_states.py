@@ -209,9 +209,13 @@ def mark_failed(case: Case, event: events.Reported, now: int) -> Step:
 # The table
 
 create, sign, pay, deploy, delete, invalid, deleted = NextAction
-NEW, EARLY, SAME = (None,), (create, sign, pay), None
-PAID, OVER = (deploy, delete, deleted), (invalid, deleted)
-REPORT, PAYMENT = "set_workload_result, workload_deleted", "sign_farmer, sign_extend_paid"
+NEW = (None,)
+EARLY = (create, sign, pay)
+SAME = None
+PAID = (deploy, delete, deleted)
+OVER = (invalid, deleted)
+REPORT = "set_workload_result, workload_deleted"
+PAYMENT = "sign_farmer, sign_extend_paid"
 
 # fmt: off
 _LINES: tuple[tuple[tuple[NextAction | None, ...], str, Condition, NextAction | None, Effect], ...] = (
@@ -315,7 +319,8 @@ def next_deadline(case: Case) -> int:
 
 def next_due(case: Case) -> int:
     """Return the `next_deadline` of a reservation, or the end of its unpaid hold if that comes first."""
-    deadline, until = next_deadline(case), case.terms.holds_until
+    deadline = next_deadline(case)
+    until = case.terms.holds_until
     return min(deadline, until) if until and case.state in EARLY and case.holds else deadline
 
 

@@ -17,8 +17,11 @@ SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provisi
 
 _URGENT_WITHIN = 3 * 3600  # a reservation is urgent if it becomes invalid within this number of seconds
 _REPORT_TIMEOUT = 600  # it is also urgent if a node takes more seconds than this to report
-_LAST_DAYS, _LAST_PART = 7 * 86400, 10
-"""A customer is notified in the last tenth of the lifetime, at most seven days before the end."""
+
+# A customer is notified in the last tenth of the lifetime, at most seven days before the end.
+_LAST_DAYS = 7 * 86400
+_LAST_PART = 10
+
 _PAID = (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid)
 _NODE_CALLS = ("set_workload_result", "workload_deleted")
 
@@ -51,7 +54,8 @@ def tasks_of(case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0) 
     """
     if case.state in SIGNING:
         return tuple(_signing_tasks(case))
-    customer, total = str(case.reservation.customer_tid), len(case.placements)
+    customer = str(case.reservation.customer_tid)
+    total = len(case.placements)
     pending = [
         (each.node_id, "workload_deleted" if case.is_ending(*each.row) else "set_workload_result")
         for each, result in case.reports()
@@ -89,8 +93,10 @@ def _signing_tasks(case: Case) -> list[Task]:
 
 
 def _tasks_for(case: Case, purpose: Purpose) -> list[Task]:
-    counted, until = quorum(case, purpose), next_deadline(case)
-    does, done = f"sign_{purpose.name}", len(counted.signed)
+    counted = quorum(case, purpose)
+    until = next_deadline(case)
+    does = f"sign_{purpose.name}"
+    done = len(counted.signed)
     free = [tid for tid in counted.missing if purpose in _PAID and is_free(case, tid)]
     return [
         Task(str(tid), does, until, until - _URGENT_WITHIN, done, counted.needed, is_free=tid in free)
@@ -106,7 +112,8 @@ def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
 def who_signs_for(case: Case, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
     """Return `who_signs` for some purposes only."""
     for purpose in (PURPOSE_OF[task.does] for task in tasks_of(case) if PURPOSE_OF.get(task.does) in purposes):
-        counted, does = quorum(case, purpose), "sign"
+        counted = quorum(case, purpose)
+        does = "sign"
         if purpose in _PAID:
             does = "accept" if all(is_free(case, tid) for tid in counted.missing) else "confirm payment"
         return f"{counted.who(name_of)} to {does}"

@@ -64,9 +64,11 @@ def bills_of(case: Case) -> list[Bill]:
 def _time_bills(case: Case) -> Iterator[Bill]:
     """Yield the bills of the reservation itself and of its extensions."""
     for period in _periods(case):
-        farmer, nodes = period.farmer, case.nodes_of(period.farmer)
+        farmer = period.farmer
+        nodes = case.nodes_of(period.farmer)
         if period.number:
-            request, seconds = case.terms.requests[period.number - 1], period.ends - period.begins
+            request = case.terms.requests[period.number - 1]
+            seconds = period.ends - period.begins
             priced = list(extension_bills(case, farmer, seconds, request.without, request.shares))
             nodes -= {*request.without}
         else:
@@ -78,7 +80,8 @@ def _time_bills(case: Case) -> Iterator[Bill]:
 
 
 def _periods(case: Case) -> Iterator[Period]:
-    terms, signed = case.terms, {each.tid: each.epoch for each in case.reservation.signatures_farmer}
+    terms = case.terms
+    signed = {each.tid: each.epoch for each in case.reservation.signatures_farmer}
     answers = {(each.tid, each.number): each for each in terms.paid}
     accepted = {(each.tid, each.number) for each in terms.accepted}
     never_ran = case.is_over and not quorum(case, Purpose.farmer).reached
@@ -86,7 +89,8 @@ def _periods(case: Case) -> Iterator[Period]:
     for farmer in case.farmers:
         begins = (terms.priced or case.reservation.epoch) + terms.delay
         for number, until in enumerate([case.first_end, *[each.until for each in terms.requests]]):
-            answer, is_accepted = answers.get((farmer, number)), (farmer, number) in accepted and not never_ran
+            answer = answers.get((farmer, number))
+            is_accepted = (farmer, number) in accepted and not never_ran
             confirmed = answer.epoch if answer else None if number else signed.get(farmer)
             is_due = farmer in asked and number == len(terms.requests) if number else not case.is_over
             if state := _state(is_paid=confirmed is not None, is_accepted=is_accepted, is_due=is_due):
@@ -97,11 +101,13 @@ def _periods(case: Case) -> Iterator[Period]:
 
 def _growth_bills(case: Case, growth: Growth) -> Iterator[Bill]:
     """Yield the bills of the capacity that a revision adds. Its end cannot move, so the time it waited is refunded."""
-    is_waiting, answers = growth is case.growth, {each.tid: each for each in growth.paid}
+    is_waiting = growth is case.growth
+    answers = {each.tid: each for each in growth.paid}
     void = "" if growth.since or is_waiting else "its revision never counted"
     waited = growth.since - growth.begins if growth.since - growth.begins > MAX_WAIT else 0
     for farmer, end in growth.ends.items():
-        answer, is_accepted = answers.get(farmer), not void and any(each.tid == farmer for each in growth.accepted)
+        answer = answers.get(farmer)
+        is_accepted = not void and any(each.tid == farmer for each in growth.accepted)
         if state := _state(is_paid=answer is not None, is_accepted=is_accepted, is_due=is_waiting):
             times = growth.begins, max(end, growth.begins), answer.epoch if answer else 0
             period = Period(farmer, 0, growth.revision, state, *times, void, waited)

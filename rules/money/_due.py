@@ -31,11 +31,15 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
 
     Without ``until``, return the price of the latest request, as it was then, at the farmers who have not answered it.
     """
-    farmers, without = tuple(case.running_farmers()), tuple(case.lost_nodes())
+    farmers = tuple(case.running_farmers())
+    without = tuple(case.lost_nodes())
     shares: Mapping[str, Share] = present_shares(case) if until else {}
     if not until and case.terms.requests:
-        farmers, request = quorum(case, Purpose.extend_paid).missing, case.terms.requests[-1]
-        until, without, shares = request.until, request.without, request.shares
+        farmers = quorum(case, Purpose.extend_paid).missing
+        request = case.terms.requests[-1]
+        until = request.until
+        without = request.without
+        shares = request.shares
     later = [(farmer, until - case.end_of(farmer)) for farmer in farmers if until > case.end_of(farmer)]
     prices = [price for farmer, added in later for price, _ in extension_bills(case, farmer, added, without, shares)]
     return tuple(sorted(prices, key=lambda each: each.farm_id))
@@ -45,7 +49,8 @@ def monthly_prices(case: Case) -> tuple[Price, ...]:
     """Return the original prices, with ``monthly`` updated to the capacity that is confirmed now."""
     if case.terms.changes is None:
         return case.terms.prices
-    ordered, confirmed = {each.farm_id for each in case.terms.prices}, case.terms.changes.confirmed
+    ordered = {each.farm_id for each in case.terms.prices}
+    confirmed = case.terms.changes.confirmed
     prices = []
     for each in farm_prices(case):
         present = priced_at(each, sum(rates_in(confirmed, each.farm_id).values(), Decimal(0)), 0)
@@ -56,9 +61,11 @@ def monthly_prices(case: Case) -> tuple[Price, ...]:
 def unpaid(case: Case) -> tuple[tuple[int, ...], tuple[Price, ...]]:
     """Return the farmers who have not confirmed the reservation, an extension or added capacity, and the prices."""
     if case.state < NextAction.deploy:
-        farmers, prices = quorum(case, Purpose.farmer).missing, case.terms.prices
+        farmers = quorum(case, Purpose.farmer).missing
+        prices = case.terms.prices
     elif growth := case.growth:
-        farmers, prices = quorum(case, Purpose.change_paid).missing, growth.prices
+        farmers = quorum(case, Purpose.change_paid).missing
+        prices = growth.prices
     else:
         return quorum(case, Purpose.extend_paid).missing, added_prices(case)
     return farmers, tuple([each for each in prices if each.farmer_tid in farmers])

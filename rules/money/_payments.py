@@ -48,7 +48,8 @@ def reference_of(case: Case, price: Price, number: int, revision: int = 0) -> st
 
 
 def _payment(case: Case, bill: Bill, now: int) -> Payment:
-    period, price = bill.period, bill.price
+    period = bill.period
+    price = bill.price
     amounts = {"amount": price.amount} if price.currency else {}
     if price.currency and period.state is not PaymentState.due:
         *units, _ = split = split_bill(case, bill, now)

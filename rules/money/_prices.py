@@ -102,7 +102,8 @@ def node_rates(case: Case, price: Price) -> dict[str, Decimal]:
     """
     if rates := {node_id: Decimal(rate) for node_id, (farm, rate) in case.terms.rates.items() if farm == price.farm_id}:
         return rates
-    nodes, amounts = case.nodes_of(price.farmer_tid), defaultdict[str, Resources](Resources)
+    nodes = case.nodes_of(price.farmer_tid)
+    amounts = defaultdict[str, Resources](Resources)
     for node_id, resources in current_resources(case):
         if node_id in nodes:
             amounts[node_id] = amounts[node_id].plus(

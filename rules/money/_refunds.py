@@ -60,8 +60,10 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
 
     Each node's share is its rate times its seconds. The running totals are rounded, not the parts, so no cent is lost.
     """
-    period, price = bill.period, bill.price
-    amount, reasons = _to_units(price.amount, price), dict[str, None]()
+    period = bill.period
+    price = bill.price
+    amount = _to_units(price.amount, price)
+    reasons = dict[str, None]()
     settled, waived = _settled(case, bill)
     if period.void:
         return Split(0, 0, 0, amount - settled, settled, (period.void,))
@@ -69,7 +71,8 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
     begins = min(period.begins + period.waited, period.ends)
     is_waiting = case.state < NextAction.deploy or (case.growth and case.growth.revision == period.revision)
     if period.waited:
-        owed, reasons = sum(map(Fraction, bill.rates.values()), owed) * (begins - period.begins), {_WAITED: None}
+        owed = sum(map(Fraction, bill.rates.values()), owed) * (begins - period.begins)
+        reasons = {_WAITED: None}
     for node_id, rate in sorted(bill.rates.items()):
         cut, reason = _end_on_node(case, period, node_id)
         cut = min(max(cut, begins), period.ends)
@@ -97,7 +100,8 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
 
 def _settled(case: Case, bill: Bill) -> tuple[int, int]:
     """Return how much of a bill's refund is settled, and how much of that was waived instead of paid back."""
-    period, price = bill.period, bill.price
+    period = bill.period
+    price = bill.price
     key = period.farmer, period.number, period.revision, price.farm_id
     own = [each for each in case.terms.repaid if (each.tid, each.number, each.revision, each.farm_id) == key]
     waived = sum(_to_units(each.amount, price) for each in own if not each.epoch)  # `with_waived` gives them no time

@@ -11,7 +11,8 @@ from ..reservation._terms import Growth, Price, Share, Sites
 from ._prices import Tariff, current_resources, monthly_parts, names_by_node, node_rates, prices_of
 
 _Amounts = tuple[int, ...]  # as `Share.amounts`
-_NAMES, _NOTHING = 4, (0,) * 5  # the index of the names; all amounts zero
+_NAMES = 4  # the index of the names
+_NOTHING = (0,) * 5  # all amounts zero
 
 
 def first_rates(case: Case) -> dict[str, tuple[int, str]]:
@@ -22,7 +23,8 @@ def first_rates(case: Case) -> dict[str, tuple[int, str]]:
 
 def first_shares(case: Case) -> dict[str, Share]:
     """Return the shares at registration. If the tariff was not stored, the rate is split equally among resources."""
-    rates, shares = first_rates(case), dict[str, Share]()
+    rates = first_rates(case)
+    shares = dict[str, Share]()
     for node_id, amounts in _used(case).items():
         farm_id, rate = rates.get(node_id, (0, "0"))
         parts = [Decimal(rate) / sum(map(bool, amounts)) * bool(each) for each in amounts]
@@ -35,7 +37,8 @@ def first_shares(case: Case) -> dict[str, Share]:
 
 def present_shares(case: Case) -> dict[str, Share]:
     """Return the confirmed shares, reduced to what the current revision uses, at the same unit prices."""
-    used, shares = _used(case), dict[str, Share]()
+    used = _used(case)
+    shares = dict[str, Share]()
     for node_id, share in case.terms.changes.confirmed.items() if case.terms.changes else ():
         amounts = used.get(node_id, _NOTHING)
         sizes = zip(_parts_of(share), amounts, share.amounts, strict=True)
@@ -49,7 +52,8 @@ def joined(shares: Mapping[str, Share], added: Mapping[str, Share]) -> dict[str,
     sums = dict(shares)
     for node_id, more in added.items():
         share = shares.get(node_id, Share(NOTHING.amounts))
-        amounts, parts = map(add, share.amounts, more.amounts), map(add, _parts_of(share), _parts_of(more))
+        amounts = map(add, share.amounts, more.amounts)
+        parts = map(add, _parts_of(share), _parts_of(more))
         sums[node_id] = _share(tuple(amounts), more.farm_id or share.farm_id, parts)
     return sums
 
@@ -98,13 +102,15 @@ def growth_of(
         raise Conflict(
             f"reservation {case.reservation.id} cannot grow: by the clock, its end has come; extend it first"
         )
-    prices, free = list[Price](), list[int]()
+    prices = list[Price]()
+    free = list[int]()
     for farmer, end in ends.items():
         own = {node_id: amounts for node_id, amounts in added.items() if case.owner_of(node_id) == farmer}
         reserved = [(node_id, _resources_in(amounts)) for node_id, amounts in own.items()]
         asked = prices_of(reserved, tariffs, end - begins, {node_id: each[_NAMES] for node_id, each in own.items()})
         is_known = farmer in case.terms.free or all(each in tariffs or each in free_nodes for each in own)
-        prices, free = prices + list(asked), free + [farmer] * (is_known and not asked)
+        prices = prices + list(asked)
+        free = free + [farmer] * (is_known and not asked)
     currencies = {each.farm_id: each.currency for each in farm_prices(case)}
     for each in prices:
         if currencies.get(each.farm_id, each.currency) != each.currency:
@@ -112,7 +118,8 @@ def growth_of(
             raise Conflict(f"reservation {case.reservation.id} cannot grow: {message}; order it again")
     shares = {node_id: _share(amounts, 0, ()) for node_id, amounts in added.items()}
     for node_id in added.keys() & tariffs.keys():
-        tariff, amounts = tariffs[node_id], added[node_id]
+        tariff = tariffs[node_id]
+        amounts = added[node_id]
         parts = (*monthly_parts(_resources_in(amounts), tariff.units), tariff.name * amounts[_NAMES])
         shares[node_id] = _share(amounts, tariff.farm_id, parts)
     return Growth(proposal.number, begins, ends, shares, tuple(prices), tuple(free), begins - now)
@@ -127,7 +134,8 @@ def _wanted(proposal: Proposal) -> dict[str, _Amounts]:
 
 
 def _by_node(reserved: Iterable[tuple[str, Resources]], sites: Sites) -> dict[str, _Amounts]:
-    sums, names = by_node(reserved), names_by_node(sites)
+    sums = by_node(reserved)
+    names = names_by_node(sites)
     return {node_id: (*sums.get(node_id, NOTHING).amounts, names[node_id]) for node_id in {**sums, **names}}
 
 
@@ -149,7 +157,9 @@ def _resources_in(amounts: _Amounts) -> Resources:
 
 
 def _share(amounts: _Amounts, farm_id: int, parts: Iterable[Decimal]) -> Share:
-    resources, names, prices = _resources_in(amounts).amounts, amounts[_NAMES], list(parts)
+    resources = _resources_in(amounts).amounts
+    names = amounts[_NAMES]
+    prices = list(parts)
     if not any(prices):
         return Share(resources, names=names)
     return Share(resources, farm_id, tuple([f"{each:f}" for each in prices[: _NAMES + bool(names)]]), names)

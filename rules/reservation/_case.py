@@ -171,7 +171,8 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def reports(self) -> list[tuple[Placement, Result | None]]:
         """Return each placement with its node's last result; None if there is none yet."""
-        results, number = self.results(), self.reservation.id
+        results = self.results()
+        number = self.reservation.id
         return [(each, results.get((format_gwid(number, each.workload_id), each.node_id))) for each in self.placements]
 
     def is_pending(self, placement: Placement, result: Result | None) -> bool:

@@ -29,7 +29,8 @@ class Quorum(msgspec.Struct, frozen=True):
 
     def who(self, name_of: Callable[[int], str]) -> str:
         """Return whose signatures are missing, as ``1 of alice, bob`` or ``alice and bob``."""
-        names, number = [name_of(tid) for tid in self.missing], self.needed - len(self.signed)
+        names = [name_of(tid) for tid in self.missing]
+        number = self.needed - len(self.signed)
         if number < len(names):
             return f"{number} of {', '.join(names)}"
         return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
@@ -76,7 +77,9 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
             return _growth_payments(case)
         case Purpose.decline:
             return Quorum(1, tuple([each.tid for each in case.terms.declined]), ())
-    reservation, request, allowed = case.reservation, _request(case, purpose), signers_of(case, purpose)
+    reservation = case.reservation
+    request = _request(case, purpose)
+    allowed = signers_of(case, purpose)
     if request is None and purpose in (Purpose.customer, Purpose.provision):
         counted = allowed if reservation.customer_signature else ()
     else:
@@ -91,7 +94,8 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
 
 def _extension_approvals(case: Case) -> Quorum:
     """Count the co-signers of the latest request. The customer has signed it anyway."""
-    allowed, request = signers_of(case, Purpose.extend), _request(case, Purpose.extend)
+    allowed = signers_of(case, Purpose.extend)
+    request = _request(case, Purpose.extend)
     asked = [case.reservation.customer_tid] if case.terms.requests else []
     signed = tuple([tid for tid in (*asked, *[each.tid for each in case.terms.agreed]) if tid in allowed])
     needed = request.quorum_min if request else 1
@@ -103,7 +107,8 @@ def _extension_approvals(case: Case) -> Quorum:
 def _extension_payments(case: Case) -> Quorum:
     """Count the farmers who confirmed the payment of the latest request."""
     terms = case.terms
-    number, until = len(terms.requests), terms.requests[-1].until if terms.requests else 0
+    number = len(terms.requests)
+    until = terms.requests[-1].until if terms.requests else 0
     paid = {each.tid for each in terms.paid if each.number == number and not each.is_late}
     declined = {each.tid for each in terms.declined if each.number == number}
     asked = [farmer for farmer in case.running_farmers() if farmer in paid or can_extend(case, farmer, until)]
@@ -117,10 +122,12 @@ def _revision_approvals(case: Case) -> Quorum:
         signed = case.terms.changes.signers if case.terms.changes else ()
         return Quorum(len(signed), signed, ())
     signed = (case.reservation.customer_tid, *[each.tid for each in case.proposal.agreed])
-    missing, short = list[int](), 0
+    missing = list[int]()
+    short = 0
     for request in filter(None, (_request(case, Purpose.provision), _request(case, Purpose.delete))):
         if (more := request.quorum_min - len({*request.signers} & {*signed})) > 0:
-            missing, short = missing + [tid for tid in request.signers if tid not in signed], max(short, more)
+            missing = missing + [tid for tid in request.signers if tid not in signed]
+            short = max(short, more)
     return Quorum(len(signed) + short, signed, tuple(dict.fromkeys(missing)))
 
 

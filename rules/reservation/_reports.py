@@ -16,7 +16,11 @@ _MAX_LISTED = 32
 _PORT = re.compile(r"[0-9]{1,5}/(tcp|udp|sctp)")
 _DIGEST = re.compile(r"[a-z0-9]{1,16}:[0-9a-f]{32,128}")
 _FOR_PARTIES = "only the parties of the reservation can read why"
-_BEFORE_LOGS, _BETWEEN_LINES = "; its last output: ", " | "  # stored results have them
+
+# Stored results have these separators.
+_BEFORE_LOGS = "; its last output: "
+_BETWEEN_LINES = " | "
+
 _MAX_QUOTED = 600  # characters of logs
 
 _decode = msgspec.json.Decoder(ContainerReport).decode

@@ -13,8 +13,10 @@ from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
 from ._terms import Amounts
 
-_MEMORY_OF_SIZE, _DISK_OF_SIZE = 2048, 50
-_CORES_BY_DEFAULT, _MEMORY_BY_DEFAULT = 1, 1024
+_MEMORY_OF_SIZE = 2048
+_DISK_OF_SIZE = 50
+_CORES_BY_DEFAULT = 1
+_MEMORY_BY_DEFAULT = 1024
 _UNITS = {"cpu": "cores", "memory": "MiB of memory", "hdd": "GiB of hard disk", "ssd": "GiB of solid-state disk"}
 
 
@@ -141,7 +143,8 @@ def spare_resources(case: Case) -> dict[str, Resources]:
     """Return the capacity that is confirmed but unused since a revision shrank, by node. It stays reserved."""
     if case.terms.changes is None or case.state is not NextAction.deploy:
         return {}
-    used, running = by_node(node_resources(reserving(case))), case.running_farmers()
+    used = by_node(node_resources(reserving(case)))
+    running = case.running_farmers()
     return {
         node_id: spare
         for node_id, share in case.terms.changes.confirmed.items()
@@ -185,7 +188,8 @@ def check_capacity(
         node_id = getattr(found.workload, "node_id", "")  # a network has none, and reserves nothing
         if node_id not in there:
             continue
-        resources, is_container = resources_of(found), found.kind is WorkloadKind.container
+        resources = resources_of(found)
+        is_container = found.kind is WorkloadKind.container
         if is_container and node_id in roots:
             resources = resources.plus(roots[node_id])
         needed[node_id] = together = needed.get(node_id, NOTHING).plus(resources)
@@ -194,7 +198,8 @@ def check_capacity(
                 others = " with the workloads before it" if wanted > own else ""
                 field = f"capacity.{name}" if is_container else "size"
                 if is_container and name in ("hdd", "ssd"):
-                    field, others = "node_id", f" for its root{others}"
+                    field = "node_id"
+                    others = f" for its root{others}"
                 elif others and getattr(roots.get(node_id, NOTHING), name):
                     others += " and the roots of its containers"
                 reason = tell(_format_amount(name, max(available, 0)), together)

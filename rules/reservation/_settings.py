@@ -41,9 +41,12 @@ class Settings:
 def _check(field: Field[Any], value: object) -> Problem | None:
     """Return what is wrong with the value of a setting; None if it is valid."""
     if choices := get_args(field.type):
-        is_valid, wanted = value in choices, f"one of {', '.join(choices)}"
+        is_valid = value in choices
+        wanted = f"one of {', '.join(choices)}"
     elif field.type is bool:
-        is_valid, wanted = value in (True, False), "true or false"
+        is_valid = value in (True, False)
+        wanted = "true or false"
     else:
-        is_valid, wanted = isinstance(value, int) and value is not True and value >= 1, "a whole number of 1 or more"
+        is_valid = isinstance(value, int) and value is not True and value >= 1
+        wanted = "a whole number of 1 or more"
     return None if is_valid else Problem(f"{value!r} is not {wanted}", field.name)

@@ -114,7 +114,8 @@ def verify(
     """
     if not HEX_SIGNATURE.fullmatch(signature):
         return Verification(None, b"", "a signature is hex text of 128 digits")
-    raw, tried = bytes.fromhex(signature), tuple(forms)
+    raw = bytes.fromhex(signature)
+    tried = tuple(forms)
     digest = hashlib.sha256(raw).digest()
     try:
         for form in tried:
@@ -296,7 +297,8 @@ def reporter_of(
 
 def _refusal(report: Report, node_id: str, *, keyless: bool) -> PermissionDenied:
     """Return the error for a refused report. It does not name the workload's node, as anybody can send one."""
-    node, path = f"node {node_id!r}" if node_id else "the node that it runs on", "result.signature"
+    node = f"node {node_id!r}" if node_id else "the node that it runs on"
+    path = "result.signature"
     if keyless:
         advice = "the operator may set unsigned_results, which counts at open servers and for nodes that are logged in"
         return PermissionDenied(

@@ -22,7 +22,8 @@ def answers_at(data: Data, workloads: Iterable[WorkloadStatus]) -> Answers:
     A container has an entry for each port: with ``http://`` where its node saw HTTP answer. If no port is known, it has
     its address alone. A job that is done has none.
     """
-    ordered, found = addresses_of(data), Answers([], [])
+    ordered = addresses_of(data)
+    found = Answers([], [])
     for each in workloads:
         if each.status == "ok" and not each.done:
             number = parse_gwid(each.workload_id).workload_id

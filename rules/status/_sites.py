@@ -29,18 +29,25 @@ def site_statuses(
     case: Case, workloads: Sequence[WorkloadStatus], nodes: Mapping[str, Availability]
 ) -> list[SiteStatus]:
     """Return the status of each name, given that of the workloads and the offers of the gateways."""
-    reservation, results, found = case.reservation, case.results(), []
+    reservation = case.reservation
+    results = case.results()
+    found = []
     networks = {(each.workload_id, each.node_id): each for each in workloads}
     for site in case.terms.sites:
         number, _ = target_of(site, reservation.data_reservation) or (0, "")
         key = format_gwid(reservation.id, number), site.node_id
-        network, url, domain = networks[key], f"https://{site.name}", nodes.get(site.node_id, AVAILABLE).gateway
-        status, message = network.status, network.message
+        network = networks[key]
+        url = f"https://{site.name}"
+        domain = nodes.get(site.node_id, AVAILABLE).gateway
+        status = network.status
+        message = network.message
         if status in ("ok", "error", "pending") and not case.is_ending(site.node_id, number):
             if url in (urls_of(results.get(key)) or ()):
-                status, message = "ok", ""
+                status = "ok"
+                message = ""
             elif status == "ok":
-                status, message = "error", message or "its gateway does not serve it"
+                status = "error"
+                message = message or "its gateway does not serve it"
         cname = proof_of(reservation.customer_tid, domain) if domain and not is_below(site.name, domain) else ""
         gwid = format_gwid(reservation.id, site.workload_id) if reservation.id else str(site.workload_id)
         found.append(SiteStatus(site.name, url, site.port, gwid, site.node_id, status, message, cname))

@@ -37,7 +37,9 @@ class WorkloadStatus(msgspec.Struct, frozen=True):
 
 def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
     """Return the status of each workload on each of its nodes, in the order of the model."""
-    state, found, addresses = case.state, [], addresses_of(case.reservation.data_reservation)
+    state = case.state
+    found = []
+    addresses = addresses_of(case.reservation.data_reservation)
     progress = {(workload_id, node_id): message for workload_id, node_id, message in case.progress}
     names = {each.workload_id: each.name for each in case.options}
     for placement, result in case.reports():
@@ -55,7 +57,8 @@ def statuses_of(case: Case) -> tuple[WorkloadStatus, ...]:
         is_current = result is not None and not case.stamp_of(node_id, workload_id).is_pending
         message = progress.get((workload_id, node_id)) or (result.message if result and is_current else "")
         address = (status == "ok" and result and reported_address(result)) or addresses.get(workload_id, "")
-        gwid, report = format_gwid(case.reservation.id, workload_id), report_of(result)
+        gwid = format_gwid(case.reservation.id, workload_id)
+        report = report_of(result)
         reported = (report.ports, report.http_ports, report.image_digest, report.done and status == "ok")
         version = case.stamp_of(node_id, workload_id).number, report.reverted and status == "ok"
         name = names.get(workload_id, "")
@@ -82,7 +85,8 @@ def with_progress(case: Case, progress: Progress) -> Case:
     """
     if progress in case.progress:
         return case
-    key, gwid = progress[:2], format_gwid(case.reservation.id, progress.workload_id)
+    key = progress[:2]
+    gwid = format_gwid(case.reservation.id, progress.workload_id)
     pending = [each.row for each, result in case.reports() if case.is_pending(each, result)]
     if (progress.node_id, progress.workload_id) not in pending:
         message = f"workload {gwid} is not pending on node {progress.node_id!r}, so there is no progress to report"

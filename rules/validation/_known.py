@@ -188,7 +188,8 @@ def _networks(data: Data, others: Mapping[int, Data]) -> Iterator[Problem]:
     foreign = foreign_members(data)
     subnets, owners = _taken(others) if foreign else ({}, {})
     for member in foreign:
-        key, address = (member.network_id, member.node_id), read_address(member.ipaddress)
+        key = (member.network_id, member.node_id)
+        address = read_address(member.ipaddress)
         if key not in subnets:
             message = f"this customer has no network {member.network_id!r} on node {member.node_id!r}"
             yield Problem(message, f"{member.path}.network_id")

@@ -52,7 +52,8 @@ def check_registration(
     directory that it `needs`, and its options.
     """
     known = surroundings  # the parameter's name is released
-    data, users = reservation.data_reservation, known.keys.keys()
+    data = reservation.data_reservation
+    users = known.keys.keys()
     found = known.needs.workloads or workloads_of(data)
     by_id = {each.workload.workload_id: each for each in found}
     return [
@@ -75,7 +76,8 @@ def check_revision(case: Case, proposal: Proposal, text: str, known: KnownEntrie
 
     What can change at all is checked when the revision is applied.
     """
-    found, limit = known.needs.workloads, settings.maximum_workloads
+    found = known.needs.workloads
+    limit = settings.maximum_workloads
     touched = {each.workload_id for each in plan_of(case, proposal)}
     # A paused or unapproved node takes no new reservations, but those that it runs can change.
     offers = {node_id: with_fields(each, paused=False, waits=False) for node_id, each in known.availability.items()}
@@ -156,7 +158,8 @@ def _signing_request(
 ) -> Iterator[Problem]:
     """Check the signers, and that they can reach the quorum. ``minimum`` is the lowest valid quorum."""
     path = f"data_reservation.{name}"
-    signers, needed = request.signers, request.quorum_min
+    signers = request.signers
+    needed = request.quorum_min
     if len(signers) > settings.maximum_signers:
         yield Problem(f"{len(signers)} signers; the most is {settings.maximum_signers}", f"{path}.signers")
     for position, tid in enumerate(signers):
@@ -195,7 +198,8 @@ def _workload(
     found: WorkloadRef, by_id: Mapping[int, WorkloadRef], known: KnownEntries, settings: Settings
 ) -> Iterator[Problem]:
     """Check one workload. ``by_id`` has all workloads of the reservation."""
-    workload, path = found.workload, found.path
+    workload = found.workload
+    path = found.path
     yield from _nodes(found, known, settings)
     if known.availability:
         yield from check_availability(found, known.availability)
@@ -235,7 +239,8 @@ def _secrets_of(found: WorkloadRef, settings: Settings) -> Iterator[tuple[str, o
 
 
 def _nodes(found: WorkloadRef, known: KnownEntries, settings: Settings) -> Iterator[Problem]:
-    farmer, is_declared = found.workload.farmer_tid, False
+    farmer = found.workload.farmer_tid
+    is_declared = False
     for index, node_id in enumerate(found.node_ids):
         if not node_id:
             yield Problem("names no node", found.node_path(index), next_step="node list")
@@ -265,7 +270,8 @@ def _container(
     yield from _environment(container.secret_environment, f"{path}.secret_environment", settings)
     taken: dict[str, str] = {}
     for index, mount in enumerate(container.volumes):
-        where, point = f"{path}.volumes[{index}]", formats.read_path(mount.mountpoint)
+        where = f"{path}.volumes[{index}]"
+        point = formats.read_path(mount.mountpoint)
         if point is None:
             message = f"{mount.mountpoint!r} is not an absolute path in the container, such as /data"
             yield Problem(message, f"{where}.mountpoint")
@@ -331,7 +337,8 @@ def _size_problem(size: int, maximum: int) -> str:
 def _expirations(data: Data, now: int, settings: Settings) -> Iterator[Problem]:
     """``now < expiration_provisioning <= expiration_reservation <= now + maximum``."""
     latest = now + settings.maximum_duration
-    provisioning, reservation = data.expiration_provisioning, data.expiration_reservation
+    provisioning = data.expiration_provisioning
+    reservation = data.expiration_reservation
     if provisioning in _UNSET:
         yield Problem("is not set", "data_reservation.expiration_provisioning")
     elif provisioning <= now:

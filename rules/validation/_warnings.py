@@ -114,7 +114,8 @@ def _image_volumes(case: Case, wording: Wording) -> Iterator[str]:
     noun = wording.noun("container")
     for placement, result in case.reports():
         if folders := report_of(result).image_volumes:
-            who, where = wording.label(case, placement.workload_id), brief(", ".join(folders), 200)
+            who = wording.label(case, placement.workload_id)
+            where = brief(", ".join(folders), 200)
             yield (
                 f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: "
                 f"there is little space for it, and it is deleted with the {noun}"
@@ -137,7 +138,8 @@ def _terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) 
 
 def _borrowed(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
     """Yield who uses a reservation's volumes and networks, and which borrowed ones end before it does."""
-    lent, ends = set(_lends(case)), dict[tuple[_Lent, str], int]()
+    lent = set(_lends(case))
+    ends = dict[tuple[_Lent, str], int]()
     for other in others:
         for kind, number, what, node_id in _uses(other):
             if (what, node_id) in lent:

@@ -66,9 +66,11 @@ def _answer(session: Session, command: list[bytes]) -> bytes | Pending:
 
 def _refusal(session: Session, error: Exception, name: bytes, route: Route | None) -> bytes:
     """Count a command that was refused before it reached an actor, and return the reply. Nothing of it is kept."""
-    call, code = route.call.name if route else brief(name.decode("ascii", "replace")), "ERR"
+    call = route.call.name if route else brief(name.decode("ascii", "replace"))
+    code = "ERR"
     if isinstance(error, Refused):
-        code, error = error.code, error.error
+        code = error.code
+        error = error.error
     elif isinstance(error, PermissionDenied) and session.caller.role is Role.stranger:
         code = "NOAUTH"
     if isinstance(error, WorkloadManagerError):
@@ -115,7 +117,9 @@ def _log_in(session: Session, argv: list[bytes]) -> None:
 
 
 def _hello(session: Session, argv: list[bytes]) -> bytes:
-    protocol, login, name = session.protocol, list[bytes](), session.name
+    protocol = session.protocol
+    login = list[bytes]()
+    name = session.name
     if argv and argv[0] not in (b"2", b"3"):
         raise Refused("NOPROTO", InputError("the server speaks version 2 and 3 of the Redis protocol"))
     if argv:
@@ -131,7 +135,8 @@ def _hello(session: Session, argv: list[bytes]) -> bytes:
         argv = rest
     if login:
         _log_in(session, login)
-    session.name, session.protocol = name, protocol
+    session.name = name
+    session.protocol = protocol
     fields: dict[str, Reply] = {"server": "workloadmanager", "version": session.state.version, "proto": protocol}
     return reply({**fields, "id": session.number, "mode": "standalone", "role": "master", "modules": []}, protocol)
 

@@ -164,7 +164,8 @@ class Connection(asyncio.Protocol):
         """Start the received commands, as far as order and limits allow. Close after the last reply."""
         if self.transport.is_closing():
             return
-        buffer, session = self._buffer, self._session
+        buffer = self._buffer
+        session = self._session
         try:
             while buffer and not session.is_closing and not self._is_stuck():
                 command, size = next_command(buffer, self._limits)
@@ -204,7 +205,8 @@ class Connection(asyncio.Protocol):
     def _start(self, command: list[bytes], size: int) -> None:
         """Answer a command, or send it to its actor."""
         pending = handle(self._session, command)
-        pending.size, pending.deliver = size, self.deliver
+        pending.size = size
+        pending.deliver = self.deliver
         if not self._pending:
             self._command = command[0]
             # The server's own calls run one by one: a login changes the replies to the commands after it.
@@ -283,7 +285,8 @@ class Connection(asyncio.Protocol):
         phase = (self._session.is_closing, bool(self._pending), bool(self._buffer))
         progress = (self._written - unsent, not unsent and phase)
         if progress != self._progress:
-            self._progress, self._progress_at = progress, now
+            self._progress = progress
+            self._progress_at = now
         if unsent or not self._pending:  # pending answers have their own timeout
             self._check_idle(now - self._progress_at, unsent)
         self.process_commands()

@@ -86,7 +86,8 @@ def _api_meta(session: Session, encode: Encode, *, package: str = "") -> bytes:
     schemas = (dict) # the schemas that they refer to, by url: help, whether they have an id, and fields
     ```
     """
-    name, cache = package.lower().rpartition(".")[2], session.state.descriptions
+    name = package.lower().rpartition(".")[2]
+    cache = session.state.descriptions
     if (name, encode) not in cache:
         cache[name, encode] = encode(describe(session.state, name))
     return cache[name, encode]
@@ -167,7 +168,8 @@ def _answer(session: Session, encode: Encode, *, signature: str) -> Pending:
     role = (S)   # the role of the connection from now on
     ```
     """
-    challenge, session.challenge = session.challenge, None
+    challenge = session.challenge
+    session.challenge = None
     verify = session.state.access.verifier(challenge, signature)
 
     def enter(caller: Caller) -> bytes:
@@ -220,7 +222,8 @@ def describe(state: ServerState, package: str = "") -> dict[str, Any]:
     packages = [package] if package else packages
     routes = [route for route in routes if route.package in packages]
     schemas = {route.name: schemas_of(route.call, registry, namespace=route.namespace) for route in routes}
-    waiting, used = [schema for pair in schemas.values() for schema in pair], dict[str, Schema]()
+    waiting = [schema for pair in schemas.values() for schema in pair]
+    used = dict[str, Schema]()
     while waiting:
         schema = waiting.pop()
         if schema.url not in used:

@@ -48,12 +48,14 @@ def next_command(data: bytearray, limits: Limits) -> tuple[list[bytes], int]:
         return _incomplete(data, 0, _NO_COMMAND)
     if int(head[1]) > limits.maximum_arguments:
         raise InputError(f"a command has at most {limits.maximum_arguments} parts")
-    parts, end = [], head.end()
+    parts = []
+    end = head.end()
     for _ in range(int(head[1])):
         part = _BULK(data, end)
         if part is None:
             return _incomplete(data, end, _NO_PART)
-        first, end = part.end(), part.end() + int(part[1]) + 2
+        first = part.end()
+        end = part.end() + int(part[1]) + 2
         if end > limits.maximum_request_bytes:
             raise InputError(f"a command has at most {limits.maximum_request_bytes} bytes")
         if end > len(data):
@@ -153,7 +155,8 @@ class Payload(msgspec.Struct, frozen=True):
         """Return the arguments, with the field ``outer.inner`` as raw JSON text unless its type is ``kept``."""
 
         def read() -> dict[str, Any]:
-            arguments, argument = dict(self.arguments), self.arguments.get(outer)
+            arguments = dict(self.arguments)
+            argument = self.arguments.get(outer)
             if isinstance(argument, dict) and not isinstance(argument.get(inner, ""), kept):
                 raw = msgspec.json.decode(self.text, type=dict[str, msgspec.Raw])[outer]
                 text = bytes(msgspec.json.decode(raw, type=dict[str, msgspec.Raw])[inner]).decode()

@@ -88,9 +88,13 @@ class Session:
         """Prepare the message for the actor of a call."""
         check_access(route.call, self.caller)
         payload = read_payload(command, self.content, self.response)
-        arguments, caller, encode, page_bytes = payload.arguments, self.caller, payload.encode, 0
+        arguments = payload.arguments
+        caller = self.caller
+        encode = payload.encode
+        page_bytes = 0
         if route.name in PAGED:
-            arguments, page_bytes = self.state.one_page(payload.small()), self.state.limits.maximum_page_bytes
+            arguments = self.state.one_page(payload.small())
+            page_bytes = self.state.limits.maximum_page_bytes
         elif route.name == "set_workload_result":  # signatures cover every byte of these texts
             arguments = payload.with_text("result", "data_json", kept=str)
         elif route.name == "reservation_register":
@@ -128,7 +132,8 @@ class Session:
     def _note_poll(self, node_id: object) -> None:
         """Remember that a node polled on this connection, and from this host."""
         if isinstance(node_id, str) and 0 < len(node_id) <= MAX_NODE_ID_LENGTH:
-            of_host, now = self.state.polls.get(self.host) or OrderedDict(), self.state.context.clock()
+            of_host = self.state.polls.get(self.host) or OrderedDict()
+            now = self.state.context.clock()
             remember(self.state.polls, self.host, of_host)
             for polls in (self._polls, of_host):
                 remember(polls, node_id, now, max_size=_MAX_NODES + 1)  # one more shows that there are too many
@@ -141,7 +146,8 @@ class Session:
 
     def _assume_deletions(self, node_id: str, encode: Encode, reply: Any) -> bytes:  # noqa: ANN401 - an object of a model
         """Record as done the deletions that a node of 2019 got a day ago, and encode the reply to its poll."""
-        first_sent, now = self.state.deletions, self.state.context.clock()
+        first_sent = self.state.deletions
+        now = self.state.context.clock()
         for gwid in (workload.workload_id for workload in reply.workloads if workload.to_delete):
             if (node_id, gwid) not in first_sent:
                 remember(first_sent, (node_id, gwid), now)

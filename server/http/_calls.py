@@ -78,7 +78,8 @@ async def _end_with_client(request: Request, poll: WaitingRequest, stopping: asy
 
 async def _call_by_name(state: ServerState, request: Request) -> Response:
     """Make any call by name, with the same arguments as over the Redis protocol."""
-    name, caller = request.path_params["name"], caller_of(request, state)
+    name = request.path_params["name"]
+    caller = caller_of(request, state)
     route = state.names.routes.get(name) or state.names.find(name.encode())
     if route is None:
         raise NotFound(f'there is no call "{brief(name)}"{near_miss(name.rpartition(".")[2], state.names.routes)}')
@@ -109,7 +110,9 @@ class EndpointHandler:
 
     async def answer(self, request: Request) -> Response:
         """Make the call, and return its reply or all validation errors."""
-        caller, name, has_body = None, self._route.name, request.method in WITH_BODY
+        caller = None
+        name = self._route.name
+        has_body = request.method in WITH_BODY
         try:
             caller = caller_of(request, self._state)
             check_access(self._route.call, caller)
@@ -129,7 +132,9 @@ class EndpointHandler:
         self, request: Request, caller: Caller, given: dict[str, Any], body: dict[str, Any], problems: list[Problem]
     ) -> Response:
         """Make the call. ``given`` are the arguments in path and query, and ``problems`` the errors in them."""
-        endpoint, named, earlier = self._endpoint, self._named(caller, given), list[int]()
+        endpoint = self._endpoint
+        named = self._named(caller, given)
+        earlier = list[int]()
         arguments = {**given, **body}
         try:
             sent = {**arguments, **endpoint.fixed}
@@ -180,7 +185,8 @@ class EndpointHandler:
 
     def _reply(self, request: Request, reply: object, *, is_dry: bool, is_new: bool) -> Response:
         """Return the response for a reply, with the path of a new object."""
-        endpoint, shown = self._endpoint, human(reply)
+        endpoint = self._endpoint
+        shown = human(reply)
         if endpoint.merged in shown:
             shown |= shown.pop(endpoint.merged)
         if is_dry or not endpoint.location:
@@ -248,7 +254,8 @@ def _sort_key(entry: Any) -> Any:  # noqa: ANN401 - an object of a model; its nu
 
 def _pointer(path: str, body: object) -> str:
     """Return the JSON pointer into the body for the path of an error."""
-    pointer, value = "", body
+    pointer = ""
+    value = body
     if isinstance(body, dict) and "json" in body and "data_reservation" not in body:
         path = _DATA_RESERVATION.sub("json", path)  # the server read the data from there
     for index, name in _STEP.findall(path):

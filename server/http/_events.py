@@ -25,7 +25,8 @@ from ._table import EVENTS
 
 logger = logging.getLogger(__name__)
 
-_MAX_STREAMS, _MAX_PER_HOST = 512, 16
+_MAX_STREAMS = 512
+_MAX_PER_HOST = 16
 _KEEPALIVE_INTERVAL = 15.0  # seconds between comments, which make proxies keep the connection open
 _MAX_EVENTS = 10_000  # events that are kept for clients that reconnect
 _BATCH_DELAY = 0.02  # seconds to wait for further changes before events are published
@@ -78,7 +79,9 @@ class EventLog:
 
     async def run(self, position: int) -> None:
         """Publish the events after a number of the store's feed, until the server stops."""
-        feed, loop, woken = self._context.feed, asyncio.get_running_loop(), asyncio.Event()
+        feed = self._context.feed
+        loop = asyncio.get_running_loop()
+        woken = asyncio.Event()
 
         def wake() -> None:
             with suppress(RuntimeError):  # the loop has closed
@@ -198,7 +201,8 @@ class Streams:
 
     async def answer(self, request: Request) -> Response:
         """Open a stream."""
-        caller, host = caller_of(request, self._state), host_of(request)
+        caller = caller_of(request, self._state)
+        host = host_of(request)
         if caller.role is Role.stranger:
             raise PermissionDenied("log in to see events")
         given, problems = read_query(request, EVENTS, self._state)
@@ -222,10 +226,12 @@ class Streams:
 
     async def _stream(self, request: Request, subscription: Subscription, host: str) -> AsyncIterator[bytes]:
         """Yield events until the server stops or the caller's session ends."""
-        log, monotonic = self._log, self._state.monotonic
+        log = self._log
+        monotonic = self._state.monotonic
         self._open[host] += 1
         try:
-            number, due = _last_seen(request, log), 0.0
+            number = _last_seen(request, log)
+            due = 0.0
             while not self._state.stopping.is_set():
                 text = b""
                 if monotonic() >= due:

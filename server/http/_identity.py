@@ -45,7 +45,8 @@ class Guard:
         if address.scheme != "unix" and address.is_local and not has_own_name(request, self._state):
             return problem(421, "unknown host name; the operator can add it to hosts in [web]")
         if request.method not in _READING and is_foreign(request):
-            here, origin = _origin_of(request), request.headers.get("origin", "another site")
+            here = _origin_of(request)
+            origin = request.headers.get("origin", "another site")
             why = f"the page is from {brief(origin)}, this server is {brief(here)}"
             proxy = "it has to send Host and X-Forwarded-Proto, and be in proxies in [web]"  # another possible cause
             detail = f"cross-origin requests cannot change anything: {why}. If a proxy is between them, {proxy}"
@@ -123,7 +124,8 @@ def _origin_of(request: Request) -> str:
 
 def is_foreign(request: Request) -> bool:
     """Return whether a browser sent a request from a page of another origin."""
-    site, origin = request.headers.get("sec-fetch-site"), request.headers.get("origin")
+    site = request.headers.get("sec-fetch-site")
+    origin = request.headers.get("origin")
     return site not in (None, "same-origin", "none") or (origin is not None and origin != _origin_of(request))
 
 
@@ -143,7 +145,8 @@ def session_routes(state: ServerState) -> list[RouteSpec]:
         """Log in with a signed challenge."""
         role, text, signature = await _required_strings(request, "role", "challenge", "signature")
         caller = await state.access.by_signature(role, text, signature, host=host_of(request))
-        token, until = state.access.open_session(caller), state.context.clock() + SESSION_LIFETIME
+        token = state.access.open_session(caller)
+        until = state.context.clock() + SESSION_LIFETIME
         expires = datetime.fromtimestamp(until, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         reply = reply_with(request, {"token": token, "role": str(caller), "expires": expires})
         return _with_cookie(request, state, reply, token)
@@ -163,7 +166,8 @@ def session_routes(state: ServerState) -> list[RouteSpec]:
 def _with_cookie(request: Request, state: ServerState, reply: Response, token: str) -> Response:
     """Add the session cookie to a response if the connection is private."""
     if _is_private(request, state):
-        name, is_encrypted = _cookie_name(request), request.url.scheme == "https"
+        name = _cookie_name(request)
+        is_encrypted = request.url.scheme == "https"
         # Lax, so that a link in a mail opens the page as the user. `Guard` refuses changes from other sites.
         reply.set_cookie(name, token, SESSION_LIFETIME, secure=is_encrypted, httponly=True, samesite="lax")
     return reply

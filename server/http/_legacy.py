@@ -1,7 +1,6 @@
 """The API of the successor system (ThreeFold's explorer of 2020), for its unmodified clients."""
 
 import asyncio
-import json
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from email.utils import formatdate
@@ -21,6 +20,17 @@ from ...rules import signature_bytes, verifies
 from .._state import ServerState
 from ._calls import ask_actor
 from ._identity import address_of, has_own_name, is_foreign
+from ._legacy_formats import (
+    format_farm,
+    format_node,
+    format_registration,
+    format_result_data,
+    format_user,
+    read_farm,
+    read_node,
+    read_resources,
+    read_user,
+)
 from ._requests import EXPECTED, Handler, read_body, reply_with, routes, status_of
 
 _BASES = ("/explorer", "/api/v1")
@@ -30,7 +40,6 @@ _OPERATOR = Relay(Role.operator)
 """The caller for changes of users, as these clients do not sign them in the phonebook's format."""
 _BATCH = 100  # entries of a list that are read at once
 _AMOUNT = re.compile(r"[0-9]{1,15}")
-_DEFAULT_ASSET = "TFT"
 _SIGNED = re.compile(r'(\w+)="?([^",]*)')  # a field of the header, such as keyId="7" or created=1587000000
 _MAX_SIGNATURE_AGE = 60  # maximum age of a signed request
 
@@ -97,9 +106,11 @@ class LegacyRequest(Request):
     async def check_signed(self, who: object, text: str, signature: object, *, is_node: bool = False) -> None:
         """Verify the signature of a node, or of a user with the key in the phonebook."""
         if is_node:
-            signer, key = "node", await asyncio.to_thread(self.server_state.context.node_key_of, str(who)) or b""
+            signer = "node"
+            key = await asyncio.to_thread(self.server_state.context.node_key_of, str(who)) or b""
         else:
-            signer, key = "threebot", bytes.fromhex((await self.call("users_get", {"tid": who})).pubkey)
+            signer = "threebot"
+            key = bytes.fromhex((await self.call("users_get", {"tid": who})).pubkey)
         if not verifies(key, text.encode(), signature_bytes(str(signature)) or b""):
             raise PermissionDenied(f"the signature does not verify with the key of {signer} {who}")
 
@@ -160,85 +171,56 @@ def _forward(
 
 async def _users(request: LegacyRequest) -> AsyncIterator[object]:
     async for user in request.each("users_list", request.filters(name="name", email="email")):
-        yield _user(user)
+        yield format_user(user)
 
 
 async def _add_user(request: LegacyRequest) -> object:
     """Register a user without a signature."""
     if not request.server_state.context.settings.newcomers:
         raise PermissionDenied("only the operator adds users here; ask for an entry")
-    entry = _entry(await request.json())
+    entry = read_user(await request.json())
     try:
-        return _user(await request.call("users_register", {"json": entry}, _OPERATOR))
+        return format_user(await request.call("users_register", {"json": entry}, _OPERATOR))
     except Conflict as error:  # clients look for these words
         raise Conflict(f"user with same name or email exists: {error.message}") from error
 
 
 async def _change_user(request: LegacyRequest) -> object:
     """Replace a user's entry, which the user has to sign completely."""
-    sent, tid = await request.json(), request.path_params["tid"]
+    sent = await request.json()
+    tid = request.path_params["tid"]
     signed = "".join(str(sent.get(name) or "") for name in ("name", "email", "host", "description", "pubkey"))
     await request.check_signed(tid, f"{tid}{signed}", sent.get("sender_signature_hex"))
-    return _user(await request.call("users_update", {"tid": tid, "json": _entry(sent)}, _OPERATOR))
-
-
-def _user(user: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a model
-    shown: dict[str, Any] = msgspec.to_builtins(user)
-    shown["host"] = shown.pop("ipaddr")
-    return shown
-
-
-def _entry(sent: Mapping[str, Any]) -> str:
-    """Return a phonebook entry as JSON text."""
-    fields = {"name": "name", "email": "email", "pubkey": "pubkey", "ipaddr": "host", "description": "description"}
-    return json.dumps({name: sent.get(theirs) or "" for name, theirs in fields.items()})
+    return format_user(await request.call("users_update", {"tid": tid, "json": read_user(sent)}, _OPERATOR))
 
 
 async def _farms(request: LegacyRequest) -> AsyncIterator[object]:
-    owner, name = request.query_params.get("owner"), request.query_params.get("name")
+    owner = request.query_params.get("owner")
+    name = request.query_params.get("name")
     async for farm in request.each("farms_list", {}):
         if owner in (None, str(farm.threebot_id)) and name in (None, farm.name):
-            yield _farm(farm)
+            yield format_farm(farm)
 
 
 async def _change_farm(request: LegacyRequest) -> object:
     """Change a farm. Its farmer has to sign the request."""
-    farmer, farm = await _signer(request), _with_wallets(await request.json())
+    farmer = await _signer(request)
+    farm = read_farm(await request.json())
     await request.call("farms_edit", {**request.path_params, "name": farm.get("name")}, farmer)
     await request.call("farms_register", {"farm": {**farm, "id": None}}, farmer)  # finds it by the name, and changes it
-    return _farm(await request.call("farms_get", request.path_params))
-
-
-def _farm(farm: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a model
-    return {**msgspec.to_builtins(farm), "wallet_addresses": [_wallet(text) for text in farm.wallet_addresses]}
-
-
-def _with_wallets(farm: dict[str, Any]) -> dict[str, Any]:
-    """Return a farm that was sent, with its wallets as they are stored."""
-    wallets = farm.get("wallet_addresses")
-    return {**farm, "wallet_addresses": [_wallet_text(each) for each in wallets]} if isinstance(wallets, list) else farm
-
-
-def _wallet(text: str) -> dict[str, str]:
-    asset, _, address = text.rpartition(":")
-    return {"asset": asset or _DEFAULT_ASSET, "address": address}
-
-
-def _wallet_text(wallet: object) -> object:
-    """Return the address of a wallet, with the asset as a prefix unless it is the default."""
-    match wallet:
-        case {"asset": str(asset), "address": str(address)}:
-            return address if asset in ("", _DEFAULT_ASSET) else f"{asset}:{address}"
-    return wallet
+    return format_farm(await request.call("farms_get", request.path_params))
 
 
 async def _nodes(request: LegacyRequest) -> AsyncIterator[object]:
     """List nodes by farm, location and minimum resources."""
-    query, filters = request.query_params, request.filters(farm_id="farm", city="city", country="country")
+    query = request.query_params
+    filters = request.filters(farm_id="farm", city="city", country="country")
     minimums = {name: _amount(query[name], name) for name in ("cru", "mru", "sru", "hru") if query.get(name)}
     async for node in request.each("nodes_list", filters):
         if all(getattr(node.total_resources, name) >= amount for name, amount in minimums.items()):
-            yield _node(await request.call("nodes_get", {"node_id": node.node_id}) if _wants_proofs(request) else node)
+            yield format_node(
+                await request.call("nodes_get", {"node_id": node.node_id}) if _wants_proofs(request) else node
+            )
 
 
 def _amount(text: str, name: str) -> int:
@@ -248,26 +230,8 @@ def _amount(text: str, name: str) -> int:
 
 
 async def _get_node(request: LegacyRequest) -> object:
-    shown = _node(await request.call("nodes_get", request.path_params))
+    shown = format_node(await request.call("nodes_get", request.path_params))
     return shown if _wants_proofs(request) else {**shown, "proofs": []}
-
-
-def _node(node: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a model
-    """Return a node. Clients treat it as public unless ``public_config`` is null."""
-    shown: dict[str, Any] = msgspec.to_builtins(node)
-    public = shown["public_config"]
-    return {**shown, "public_config": public if any(public[name] for name in ("master", "ipv4", "ipv6")) else None}
-
-
-def _whole(resources: object) -> object:
-    """Return resources in whole units. Nodes report memory with a fraction."""
-    if not isinstance(resources, dict):
-        return resources
-    return {name: int(amount) if isinstance(amount, float) else amount for name, amount in resources.items()}
-
-
-def _with_whole_resources(node: dict[str, object]) -> object:
-    return node | {name: _whole(node[name]) for name in ("total_resources", "used_resources") if name in node}
 
 
 def _wants_proofs(request: LegacyRequest) -> bool:
@@ -276,8 +240,9 @@ def _wants_proofs(request: LegacyRequest) -> bool:
 
 async def _set_capacity(request: LegacyRequest) -> None:
     """Store the capacity and the hardware description of a node."""
-    body, node = await request.json(), request.path_params
-    await request.call("nodes_update_total_capacity", {**node, "resource": _whole(body.get("capacity"))})
+    body = await request.json()
+    node = request.path_params
+    await request.call("nodes_update_total_capacity", {**node, "resource": read_resources(body.get("capacity"))})
     proof = {"hardware": body.get("dmi"), "disks": body.get("disks"), "hypervisor": body.get("hypervisor")}
     await request.call("nodes_add_proof", {**node, "proof": proof})
 
@@ -289,7 +254,9 @@ async def _signer(request: LegacyRequest, node_id: str = "") -> Caller:
     """
     kind, _, rest = request.headers.get("authorization", "").partition(" ")
     given = dict(_SIGNED.findall(rest))
-    who, created, names = given.get("keyId", ""), given.get("created", ""), given.get("headers", "").split()
+    who = given.get("keyId", "")
+    created = given.get("created", "")
+    names = given.get("headers", "").split()
     if kind != "Signature" or not _AMOUNT.fullmatch(created) or "(created)" not in names or not given.get("signature"):
         entry = "farm" if "farm_id" in request.path_params else "node"
         signer = "the node" if node_id else f"the farmer of the {entry}"
@@ -308,11 +275,6 @@ async def _gateways(_request: LegacyRequest) -> object:
     return []  # this system has no gateways
 
 
-def _registered(made: Any) -> dict[str, Any]:  # noqa: ANN401 - an object of a model
-    """Return the id of a new reservation. There are no payment details, as farmers sign that they were paid."""
-    return {"reservation_id": made.id, "escrow_information": {"address": "", "asset": "", "details": None}}
-
-
 async def _reservations(request: LegacyRequest) -> AsyncIterator[object]:
     """List reservations. Each is read separately, as clients need the metadata, which `reservation_list` leaves out."""
     filters = request.filters(customer_tid="customer_tid", state="next_action")
@@ -326,17 +288,8 @@ async def _get_reservation(request: LegacyRequest, reservation_id: int = 0) -> o
     found = await request.call("reservation_get", {**which, "history": True})
     shown: dict[str, Any] = msgspec.to_builtins(found.reservation, builtin_types=(bytes,))
     for result in shown["results"]:
-        result |= {"signature": result["signature"].hex(), "data_json": _embedded(result["data_json"])}
+        result |= {"signature": result["signature"].hex(), "data_json": format_result_data(result["data_json"])}
     return {**shown, "metadata": found.metadata}
-
-
-def _embedded(text: str) -> object:
-    """Return the data of a result as raw JSON, byte for byte, since nodes signed it. Other data stays a string."""
-    try:
-        msgspec.json.decode(text)
-    except (ValueError, RecursionError):
-        return text
-    return msgspec.Raw(text.encode())
 
 
 async def _workloads(request: LegacyRequest) -> object:
@@ -354,7 +307,8 @@ async def _report(request: LegacyRequest) -> None:
 
 async def _report_deleted(request: LegacyRequest) -> None:
     """Store that a workload is gone. From other machines, the node has to sign the request."""
-    node_id, reporter = request.path_params["node_id"], request.reporter
+    node_id = request.path_params["node_id"]
+    reporter = request.reporter
     if reporter.role is Role.stranger and "authorization" in request.headers:
         reporter = await _signer(request, node_id)
     which = {"workload_id": request.path_params["global_workload_id"], "node_id": node_id}
@@ -369,25 +323,25 @@ _WORKLOAD = "/reservations/workloads/{global_workload_id}/{node_id}"
 _CALLS: tuple[tuple[str, str, int, _Call], ...] = (
     ("GET", "/users", 200, _users),
     ("POST", "/users", 201, _add_user),
-    ("GET", "/users/{tid}", 200, _forward("users_get", show=_user)),
+    ("GET", "/users/{tid}", 200, _forward("users_get", show=format_user)),
     ("PUT", "/users/{tid}", 200, _change_user),
     ("GET", "/farms", 200, _farms),
-    ("POST", "/farms", 201, _forward("farms_register", "farm", read=_with_wallets, show=lambda it: {"id": it.farm_id})),
-    ("GET", "/farms/{farm_id}", 200, _forward("farms_get", show=_farm)),
+    ("POST", "/farms", 201, _forward("farms_register", "farm", read=read_farm, show=lambda it: {"id": it.farm_id})),
+    ("GET", "/farms/{farm_id}", 200, _forward("farms_get", show=format_farm)),
     ("PUT", "/farms/{farm_id}", 200, _change_farm),
     ("GET", "/gateways", 200, _gateways),
     ("GET", "/nodes", 200, _nodes),
-    ("POST", "/nodes", 201, _forward("nodes_add", "node", read=_with_whole_resources)),
+    ("POST", "/nodes", 201, _forward("nodes_add", "node", read=read_node)),
     ("GET", _NODE, 200, _get_node),
     ("POST", f"{_NODE}/configure_free", 200, _forward("nodes_set_free_to_use", only=("free_to_use",), is_signed=True)),
     ("POST", f"{_NODE}/configure_public", 201, _forward("nodes_set_public_iface", "public", is_signed=True)),
     ("POST", f"{_NODE}/interfaces", 201, _forward("nodes_publish_interfaces", "ifaces", kind=list)),
     ("POST", f"{_NODE}/ports", 200, _forward("nodes_publish_wg_ports")),
     ("POST", f"{_NODE}/uptime", 200, _forward("nodes_uptime_update")),
-    ("POST", f"{_NODE}/used_resources", 200, _forward("nodes_update_used_capacity", "resource", read=_whole)),
+    ("POST", f"{_NODE}/used_resources", 200, _forward("nodes_update_used_capacity", "resource", read=read_resources)),
     ("POST", f"{_NODE}/capacity", 200, _set_capacity),
     ("GET", "/reservations", 200, _reservations),
-    ("POST", "/reservations", 201, _forward("reservation_register", "reservation", show=_registered)),
+    ("POST", "/reservations", 201, _forward("reservation_register", "reservation", show=format_registration)),
     ("GET", _RESERVATION, 200, _get_reservation),
     ("POST", f"{_RESERVATION}/sign/provision", 201, _forward("sign_provision", only=_SIGNATURE)),
     ("POST", f"{_RESERVATION}/sign/delete", 201, _forward("sign_delete", only=_SIGNATURE)),

@@ -75,7 +75,8 @@ def docs_routes(state: ServerState) -> list[RouteSpec]:
 
 def describe(state: ServerState) -> _Json:
     """Return the OpenAPI description as plain data."""
-    calls, writer = state.names.routes, _Writer(state)
+    calls = state.names.routes
+    writer = _Writer(state)
     paths: dict[str, _Json] = {}
     for endpoint in TABLE:
         if endpoint.call in calls:
@@ -245,13 +246,16 @@ def _others() -> _Json:
         for each in EVENTS.query
     ]
     stream = {"description": "Events: reservation, work, node, refresh.", "content": {"text/event-stream": {}}}
-    any_call, arguments = "Make any call by name, with its arguments in the body", _content("", {"type": "object"})
+    any_call = "Make any call by name, with its arguments in the body"
+    arguments = _content("", {"type": "object"})
     add("post", "/calls/{name}", "call", any_call, _content("The reply.", {}), parameters=[name], requestBody=arguments)
     add("get", EVENTS.path, "events", "Stream changes as server-sent events", stream, parameters=filters)
-    create, challenge = "Create a challenge to sign for a login", reply("challenge", "role", "origin")
+    create = "Create a challenge to sign for a login"
+    challenge = reply("challenge", "role", "origin")
     add("post", "/session/challenge", "challenge", create, challenge, requestBody=body("role"))
     add("get", "/session", "whoami", "Return the role of the caller", reply("role"))
-    signed, entered = body("role", "challenge", "signature"), reply("token", "role", "expires")
+    signed = body("role", "challenge", "signature")
+    entered = reply("token", "role", "expires")
     add("post", "/session", "log_in", "Log in with a signed challenge", entered, requestBody=signed)
     add("delete", "/session", "log_out", "End the session", {"description": "The session has ended."})
     return paths

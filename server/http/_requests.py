@@ -84,7 +84,8 @@ async def on_error(request: Request, error: Any) -> Response:  # noqa: ANN401 - 
         errors = [{"detail": each.message, "path": each.path} for each in error.errors]
         located = [one | {"parameter": one["path"]} if one["path"] in request.query_params else one for one in errors]
         return refusal(error, None, located)
-    detail, headers = error.detail, error.headers or {}
+    detail = error.detail
+    headers = error.headers or {}
     if error.status_code == 404:
         root = request.scope.get("app_root_path", "")
         detail = f"there is nothing at {brief(root + request.url.path)}; {root}/docs lists all routes"
@@ -139,7 +140,8 @@ def reply_with(request: Request, data: object, *, status: int = 200, location: s
 
 
 _SMALL = 64 * 1024  # bytes; larger bodies are decoded in a thread
-DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 50, 1000  # entries
+DEFAULT_PAGE_SIZE = 50  # entries
+MAX_PAGE_SIZE = 1000  # entries
 _QUOTED = re.compile(r'"(.+)"')  # the draft standard for idempotency keys quotes them, and many clients do not
 _SECONDS = re.compile(r"[0-9]{1,9}(\.[0-9]{1,17})?")
 _BOOLEANS = {"true": True, "false": False}
@@ -147,7 +149,8 @@ _BOOLEANS = {"true": True, "false": False}
 
 def read_query(request: Request, endpoint: Endpoint, state: ServerState) -> tuple[dict[str, Any], list[Problem]]:
     """Return the valid arguments in path, headers and query, and the validation errors."""
-    query, problems = request.query_params, list[Problem]()
+    query = request.query_params
+    problems = list[Problem]()
     arguments = {endpoint.renamed.get(name, name): value for name, value in request.path_params.items()}
     for key, name in endpoint.headers.items():
         if key in request.headers:

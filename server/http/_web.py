@@ -101,10 +101,13 @@ class Web:
 
         It closes connections itself that are idle after a response.
         """
-        before, self._stalled = self._stalled, {}
+        before = self._stalled
+        self._stalled = {}
         for connection in self.connections():
-            cycle, unsent = connection.cycle, connection.transport.get_write_buffer_size()
-            parser, is_answered = connection.conn, getattr(cycle, "response_complete", None)  # None: no request so far
+            cycle = connection.cycle
+            unsent = connection.transport.get_write_buffer_size()
+            parser = connection.conn
+            is_answered = getattr(cycle, "response_complete", None)  # None: no request so far
             is_idle = is_answered and parser.their_state is h11.IDLE and not parser.trailing_data[0]
             if unsent or (is_answered is not False and not is_idle):
                 state = (connection, cycle, unsent)
@@ -135,7 +138,8 @@ class _Limited:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle a request."""
         until = asyncio.get_running_loop().time() + self._limits.request_seconds
-        size, is_whole = 0, False
+        size = 0
+        is_whole = False
 
         async def receive_in_time() -> Message:
             nonlocal size, is_whole
@@ -148,7 +152,8 @@ class _Limited:
                 text = f"the request did not arrive within {self._limits.request_seconds} s"
                 raise HTTPException(408, text) from None
             new = len(message.get("body", b""))
-            size, self._held = size + new, self._held + new
+            size = size + new
+            self._held = self._held + new
             if size > (limit := self._limits.maximum_request_bytes):
                 raise HTTPException(413, f"the request is too large: at most {limit} bytes")
             if size > _SMALL and self._held > self._limits.maximum_total_waiting_bytes:

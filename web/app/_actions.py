@@ -21,7 +21,8 @@ def delete_page(page: PageRequest) -> PageData:
     """
     if not page.may_delete:
         raise PermissionDenied("only the operator can delete reservations here; customers sign the deletion")
-    case, (question, _) = page.case, QUESTIONS[Purpose.delete]
+    case = page.case
+    question, _ = QUESTIONS[Purpose.delete]
     if not rules.can_sign(case, Purpose.delete, page.deadline_time):
         raise Redirect(f"/reservations/{case.reservation.id}")
     money = money_after(page, case, rules.as_deleted(case, page.deadline_time, by_operator=True))
@@ -38,8 +39,10 @@ def retry_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: to the app, after the retry or if none is possible.
     """
-    case, number = page.case, page.number("workload")
-    gwid, deleted = rules.format_gwid(case.reservation.id, number), _deleted(page, Retried(number, delete_data=True))
+    case = page.case
+    number = page.number("workload")
+    gwid = rules.format_gwid(case.reservation.id, number)
+    deleted = _deleted(page, Retried(number, delete_data=True))
     if deleted is None:
         raise Redirect(f"/reservations/{case.reservation.id}")
     parts = [each for each in items_of(page, case) if each.id in deleted]
@@ -61,8 +64,10 @@ def returned_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: to the app, after the confirmation or if the farmer owes nothing.
     """
-    case, tid = page.case, page.number("from")
-    number, deleted = case.reservation.id, _deleted(page, PaymentReturned(tid))
+    case = page.case
+    tid = page.number("from")
+    number = case.reservation.id
+    deleted = _deleted(page, PaymentReturned(tid))
     if deleted is None:
         raise Redirect(f"/reservations/{number}")
     refunds = [each for each in rules.refunds_of(case) if each.farmer_tid == tid]
@@ -73,7 +78,8 @@ def returned_page(page: PageRequest) -> PageData:
     if deleted:
         after.append(f"These parts are deleted, with their data: {', '.join(sorted(deleted))}.")
     summary = [("Who", [page.person(tid)]), ("What", owed), *[("Money", money)] * bool(money), ("Afterwards", after)]
-    command, sent = f"reservation returned {number} --from {tid}", {"reservation_id": number, "tid": tid}
+    command = f"reservation returned {number} --from {tid}"
+    sent = {"reservation_id": number, "tid": tid}
     return {
         **heading(page, "Do you have the money back?", summary),
         **_send(page, "payment_returned", command, loses=bool(deleted), **sent),
@@ -99,7 +105,9 @@ def _send(page: PageRequest, call: str, command: str = "", *, loses: bool, **arg
     Raises:
         Redirect: the reservation, after the call.
     """
-    reservation, form, problem = page.case.reservation, page.form, ""
+    reservation = page.case.reservation
+    form = page.form
+    problem = ""
     if form is not None and loses and form.get("id", "").strip() != str(reservation.id):
         problem = f"Type {reservation.id} to delete it."
     elif form is not None:

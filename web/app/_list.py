@@ -48,7 +48,8 @@ def _ids(page: PageRequest, states: tuple[int, ...], limit: int, first: int = 0)
 
 
 def _row(page: PageRequest, case: Case) -> PageData:
-    state, runs = app_state(page, case), case.state is NextAction.deploy
+    state = app_state(page, case)
+    runs = case.state is NextAction.deploy
     names = list(dict.fromkeys(each.name for each in case.terms.sites)) if case.state in _PRESENT else []
     ending = ends_soon(case.reservation.customer_tid, case.reservation.epoch, case.ends)
     return {

@@ -31,7 +31,8 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     frames = frames if len(frames) <= _MAX_ORIGINS else []
     begun = [each for each in containers if _has_begun(case, each.status)]
     offers = page.site.context.parties((), {each.node_id for each in begun}).availability if begun else {}
-    tid, data = case.reservation.customer_tid, case.reservation.data_reservation
+    tid = case.reservation.customer_tid
+    data = case.reservation.data_reservation
     has_commands = not page.command("", tid)["is_near"] or is_loopback(page.request.url.hostname or "")
     with_ssh = {node_id for node_id, offer in offers.items() if "ssh" in offer.features and has_commands}
     logged = [each for each in begun if origins[each.id] or each.node_id in with_ssh]
@@ -40,7 +41,8 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     chosen = _chosen(page, case, logged)
     has_ssh = chosen.node_id in with_ssh
     follow = page.command(f"workload logs {chosen.id} --follow{' --key KEY' * has_ssh}", tid)
-    has_shell, reservation = has_ssh and chosen.state.word == RUNNING, case.reservation
+    has_shell = has_ssh and chosen.state.word == RUNNING
+    reservation = case.reservation
     number = chosen.ref.workload.workload_id
     is_open = rules.gives_shell(reservation.data_reservation, reservation.customer_tid, number)
     return {
@@ -58,7 +60,8 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
 
 def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
     """Return the service in the URL; else one that failed, one with a web address, or the first."""
-    asked, public = page.request.query_params.get("service"), {each.workload_id for each in case.terms.sites}
+    asked = page.request.query_params.get("service")
+    public = {each.workload_id for each in case.terms.sites}
     return max(
         logged,
         key=lambda each: (each.id == asked, each.state.word == FAILED, each.status.reverted, each.number in public),

@@ -23,11 +23,14 @@ from ._versions import revision_data
 
 def app_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
-    case, reservation_id = page.case, page.case.reservation.id
+    case = page.case
+    reservation_id = page.case.reservation.id
     reply = page.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
     ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
-    data, ahead = case.reservation.data_reservation, case if rules.awaited_farmers(case) else once_accepted(page, case)
-    items, title = items_of(page, case), title_of(case)
+    data = case.reservation.data_reservation
+    ahead = case if rules.awaited_farmers(case) else once_accepted(page, case)
+    items = items_of(page, case)
+    title = title_of(case)
     locations = dict.fromkeys(_location(page, each.node_id) for each in items if each.kind != "network")
     return {
         "id": reservation_id,
@@ -82,7 +85,8 @@ def _quoted(message: str) -> tuple[str, list[str]]:
 
 def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> PageData:
     """Return the published names, the public addresses, and the private addresses with their services."""
-    data, is_over = case.reservation.data_reservation, case.state > NextAction.deploy
+    data = case.reservation.data_reservation
+    is_over = case.state > NextAction.deploy
     answers = [(each.name, rules.answers_at(data, [each.status])) for each in items if each.status.address]
     return {
         "sites": [] if is_over else sites,
@@ -122,7 +126,8 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
     for tid, at in case.terms.stopped.items():
         yield _notice(f"The part at {page.person(tid)} has ended", f"It ran until {date(at)}.")
     if case.ends <= page.deadline_time:
-        awaited, left = "an answer" if costs_nothing(case) else "the payment", page.left(rules.next_deadline(case))
+        awaited = "an answer" if costs_nothing(case) else "the payment"
+        left = page.left(rules.next_deadline(case))
         yield _notice("Its end has passed", f"Without {awaited}, it is deleted in {left}.", is_bad=True)
 
 
@@ -143,9 +148,13 @@ def _what_is_left(page: PageRequest, items: Sequence[Item]) -> str:
 
 def _may(page: PageRequest, case: Case) -> PageData:
     """Return which buttons the user gets. A guest gets all whose action a key in the browser can sign."""
-    tid, number, asked = page.caller.tid, case.reservation.id, signatures_wanted(case)
-    is_customer, is_guest = 0 < tid == case.reservation.customer_tid, page.caller.role is Role.guest
-    signers, delete = rules.can_sign(case, Purpose.delete, page.deadline_time), ""
+    tid = page.caller.tid
+    number = case.reservation.id
+    asked = signatures_wanted(case)
+    is_customer = 0 < tid == case.reservation.customer_tid
+    is_guest = page.caller.role is Role.guest
+    signers = rules.can_sign(case, Purpose.delete, page.deadline_time)
+    delete = ""
     if signers and page.may_delete:
         delete = f"/reservations/{number}/delete"
     elif signers and (is_guest or tid in signers):

@@ -16,7 +16,8 @@ def payment_data(page: PageRequest, case: Case, ahead: Case) -> PageData:
     ``ahead`` is the result of `once_accepted`.
     """
     payments = payments_in(page, ahead)
-    context, farms = page.site.context, dict[int, int]()
+    context = page.site.context
+    farms = dict[int, int]()
     for node_id in dict.fromkeys(each.node_id for each in case.placements):
         farms.setdefault(context.farm_of(node_id), case.owner_of(node_id))
     contacts = {farm_id: contact_of(page, farm_id) if farm_id else "" for farm_id in farms}
@@ -45,7 +46,8 @@ def payment_data(page: PageRequest, case: Case, ahead: Case) -> PageData:
 
 def _row(page: PageRequest, case: Case, payment: Payment) -> PageData:
     """Return the row of a payment. ``is_asked`` is whether the customer should pay it now."""
-    key, state = (payment.farmer_tid, payment.number), payment.state
+    key = (payment.farmer_tid, payment.number)
+    state = payment.state
     if state is PaymentState.credit:
         is_accepted = key in [(each.tid, each.number) for each in _acceptances(case, payment.revision)]
         is_asked = is_accepted and (case.state not in SIGNING) and bool(amount_of(payment))
@@ -54,7 +56,8 @@ def _row(page: PageRequest, case: Case, payment: Payment) -> PageData:
         is_asked = key in rules.awaited_farmers(case)
         word = "due" if is_asked else "not due yet" if case.state <= NextAction.deploy else "not paid"
     else:
-        is_asked, word = False, state.value
+        is_asked = False
+        word = state.value
     is_free = state is PaymentState.free
     return {
         "payment": payment,
@@ -79,7 +82,8 @@ def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
 
 def _confirm_path(page: PageRequest, case: Case, payment: Payment) -> str:
     """Return the page on which the farmer confirms a payment on credit; empty for other users."""
-    purpose, tid = Purpose.extend_paid if payment.number else Purpose.farmer, payment.farmer_tid
+    purpose = Purpose.extend_paid if payment.number else Purpose.farmer
+    tid = payment.farmer_tid
     path = sign_path(case.reservation.id, Purpose.change_paid if payment.revision else purpose, tid, payment.revision)
     path += f"&request={payment.number}" * bool(payment.number)
     return path if page.caller.role is Role.guest or page.caller.tid == tid else ""

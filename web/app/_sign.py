@@ -48,12 +48,14 @@ def sign_page(page: PageRequest) -> PageData:
 
     The summary and the bytes to sign come from the same snapshot of the reservation.
     """
-    case, reservation_id = page.case, page.case.reservation.id
+    case = page.case
+    reservation_id = page.case.reservation.id
     purpose = _purpose(page, case)
     if purpose in REVISING or (purpose is Purpose.decline and (case.growth or page.number("revision"))):
         return revision_page(page, purpose)
     tid, after = _asked(page, case, purpose)
-    requests, is_new = after.terms.requests, after.terms.requests != case.terms.requests
+    requests = after.terms.requests
+    is_new = after.terms.requests != case.terms.requests
     is_free = purpose in PAYMENTS and rules.is_free(without_proposal(case), tid)
     question, button = (_FREE_QUESTIONS if is_free else QUESTIONS)[purpose]
     number = after.terms.paid[-1].number if purpose is Purpose.extend_paid else len(requests)
@@ -63,7 +65,8 @@ def sign_page(page: PageRequest) -> PageData:
         "bound", json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number, until=until
     )
     if is_new and until <= case.ends:
-        question, button = "Withdraw your request?", "Withdraw it"
+        question = "Withdraw your request?"
+        button = "Withdraw it"
     asked = () if is_new else rules.can_sign(case, purpose, page.deadline_time)
     summary = [*summary_of(page, case, tid if purpose in (*PAYMENTS, Purpose.decline) else 0, is_whole=bool(json))]
     summary += _terms(page, after, purpose, tid, number)
@@ -96,7 +99,8 @@ def _payments(page: PageRequest, purpose: Purpose, tid: int, number: int) -> lis
 
 def _command(page: PageRequest, purpose: Purpose, number: int, until: int) -> str:
     """Return the arguments of the equivalent command. They name the request, as the customer could replace it."""
-    reservation_id, requests = page.case.reservation.id, len(page.case.terms.requests)
+    reservation_id = page.case.reservation.id
+    requests = len(page.case.terms.requests)
     end = f'--until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
     if purpose not in EXTENDING:
         return f"sign {purpose} {reservation_id}"
@@ -157,8 +161,10 @@ def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, Case]:
         Redirect: the reservation, if this signature is not needed; or this page with purpose and signer in its URL,
             as a reload must not ask for another signature.
     """
-    reservation_id, given = case.reservation.id, page.request.query_params
-    done, now = Redirect(f"/reservations/{reservation_id}"), page.deadline_time
+    reservation_id = case.reservation.id
+    given = page.request.query_params
+    done = Redirect(f"/reservations/{reservation_id}")
+    now = page.deadline_time
     asked = rules.can_sign(case, purpose, now)
     tid = page.number("as") or (page.caller.tid if page.caller.tid in asked else next(iter(asked), 0))
     try:
@@ -182,9 +188,13 @@ def extend_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: the page to sign this end; or the reservation, if it cannot run longer, or has this request already.
     """
-    case, given, problem = page.case, page.request.query_params, ""
-    path, customer = f"/reservations/{case.reservation.id}", case.reservation.customer_tid
-    days, day = given.get("days", ""), given.get("date", "")
+    case = page.case
+    given = page.request.query_params
+    problem = ""
+    path = f"/reservations/{case.reservation.id}"
+    customer = case.reservation.customer_tid
+    days = given.get("days", "")
+    day = given.get("date", "")
     if not can_extend(case):
         raise Redirect(path)
     try:
@@ -207,18 +217,23 @@ def remind_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: nobody has to sign.
     """
-    person, reservation_id, more = page.number("person"), page.number("reservation"), 0
+    person = page.number("person")
+    reservation_id = page.number("reservation")
+    more = 0
     ids, back = ([reservation_id], f"/reservations/{reservation_id}") if reservation_id else ([], "/")
     for actor in page.call("reservations_attention", limit=NO_LIMIT).actors if person else ():
         if actor.who == str(person) and actor.does in PURPOSE_OF:
             ids += actor.reservations
             more += actor.number - len(actor.reservations)
-    base, names, lines = str(page.request.base_url).rstrip("/"), dict[str, None](), []
+    base = str(page.request.base_url).rstrip("/")
+    names = dict[str, None]()
+    lines = []
     for case in page.cases(ids):
         for tid, purpose in signatures_wanted(case):
             if tid == person or (not person and tid != page.caller.tid):
                 names[page.person(tid)] = None
-                path, until = task_path(case, purpose, tid), date(rules.next_deadline(case))
+                path = task_path(case, purpose, tid)
+                until = date(rules.next_deadline(case))
                 lines.append((page.person(tid), f"{line_of(case)}, before {until}: {base}{path}"))
     if not lines:
         raise Redirect(back)

@@ -23,11 +23,13 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
 
     ``ahead`` is the result of `once_accepted`.
     """
-    is_party, revisions = sees_secrets(page.caller, case), []
+    is_party = sees_secrets(page.caller, case)
+    revisions = []
     if is_party and case.state not in SIGNING and case.state is not NextAction.invalid:
         revisions = page.call("reservation_revisions", reservation_id=case.reservation.id).revisions
     is_running = case.state is NextAction.deploy
-    proposal, reverted = case.proposal if is_running else None, [each for each in items if each.status.reverted]
+    proposal = case.proposal if is_running else None
+    reverted = [each for each in items if each.status.reverted]
     counted = [each for each in revisions if each.number < case.revision and (each.since or each.number == 1)]
     good = max((each.number for each in counted if each.outcome == "ok"), default=0)
     runs = good if any(each.status.revision == case.revision for each in reverted) else case.revision
@@ -63,7 +65,8 @@ def _earlier_images(page: PageRequest, counted: Sequence[Any], reverted: Sequenc
 
 def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:
     """Return what a revision waits for, what it does, and what it costs."""
-    payments, tid = payments_in(page, ahead, 0, revision=proposal.number), page.caller.tid
+    payments = payments_in(page, ahead, 0, revision=proposal.number)
+    tid = page.caller.tid
     if price := sum_of(payments):
         cost = f"The added room costs {price}."
     elif any(each.state is not PaymentState.free for each in payments):

@@ -62,7 +62,9 @@ def device_page(page: PageRequest) -> PageData:
         return _one_device(page, public_key)
     manager, present = changeable(page)
     typed = {name: page.form.get(name, "") if page.form else "" for name in ("name", "public_key", "do")}
-    errors, obstacle, local = {}, "", ""
+    errors = {}
+    obstacle = ""
+    local = ""
     try:
         _, local = drafts.entrance(manager, present)
     except Conflict as error:

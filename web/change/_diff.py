@@ -13,7 +13,8 @@ from ...words import count, date
 from ..page._labels import as_typed, describe_site, isolated, noun_of, option_lines
 
 _MAX_STAYING = 6  # unchanged parts that are listed by name
-_ADDRESSES, _DEVICES = "Web addresses", "Devices"
+_ADDRESSES = "Web addresses"
+_DEVICES = "Devices"
 _HIDDEN = "It differs in a part that only the exact text has."
 _OPTIONS = (
     "aliases",
@@ -77,9 +78,11 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices) -> list[Change]
         for number, each in (before | after).items()
         for name in (f"-{number}", rules.format_gwid(case.reservation.id, number))
     }
-    failed, changes = {each.workload_id for each in case.failed()}, list[Change]()
+    failed = {each.workload_id for each in case.failed()}
+    changes = list[Change]()
     for step in rules.plan_of(case, proposal):
-        old, new = before.get(step.workload_id), after.get(step.workload_id)
+        old = before.get(step.workload_id)
+        new = after.get(step.workload_id)
         if step.kind == "network" and old and new:
             changes += _network_changes(case, proposal, step, (old, new), devices)
             continue
@@ -113,7 +116,9 @@ def _network_changes(
     lines = [sorted(describe_site(case, each) for each in own) for own in sites]
     if lines[0] != lines[1]:
         yield Change("network", _ADDRESSES, "", _compared("public at", *lines))
-    keys, rows, differing = [{each.public_key for each in own} for own in devices], list[Row](), list[Device]()
+    keys = [{each.public_key for each in own} for own in devices]
+    rows = list[Row]()
+    differing = list[Device]()
     for ref, own, others, note in zip(versions, devices, reversed(keys), ("removed", "added"), strict=True):
         for device, name in zip(own, device_names(own), strict=True):
             peers = [each for each in _peers(ref) if each.public_key == device.public_key]
@@ -142,7 +147,8 @@ def _peers(network: WorkloadRef) -> list[Peer]:
 
 def _other_peers(network: WorkloadRef, devices: Sequence[Device]) -> dict[str, list[str]]:
     """Return each node's peers under a label, leaving out some devices and the routes to them."""
-    keys, routes = {each.public_key for each in devices}, {text for each in devices for text in each.ranges}
+    keys = {each.public_key for each in devices}
+    routes = {text for each in devices for text in each.ranges}
     return {
         f"who can connect to {resource.iprange}": [
             _key_for(each.public_key, [text for text in each.allowed_iprange if text not in routes])
@@ -207,7 +213,8 @@ def losses_of(case: Case, proposal: Proposal) -> list[str]:
     folders = {each.workload_id: rules.report_of(result).image_volumes for each, result in case.reports()}
     lines = []
     for step in rules.plan_of(case, proposal):
-        number, label = step.workload_id, _label(case, step)
+        number = step.workload_id
+        label = _label(case, step)
         if number in sizes and step.action == "remove":
             lines.append(f"disk {label}, {sizes[number]:,} GiB, with all that is on it")
         elif step.action == "remove" and (number in proposal.delete_data or folders[number]):
@@ -243,7 +250,8 @@ def _name_of(case: Case, ref: WorkloadRef) -> str:
 
 def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[Row]:
     """Return rows for the lines that were added, removed or replaced; one row if only their order changed."""
-    gone, new = [each for each in before if each not in after], [each for each in after if each not in before]
+    gone = [each for each in before if each not in after]
+    new = [each for each in after if each not in before]
     if len(gone) == len(new) == 1:
         return [Row(label, *gone, *new)]
     rows = [Row(label, after=each, note="added") for each in new] + [Row(label, each, note="removed") for each in gone]
@@ -254,7 +262,8 @@ def _differing(field: str, was: _Field | None, becomes: _Field | None, old: Work
     """Return the rows of a changed field. There is at least one, even if both values are displayed alike."""
     if field in _UNSHOWN:
         return [Row(_UNSHOWN[field][0], after=_UNSHOWN[field][1])]
-    before, after = was.lines if was else (), becomes.lines if becomes else ()
+    before = was.lines if was else ()
+    after = becomes.lines if becomes else ()
     label = (becomes or was or _Field(field.replace("_", " "), ())).label
     if before != after:
         return _compared(label, before, after)
@@ -275,7 +284,8 @@ def _other_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
 
 def _fields_of(ref: WorkloadRef, disks: dict[str, str]) -> dict[str, _Field]:
     """Return the fields of a workload that are set, by the names that `Difference.fields` has."""
-    workload, options = ref.workload, ref.options or WorkloadOptions()
+    workload = ref.workload
+    options = ref.options or WorkloadOptions()
     fields: list[tuple[str, str, Sequence[str]]] = [("name", "name", [options.name] * bool(options.name))]
     if ref.kind is WorkloadKind.container:
         fields += [*_container(ref, options, disks), *_options(ref, options)]

@@ -35,8 +35,10 @@ class ChangeForm:
     """
 
     def __init__(self, manager: Any, present: Present, given: QueryParams) -> None:  # noqa: ANN401 - as drafts take it
-        self._manager, self._present = manager, present
-        self.services, self.disks = present.current.of("containers"), present.current.of("volumes")
+        self._manager = manager
+        self._present = present
+        self.services = present.current.of("containers")
+        self.disks = present.current.of("volumes")
         self._shown = {f"size-{number}": str(each.fields["size"]) for number, each in self.disks.items()}
         for number, each in self.services.items():
             self._shown |= {f"{name}-{number}": text for name, text in _fields_of(each).items()}
@@ -99,7 +101,8 @@ class ChangeForm:
         return edits
 
     def _edit(self, number: int) -> Edit:
-        edit, fields = Edit(), self.services[number].fields
+        edit = Edit()
+        fields = self.services[number].fields
         readers: dict[str, tuple[str, Callable[[str], object]]] = {
             "image": ("image", drafts.image_address),
             "cpu": ("millicores", _millicores),
@@ -124,7 +127,8 @@ class ChangeForm:
 
     def _secrets(self, number: int, text: str) -> dict[str, str]:
         """Return all secrets of a service, sealed. New values are removed from the form, and kept only sealed."""
-        service, anew = self.services[number], self.typed_anew(number)
+        service = self.services[number]
+        anew = self.typed_anew(number)
         old = service.fields["secret_environment"]
         typed = drafts.variables_of(("", f"{line}=" if line in old | anew else line) for line in _lines(text))
         anew |= {name: drafts.seal_for(self._manager, service, value) for name, value in typed.items() if value}

@@ -35,7 +35,8 @@ def changeable(page: PageRequest) -> tuple[Any, Present]:
         PermissionDenied: the user is not its customer.
         Conflict: it has not started, or has ended.
     """
-    case, manager = page.case, calls_of(page)
+    case = page.case
+    manager = calls_of(page)
     if not may_change(page):
         raise PermissionDenied(f"only {page.person(case.reservation.customer_tid)} can change this app")
     if case.state < NextAction.deploy:
@@ -54,9 +55,11 @@ def about(page: PageRequest) -> PageData:
 def change_page(page: PageRequest) -> PageData:
     """Return the data of the form, or of the review if the submitted form is valid."""
     manager, present = changeable(page)
-    given, shown = page.form or QueryParams(), str(present.current.number)
+    given = page.form or QueryParams()
+    shown = str(present.current.number)
     is_stale = given.get("version", shown) != shown
-    form, is_sent = ChangeForm(manager, present, QueryParams() if is_stale else given), given.get("do") == "review"
+    form = ChangeForm(manager, present, QueryParams() if is_stale else given)
+    is_sent = given.get("do") == "review"
     if is_stale:
         form.errors["all"] = f"The app was changed meanwhile. The form now has version {shown}: type your change again."
     elif is_sent:
@@ -92,7 +95,9 @@ def _domains(page: PageRequest) -> list[str]:
 def rollback_page(page: PageRequest) -> PageData:
     """Return the list of earlier revisions, or the review of a rollback to one of them."""
     manager, present = changeable(page)
-    versions, to, problem = list(_versions(manager, present)), page.number("to", page.form), ""
+    versions = list(_versions(manager, present))
+    to = page.number("to", page.form)
+    problem = ""
     if page.form and page.form.get("do") == "review":
         try:
             problem = "Choose one of these versions."

@@ -41,8 +41,12 @@ def own_review(
     ``typed`` has the fields of the form before it. ``after`` is the path to open after signing. ``back_to`` is the
     target of a rollback.
     """
-    case, text, number, now = page.case, change.text, change.present.next, page.deadline_time
-    tid, data = case.reservation.customer_tid, drafts.data_in(calls_of(page), text)
+    case = page.case
+    text = change.text
+    number = change.present.next
+    now = page.deadline_time
+    tid = case.reservation.customer_tid
+    data = drafts.data_in(calls_of(page), text)
     proposal = Proposal(number, rules.digest_of(text), now, data, rules.options_of(text), sites=rules.sites_of(text))
     known = page.site.context.parties((), {each.node_id for each in case.placements})
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
@@ -68,11 +72,13 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
         Redirect: the reservation, if this signature is not needed; or this page with signer and revision in its
             URL, as a reload must not ask for another signature.
     """
-    case, reservation_id = page.case, page.case.reservation.id
+    case = page.case
+    reservation_id = page.case.reservation.id
     tid, number, after = _asked(page, case, purpose)
     proposal = case.proposal if case.proposal and case.proposal.number == number else None
     waits = proposal is not None and case.state is NextAction.deploy and not _is_accepted(case, purpose, tid)
-    growth, text = _growth(case, number), text_of(page, case, number)
+    growth = _growth(case, number)
+    text = text_of(page, case, number)
     is_free = purpose is Purpose.change_paid and growth is not None and tid in growth.free
     question, button = _FREE_QUESTION if is_free else _QUESTIONS[purpose]
     shown = proposal if text and purpose is Purpose.change else None
@@ -86,7 +92,8 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
             list(_afterwards(case, shown)) if shown else ["Once all have signed, its machines change what differs."]
         )
     others = [each for each in rules.can_sign(case, purpose, page.deadline_time) if each != tid and waits]
-    verb, customer = "decline" if purpose is Purpose.decline else f"sign {purpose}", case.reservation.customer_tid
+    verb = "decline" if purpose is Purpose.decline else f"sign {purpose}"
+    customer = case.reservation.customer_tid
     return {
         **data,
         "question": question,
@@ -111,7 +118,9 @@ def _review(
     ``ahead`` is the reservation with the revision. The page has the diff of ``shown``, or only the added resources if
     that is None.
     """
-    case, (purpose, tid), growth = page.case, who, _growth(ahead, number)
+    case = page.case
+    purpose, tid = who
+    growth = _growth(ahead, number)
     about = {"json": text, "purpose": purpose, "reservation_id": case.reservation.id, "tid": tid, "number": number}
     farmer = 0 if purpose is Purpose.change else tid
     if shown:
@@ -140,8 +149,11 @@ def _growth(case: Case, number: int) -> Growth | None:
 
 def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, Case]:
     """Return who signs on this page, which revision, and the reservation as it is with this signature."""
-    reservation_id, now, named = case.reservation.id, page.deadline_time, page.number("revision")
-    done, asked = Redirect(f"/reservations/{reservation_id}"), rules.can_sign(case, purpose, now)
+    reservation_id = case.reservation.id
+    now = page.deadline_time
+    named = page.number("revision")
+    done = Redirect(f"/reservations/{reservation_id}")
+    asked = rules.can_sign(case, purpose, now)
     tid = page.number("as") or (page.caller.tid if page.caller.tid in asked else next(iter(asked), 0))
     growths = case.terms.changes.growths if case.terms.changes and purpose is Purpose.change_paid else ()
     costs = any(each.revision == named and tid in each.ends and tid not in each.free for each in growths)
@@ -198,7 +210,8 @@ def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:
 
 def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) -> Iterator[str]:
     """Yield what happens once everybody has signed a revision."""
-    plan, failed = rules.plan_of(case, proposal), {each.workload_id for each in case.failed()}
+    plan = rules.plan_of(case, proposal)
+    failed = {each.workload_id for each in case.failed()}
     changed = [each for each in plan if (each.kind, each.action) == ("container", "change")]
     if is_rollback:
         yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
@@ -259,7 +272,9 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
         payments = payments_in(
             page, _signed(page, ahead, Purpose.change_paid, tid, growth.revision), 0, farmer, growth.revision
         )
-    customer, amounts, details = ahead.reservation.customer_tid, [], []
+    customer = ahead.reservation.customer_tid
+    amounts = []
+    details = []
     payer = "You pay" if tid == customer else f"{page.person(customer)} pays"
     for each in payments:
         payee = "you" if farmer else page.person(each.farmer_tid)
@@ -296,7 +311,8 @@ def _new_price(page: PageRequest, ahead: Case, farmer: int) -> list[str]:
 
 def _signers_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Iterator[_Signer]:
     """Yield the signers of a revision. ``tid`` signs now; ``farmer`` equals it if she signs as a farmer."""
-    customer, consent = ahead.reservation.customer_tid, rules.quorum(ahead, Purpose.change)
+    customer = ahead.reservation.customer_tid
+    consent = rules.quorum(ahead, Purpose.change)
     you = _Signer("wait", "You" if tid == page.caller.tid else page.person(tid), "now")
     short = consent.needed - len(consent.signed)
     role = "as co-signer" + f", {short} of {len(consent.missing)} needed" * (short < len(consent.missing))

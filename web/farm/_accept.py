@@ -53,7 +53,9 @@ def accept_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: the farm, after the rule was changed.
     """
-    farm, form, errors = own_farm(page, page.path_id), page.form, dict[str, str]()
+    farm = own_farm(page, page.path_id)
+    form = page.form
+    errors = dict[str, str]()
     terms = page.call("farms_terms", farm_id=farm.id)
     typed = {"customer": "", **_texts_of(terms)}
     if form is not None:
@@ -107,7 +109,8 @@ def unaccept_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: the farm.
     """
-    farm, tid = own_farm(page, page.path_id), page.number("customer")
+    farm = own_farm(page, page.path_id)
+    tid = page.number("customer")
     if page.form is not None:
         page.call("farms_accept", farm_id=farm.id, **({"remove": [tid]} if tid else {"everybody": False}))
     raise Redirect(f"/farms/{farm.id}")

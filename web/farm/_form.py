@@ -64,7 +64,8 @@ class FarmForm:
         if self._may_lack_prices and not any(self.typed[name] for name in _PRICES):
             return None
         currency = _SIGNS.get(code := self.typed["currency"].upper(), code)
-        amounts, digits = dict[str, Decimal](), 2
+        amounts = dict[str, Decimal]()
+        digits = 2
         try:
             digits = digits_of(currency, "currency")
         except InputError as error:
@@ -81,7 +82,8 @@ class FarmForm:
 
     def save(self, farm: FarmEntry | None) -> int:
         """Update a farm, or create one for the user. Return its id, or 0 after validation errors."""
-        typed, page = self.typed, self._page
+        typed = self.typed
+        page = self._page
         if not typed["name"]:
             self.errors["name"] = "Give the farm a name."
         for name in ("town", "account", "contact"):
@@ -103,7 +105,8 @@ class FarmForm:
 
     def _changes(self, farm: FarmEntry) -> dict[str, Any]:
         """Return the arguments of `farms_edit`. Further accounts and prices, which the form does not show, are kept."""
-        typed, tariff = self.typed, self._tariff
+        typed = self.typed
+        tariff = self._tariff
         accounts = [typed["account"], *farm.wallet_addresses[1:]] if typed["account"] else []
         changes: dict[str, Any] = {"contact": typed["contact"], "wallet_addresses": accounts}
         if typed["name"] != farm.name:
@@ -144,7 +147,8 @@ def _amount(text: str, currency: str, digits: int) -> Decimal:
     if not text:
         raise InputError("type a price, or 0")
     text = f"0{text}" if text[0] in ".," else text
-    (amount, named), (fine, _) = money_in(text, digits), money_in(text, 9)
+    amount, named = money_in(text, digits)
+    fine, _ = money_in(text, 9)
     if named not in ("", currency):
         raise InputError(f"this is in {named}, but the currency is {currency or 'missing'}")
     if amount != fine:

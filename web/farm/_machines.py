@@ -9,7 +9,9 @@ from ..page._farm_access import ask_to_manage
 from ..page._site import PageData, PageRequest, Redirect, node_path
 from ..page._state import SILENT
 
-_UNAPPROVED, _PAUSED, _ONLINE = "Waiting for approval", "Paused", "Online"
+_UNAPPROVED = "Waiting for approval"
+_PAUSED = "Paused"
+_ONLINE = "Online"
 _MARKS = {_UNAPPROVED: "wait", SILENT: "bad", _PAUSED: "open", _ONLINE: "ok"}
 """The states of a machine with their symbols, the most urgent first."""
 _GIB = 1024  # in MiB
@@ -37,13 +39,16 @@ def urgency(page: PageRequest, node: NodeCapacity) -> int:
 
 def machine_of(page: PageRequest, node: NodeCapacity) -> PageData:
     """Return a node's row on the page of its farm: state, notes, and reserved capacity."""
-    offer, liveness, word = node.availability, liveness_of(page, node), _word(page, node)
+    offer = node.availability
+    liveness = liveness_of(page, node)
+    word = _word(page, node)
     notes = [
         {"never": "has not reported yet", "offline": f"last heard {span(page.now - node.seen)} ago"}.get(liveness),
         offer.paused and ("no new orders" if word == _PAUSED else "paused"),
         offer.gateway and f"serves *.{offer.gateway}",
     ]
-    total, ordered = node.total, node.reserved
+    total = node.total
+    ordered = node.reserved
     amounts = (
         ("Cores", ordered.cpu, total.cpu, ""),
         ("Memory", ordered.memory / _GIB, total.memory / _GIB, " GiB"),
@@ -98,7 +103,8 @@ def approve_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: its farm, once it is approved.
     """
-    node, problem = _own_node(page), ""
+    node = _own_node(page)
+    problem = ""
     try:
         if page.form is not None:
             page.call("nodes_approve", node_id=node.node_id)
@@ -118,7 +124,8 @@ def remove_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: its farm, once it is removed.
     """
-    node, has_apps = _own_node(page), False
+    node = _own_node(page)
+    has_apps = False
     if page.form is not None:
         try:
             page.call("nodes_remove", node_id=node.node_id, lost="lost" in page.form)

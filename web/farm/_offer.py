@@ -46,11 +46,14 @@ def _create(page: PageRequest, form: FarmForm, farms: list[FarmEntry]) -> int:
 def _second_step(page: PageRequest, farm: FarmEntry, farms: list[FarmEntry]) -> PageData:
     """Return the join command if a form was submitted, and the progress of the node that uses its token."""
     address, _ = page.site.command_address(page.request)
-    command, number = "", page.number("number")
+    command = ""
+    number = page.number("number")
     if address and page.form is not None:
-        made, origin = page.call("farms_token", farm_id=farm.id), str(page.request.base_url).rstrip("/")
+        made = page.call("farms_token", farm_id=farm.id)
+        origin = str(page.request.base_url).rstrip("/")
         url = origin if server_beside(origin) == address else address
-        command, number = f"sudo workloadmanager node join {quote(url)} {made.token}", made.number
+        command = f"sudo workloadmanager node join {quote(url)} {made.token}"
+        number = made.number
     return {
         "farm": farm,
         "farms": farms,

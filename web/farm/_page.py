@@ -135,7 +135,8 @@ def _on_credit(page: PageRequest, farm: FarmEntry, earnings: Earnings) -> Iterat
     payments = page.call("farms_earnings", farm_id=farm.id, since=int(_first_day(oldest).timestamp())).payments
     ids = dict.fromkeys(each.reservation_id for each in payments if each.state == PaymentState.credit.value)
     for case in page.cases(islice(ids, _MAX_CREDITS)):
-        link, customer = f"/reservations/{case.reservation.id}", page.person(case.reservation.customer_tid)
+        link = f"/reservations/{case.reservation.id}"
+        customer = page.person(case.reservation.customer_tid)
         rows: Any = payment_data(page, case, case)["payments"]
         for row in rows:
             if row["confirm"] and row["payment"].farm_id == farm.id:
@@ -160,7 +161,8 @@ def earnings_file(page: PageRequest) -> PageData:
     Raises:
         Download: what ``farm earnings --csv`` writes.
     """
-    farm, by_payment = own_farm(page, page.path_id), page.request.query_params.get("by") == "payment"
+    farm = own_farm(page, page.path_id)
+    by_payment = page.request.query_params.get("by") == "payment"
     columns, rows = _read_earnings(page, farm, with_payments=by_payment).table(by_payment=by_payment)
     text = csv_of([columns, *([cell(row) for cell in columns.values()] for row in rows)])
     raise Download(f"farm-{farm.id}-{'payments' if by_payment else 'earnings'}.csv", text)

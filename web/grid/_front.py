@@ -19,9 +19,12 @@ from ._now import now_page
 _CACHE_SECONDS = 10
 """How long the offers are cached. The page needs no login, so anybody can load it repeatedly."""
 _MAX_OFFERS = 20
-_MAX_TOWN_LENGTH, _MAX_AMOUNT_LENGTH = 60, 16
-_SMALL, _SMALL_DISK = Resources(cpu=1, memory=1024), 5
-"""The app whose price is compared between farms. It has a web address, too."""
+_MAX_TOWN_LENGTH = 60
+_MAX_AMOUNT_LENGTH = 16
+
+# The app whose price is compared between farms. It has a web address, too.
+_SMALL = Resources(cpu=1, memory=1024)
+_SMALL_DISK = 5
 
 
 class Offer(NamedTuple):
@@ -53,7 +56,8 @@ class FrontPage:
     """The page at ``/``, with a cache of the farms' offers."""
 
     def __init__(self, site: Site) -> None:
-        self._site, self._lock = site, Lock()
+        self._site = site
+        self._lock = Lock()
         self._cached: tuple[int, list[Offer]] | None = None
 
     def data(self, page: PageRequest) -> PageData:
@@ -93,7 +97,8 @@ class FrontPage:
 
 def _offers_of(context: Context) -> list[Offer]:
     """Return the farms that take orders now, the cheapest first."""
-    able, gateways = dict[int, NodeCapacity](), dict[int, NodeCapacity]()
+    able = dict[int, NodeCapacity]()
+    gateways = dict[int, NodeCapacity]()
     for node in capacity_of_nodes(context):
         offer = node.availability
         if not (offer.waits or offer.paused or node.is_silent):
@@ -110,7 +115,8 @@ def _offers_of(context: Context) -> list[Offer]:
 
 
 def _runs_a_small_app(node: NodeCapacity) -> bool:
-    free, kinds = node.total.minus(node.reserved), node.availability.kinds
+    free = node.total.minus(node.reserved)
+    kinds = node.availability.kinds
     has_capacity = free.cpu >= _SMALL.cpu and free.memory >= _SMALL.memory
     return (not kinds or "container" in kinds) and (has_capacity or not any(node.total))
 
@@ -118,7 +124,8 @@ def _runs_a_small_app(node: NodeCapacity) -> bool:
 def _offer(
     context: Context, directory: Directory, known: KnownEntries, node: NodeCapacity, gateway: NodeCapacity | None
 ) -> Offer:
-    farm, tariff = directory.get_farm(node.farm_id), known.tariffs.get(node.node_id)
+    farm = directory.get_farm(node.farm_id)
+    tariff = known.tariffs.get(node.node_id)
     is_hard = node.total.hdd > 0 and not node.total.ssd
     resources = _SMALL._replace(hdd=_SMALL_DISK) if is_hard else _SMALL._replace(ssd=_SMALL_DISK)
     prices = prices_of([(node.node_id, resources)], known.tariffs, 30 * DAY, {gateway.node_id: 1} if gateway else {})

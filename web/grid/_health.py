@@ -8,8 +8,8 @@ from ...host import State
 from ..page._site import PageData, PageRequest
 
 _MINUTES = 60
-_WIDTH, _HEIGHT = 600, 90
-"""The size of the commit chart."""
+_WIDTH = 600  # of the commit chart
+_HEIGHT = 90
 
 
 def health_page(page: PageRequest) -> PageData:
@@ -43,9 +43,11 @@ def _calls(page: PageRequest) -> list[PageData]:
     meters = page.site.context.meters.all()
     for name, meter in sorted(meters.items(), key=lambda item: -sum(item[1].handled.counts)):
         times = meter.stored if sum(meter.stored.counts) else meter.handled
-        number, refused = sum(meter.handled.counts), sum(meter.refused.values())
+        number = sum(meter.handled.counts)
+        refused = sum(meter.refused.values())
         if number or refused:
-            median, p99 = _quantile(times, 0.5), _quantile(times, 0.99)
+            median = _quantile(times, 0.5)
+            p99 = _quantile(times, 0.99)
             found.append({"name": name, "number": number, "median": median, "p99": p99, "refused": refused})
     return found
 

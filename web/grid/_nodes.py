@@ -45,10 +45,8 @@ def farms_of(page: PageRequest, nodes: Sequence[NodeCapacity]) -> list[PageData]
 
 def _farm(page: PageRequest, nodes: Sequence[NodeCapacity], limit: int) -> PageData:
     """Return the card of a farm. ``notes`` has an id and a sentence for nodes that are unapproved or offline."""
-    location, liveness_by_id = (
-        page.location(nodes[0].node_id),
-        {each.node_id: liveness_of(page, each) for each in nodes},
-    )
+    location = page.location(nodes[0].node_id)
+    liveness_by_id = {each.node_id: liveness_of(page, each) for each in nodes}
     farmer = page.person(location.farmer_tid)
     shown = nodes if len(nodes) <= limit else [each for each in nodes if liveness_by_id[each.node_id]][:limit]
     page.nodes([each.node_id for each in shown])  # one query is much faster than one for each node
@@ -121,7 +119,8 @@ def _amount(amount: float, unit: str) -> str:
     if unit == "cores":
         return count(amount, "core")
     if unit == "MiB" and amount >= 1024:
-        amount, unit = amount // 1024, "GiB"
+        amount = amount // 1024
+        unit = "GiB"
     return f"{amount / 1024:,.1f} TiB" if unit == "GiB" and amount >= 10_000 else f"{amount:,} {unit}"
 
 
@@ -130,8 +129,10 @@ def node_page(page: PageRequest) -> PageData:
     node_id = page.call("nodes_resolve", name=page.request.path_params["id"]).node_id
     farm_id = page.site.context.directory.get_node(node_id).farm_id
     farm = capacity_of_nodes(page.site.context, farm_id)
-    node, location = next(each for each in farm if each.node_id == node_id), page.location(node_id)
-    liveness, waiting = liveness_of(page, node), _waiting(page, node_id)
+    node = next(each for each in farm if each.node_id == node_id)
+    location = page.location(node_id)
+    liveness = liveness_of(page, node)
+    waiting = _waiting(page, node_id)
     others = sum(not liveness_of(page, each) for each in farm if each is not node)
     rows, older = list_rows(page, Filter(node_id=node_id, to_id=page.number("cursor"), newest=True))
     return {

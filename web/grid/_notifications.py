@@ -16,7 +16,9 @@ def notify_page(page: PageRequest) -> PageData:
         PermissionDenied: only users have messages.
         Redirect: this page, after it was stored.
     """
-    tid, form, problem = page.caller.tid, page.form, ""
+    tid = page.caller.tid
+    form = page.form
+    problem = ""
     if not tid:
         raise PermissionDenied("messages are for users; log in as one")
     preferences = page.call("users_get_notifications", tid=tid)
@@ -38,7 +40,8 @@ def confirm_page(site: Site, link: QueryParams, *, is_pressed: bool) -> PageData
 
     Only the button confirms the address, because mail scanners follow links.
     """
-    tid, token = link.get("tid", "").strip(), link.get("token", "")
+    tid = link.get("tid", "").strip()
+    token = link.get("token", "")
     data: PageData = {"tid": tid, "token": token, "problem": "", "confirmed": None}
     if not (is_number(tid) and token):
         return data | {"problem": "This link is incomplete. Copy all of it from the message."}

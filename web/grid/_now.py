@@ -46,7 +46,8 @@ class Actor(NamedTuple):
 
 def now_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
-    attention, counts = page.attention, page.attention.counts
+    attention = page.attention
+    counts = page.attention.counts
     is_all = "all" in page.request.query_params
     listed = page.call("reservations_attention", limit=NO_LIMIT).actors if is_all else attention.actors
     actors = [each for each in listed if each.urgent or each.nodes or each.does in _DOES]
@@ -125,14 +126,17 @@ def _actor(page: PageRequest, actor: Any) -> Actor:  # noqa: ANN401 - as above
     if actor.nodes:
         return _farmer(page, actor)
     if actor.does not in _DOES:
-        location, waits = page.location(actor.who), "wait for" if actor.number > 1 else "waits for"
+        location = page.location(actor.who)
+        waits = "wait for" if actor.number > 1 else "waits for"
         farmer = f" Farmer: {page.person(location.farmer_tid)}." if location.farmer_tid else ""
         note = f"{', '.join(filter(None, location[:2]))}.{farmer}"
         delay = f"offline for {span(seconds)}" if (seconds := page.offline_for(actor.who)) else "late"
         does = f"has not reported; {count(actor.number, 'reservation')} {waits} it"
-        name, link = f"node {page.node(actor.who)}", node_path(actor.who)
+        name = f"node {page.node(actor.who)}"
+        link = node_path(actor.who)
         return Actor("node", name, does, (), note, delay, is_urgent=True, link=link)
-    cases, name = page.cases(actor.reservations[:_MAX_TITLES]), page.person(int(actor.who))
+    cases = page.cases(actor.reservations[:_MAX_TITLES])
+    name = page.person(int(actor.who))
     one, several = _DOES[actor.does]
     free = [is_free(case, int(actor.who)) for case in cases] if actor.does in _FREE else []
     if any(free):
@@ -140,10 +144,12 @@ def _actor(page: PageRequest, actor: Any) -> Actor:  # noqa: ANN401 - as above
         several = several if all(free) and actor.number == len(free) else mixed
     if actor.does == "look":
         return _failure(page, name, cases[0])
-    first, purpose = cases[0].reservation.id, PURPOSE_OF.get(actor.does)
+    first = cases[0].reservation.id
+    purpose = PURPOSE_OF.get(actor.does)
     link, button = (f"/remind?person={actor.who}", "Remind…") if purpose else (f"/reservations/{first}", "View")
     if purpose and actor.who == str(page.caller.tid):
-        link, button = task_path(cases[0], purpose, page.caller.tid), "Sign…"
+        link = task_path(cases[0], purpose, page.caller.tid)
+        button = "Sign…"
     return Actor(
         icon="person"
         if actor.does in ("sign_customer", "sign_provision", "sign_extend", "sign_change", "end") or any(free)
@@ -165,10 +171,8 @@ def _failure(page: PageRequest, name: str, case: Case) -> Actor:
     kind, message, word = (
         (first.kind, first.message, first.word) if first else ("container", "it no longer exists", "failed")
     )
-    message, link = (
-        one_line(message, _MAX_MESSAGE_LENGTH) or "the node gave no reason",
-        f"/reservations/{case.reservation.id}",
-    )
+    message = one_line(message, _MAX_MESSAGE_LENGTH) or "the node gave no reason"
+    link = f"/reservations/{case.reservation.id}"
     return Actor(kind, name, _DOES["look"][0].format(noun_of(kind), word), (), message, word, is_urgent=True, link=link)
 
 
@@ -214,7 +218,9 @@ def _position(age: float) -> float:
 
 def _hours(page: PageRequest) -> list[tuple[int, int]]:
     """Return how many reservations become invalid and how many end as planned, for each of the next 24 hours."""
-    lost, planned, context = [0] * 24, [0] * 24, page.site.context
+    lost = [0] * 24
+    planned = [0] * 24
+    context = page.site.context
     with context.store.read() as reader:
         ids = islice(reader.due(page.now + DAY - 1), _MAX_DEADLINES)
         for record in reader.get_each(ids):
@@ -225,7 +231,8 @@ def _hours(page: PageRequest) -> list[tuple[int, int]]:
 
 def _news(page: PageRequest) -> list[tuple[int, str, Line]]:
     """Return the latest changes with their reservations, newest first."""
-    feed, documents = page.site.context.feed, page.site.context.documents
+    feed = page.site.context.feed
+    documents = page.site.context.documents
     latest: list[Happened] = (feed.after(max(feed.number - 50, 0)) or [])[::-1]
     ids = list(dict.fromkeys(each.reservation_id for each in latest if each.entry))[:_MAX_NEWS]
     with page.site.context.store.read() as reader:

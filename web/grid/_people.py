@@ -37,9 +37,11 @@ def people_page(page: PageRequest) -> PageData:
         orders = _orders(page, user.id)
         parts = [f"farmer of {name}" for name in farms[user.id]] + ([f"customer of {orders}"] if orders else [])
         due = waiting[str(user.id)]
-        acts, is_urgent = "", any(each.urgent for each in due)
+        acts = ""
+        is_urgent = any(each.urgent for each in due)
         if due:
-            number, until = sum(each.number for each in due), min(each.until for each in due)
+            number = sum(each.number for each in due)
+            until = min(each.until for each in due)
             acts = f"{count(number, 'signature')} pending, first within {span(until - page.now)}"
         people.append({"user": user, "takes_part": "; ".join(parts), "acts": acts, "is_urgent": is_urgent})
     return {"people": people, "next": users[_PAGE_SIZE].id if len(users) > _PAGE_SIZE else 0}

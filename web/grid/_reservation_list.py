@@ -40,9 +40,12 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
         return Progress(problem=f"it {rules.why_invalid(case, page.person) or 'was not signed in time'}")
     if case.state is NextAction.deleted:
         return Progress()
-    statuses, is_running = [each.status for each in rules.statuses_of(case)], case.state is NextAction.deploy
-    done, failed = statuses.count("ok" if is_running else "deleted"), statuses.count("error") * is_running
-    open_nodes, lost = [task.who for task in tasks if not task.is_of_person], case.terms.lost
+    statuses = [each.status for each in rules.statuses_of(case)]
+    is_running = case.state is NextAction.deploy
+    done = statuses.count("ok" if is_running else "deleted")
+    failed = statuses.count("error") * is_running
+    open_nodes = [task.who for task in tasks if not task.is_of_person]
+    lost = case.terms.lost
     used = [each.node_id for each in case.placements if each.node_id not in lost and not case.is_ending(*each.row)]
     offline = next(filter(page.offline_for, [*open_nodes, *used]), "")  # what it reported before may no longer be true
     all_run = is_running and done == len(statuses) and not offline
@@ -67,7 +70,8 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
 
 def row_of(page: PageRequest, case: Case) -> PageData:
     """Return the data of a reservation for a list."""
-    reservation, state = case.reservation, case.state.name
+    reservation = case.reservation
+    state = case.state.name
     return {
         "id": reservation.id,
         "title": title_of(case),
@@ -85,7 +89,8 @@ def row_of(page: PageRequest, case: Case) -> PageData:
 
 def reservations_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
-    counts, state = page.attention.counts, page.request.query_params.get("state", "")
+    counts = page.attention.counts
+    state = page.request.query_params.get("state", "")
     numbers = {each.name: getattr(counts, each.name) for each in NextAction}
     known = {"": ("all", sum(numbers.values())), _URGENT: ("need a look", page.attention.urgent)}
     known |= {name: (name, number) for name, number in numbers.items()}
@@ -95,9 +100,11 @@ def reservations_page(page: PageRequest) -> PageData:
         {"title": title, "number": number, "is_on": name == state, "link": page.link(state=name, cursor=None)}
         for name, (title, number) in known.items()
     ]
-    customer, node = page.number("customer") or None, page.request.query_params.get("node", "")
+    customer = page.number("customer") or None
+    node = page.request.query_params.get("node", "")
     states = (int(NextAction[state]),) if state in numbers else ()
-    signer, cursor = page.number("signer") or None, page.number("cursor")
+    signer = page.number("signer") or None
+    cursor = page.number("cursor")
     wanted = Filter(states=states, node_id=node, customer_tid=customer, to_id=cursor, newest=True)
     rows, older = list_rows(page, wanted, only_urgent=state == _URGENT, signer=signer)
     people = {"customer": customer, "signer": signer}
@@ -128,10 +135,13 @@ def list_rows(
             ids = [each for each in reader.find_ids(wanted) if each in urgent]
         else:
             ids = sorted((each for each in urgent if each <= (wanted.to_id or each)), reverse=True)
-    cases, older = page.cases(ids[:size]), ids[size] if len(ids) > size else 0
+    cases = page.cases(ids[:size])
+    older = ids[size] if len(ids) > size else 0
     if signer is not None:
         cases = [case for case in cases if any(signer in rules.signers_of(case, purpose) for purpose in Purpose)]
-        cases, older = cases[:_PAGE_SIZE], cases[_PAGE_SIZE].reservation.id if len(cases) > _PAGE_SIZE else older
+        if len(cases) > _PAGE_SIZE:
+            older = cases[_PAGE_SIZE].reservation.id
+        cases = cases[:_PAGE_SIZE]
     return [row_of(page, case) for case in cases], older
 
 

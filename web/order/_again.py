@@ -58,14 +58,14 @@ class Earlier:
     def __init__(self, page: PageRequest, reservation_id: int) -> None:
         self._page = page
         self._reservation = page.call("reservation_get", reservation_id=reservation_id, current=True)
-        self._data, text = self._reservation.data_reservation, self._reservation.json
+        self._data = self._reservation.data_reservation
+        text = self._reservation.json
         if text:  # only parties get the text, and it is that of revision 1
             text = page.call("reservation_revisions", reservation_id=reservation_id, current=True).revisions[0].json
-        workloads, self._sites = workloads_of(self._data, options_of(text)), sites_of(text)
-        self.id, self.name = (
-            reservation_id,
-            self._data.description or extras_of(text).name,
-        )
+        workloads = workloads_of(self._data, options_of(text))
+        self._sites = sites_of(text)
+        self.id = reservation_id
+        self.name = self._data.description or extras_of(text).name
         self._refs = {str(each.workload.workload_id): each for each in workloads}
         self._volumes = {
             name: str(each.workload_id)
@@ -81,7 +81,9 @@ class Earlier:
         return QueryParams([(name, str(value)) for row in rows for name, value in row.items()])
 
     def _general(self) -> _Fields:
-        data, reservation, context = self._data, self._reservation, self._page.site.context
+        data = self._data
+        reservation = self._reservation
+        context = self._page.site.context
         seconds = data.expiration_reservation - reservation.epoch
         unit, length = ("days", DAY) if seconds >= 2 * DAY else ("hours", HOUR)
         fields = {"again": reservation.id, "time": max(round(seconds / length), 1), "unit": unit}
@@ -99,7 +101,8 @@ class Earlier:
             mounts = {path: (like, sizes.pop(like)) for path, like in mounted if like in sizes}
             data_like, disk = mounts.pop(_DATA, ("", 0))
             variables = [f"{name}={value}" for name, value in one.environment.items() if _fits_a_line(value)]
-            options, site = self._refs[str(one.workload_id)].options, self._free_sites().get(one.workload_id)
+            options = self._refs[str(one.workload_id)].options
+            site = self._free_sites().get(one.workload_id)
             cores = Decimal(options.millicores) / 1000 if options and options.millicores else resources.cpu
             yield {"web": site.name if site else "", "port": site.port if site else ""}
             yield {"image": as_typed(one.flist), "cpu": cores, "memory": Decimal(resources.memory) / 1024, "disk": disk}
@@ -117,7 +120,8 @@ class Earlier:
         return {} if self._reservation.next_action in LIVE else {each.workload_id: each for each in self._sites[::-1]}
 
     def _signers(self) -> Iterator[_Fields]:
-        customer, to_agree, to_delete = self._reservation.customer_tid, *self._requests()
+        customer = self._reservation.customer_tid
+        to_agree, to_delete = self._requests()
         agree, delete = (self._present(each.signers) for each in (to_agree, to_delete))
         others = [tid for tid in delete if tid != customer]
         for tid in dict.fromkeys((*agree, *others)):
@@ -158,7 +162,8 @@ class Earlier:
         """Return the options and variables that a container inherits from workload ``like``, as ``(label, text)``."""
         if not (ref := self._container(like)):
             return []
-        options, container = ref.options, ref.workload
+        options = ref.options
+        container = ref.workload
         lines = [("name", options.name)] if options and options.name else []
         lines += option_lines(options, container.entrypoint)
         lines += [("setting", name) for name, value in container.environment.items() if not _fits_a_line(value)]
@@ -171,9 +176,11 @@ class Earlier:
         in_use = ", which the earlier app still has" * (self._reservation.next_action in LIVE)
         copied = {each.name for each in self._free_sites().values()}
         yield from (f"the web address {each.name}{in_use}" for each in self._sites if each.name not in copied)
-        own, is_pinned = {each.name for each in self._data.networks}, bool(self._pinned())
+        own = {each.name for each in self._data.networks}
+        is_pinned = bool(self._pinned())
         for ref in self._refs.values():
-            workload, lacks = ref.workload, list[str]()
+            workload = ref.workload
+            lacks = list[str]()
             if ref.kind is WorkloadKind.container:
                 mounts = [each.volume_id for each in workload.volumes]
                 names = [each.network_id for each in workload.network_connection]
@@ -220,9 +227,11 @@ class Earlier:
         ]
         volumes = {copy.like: new for kind, _, new, copy, _ in pairs if kind == "volumes"}
         nodes = {ref.options.name: new["node_id"] for _, _, new, _, ref in pairs if ref.options}
-        remarks, problems = list[str](), list[Problem]()
+        remarks = list[str]()
+        problems = list[Problem]()
         for kind, index, new, copy, ref in pairs:
-            old, options = to_dict(ref.workload), msgspec.to_builtins(ref.options) or {}
+            old = to_dict(ref.workload)
+            options = msgspec.to_builtins(ref.options) or {}
             new |= {name: old[name] for name in _COPIED[kind]}
             if kind == "containers":
                 # Never copy secrets for another customer: she could choose an image that prints them.
@@ -241,7 +250,8 @@ class Earlier:
 
     def _copy_container(self, new: _Fields, ref: WorkloadRef, volumes: Mapping[str, _Fields]) -> list[str]:
         """Copy the fields that depend on other parts of the draft. Return remarks on what is missing."""
-        old, lacks = ref.workload, []
+        old = ref.workload
+        lacks = []
         unlisted = {name: text for name, text in old.environment.items() if not _fits_a_line(text)}
         new["environment"] = unlisted | new["environment"]
         new["network_connection"][0]["public_ip6"] = _is_public(ref)

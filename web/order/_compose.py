@@ -43,8 +43,10 @@ class ComposeForm(OrderForm):
     def __init__(self, given: QueryParams, calls: Any, now: int) -> None:  # noqa: ANN401 - the manager of drafts
         super().__init__(given)
         self.once |= {name: given.get(name, "") for name in ("file", "web", "to", "port")}
-        self.pasted, self.sizes = Pasted(None, [], []), list[Field]()
-        self._calls, self._now = calls, now
+        self.pasted = Pasted(None, [], [])
+        self.sizes = list[Field]()
+        self._calls = calls
+        self._now = now
         self._values = {name[len(VARIABLE) :]: value for name, value in given.items() if name.startswith(VARIABLE)}
         self._draft: ProjectDraft | None = None
 
@@ -70,7 +72,8 @@ class ComposeForm(OrderForm):
     def read(self) -> None:
         """Parse the file, and apply the fields beside it."""
         super().read()
-        self.requirements.containers, self.needs = [_SMALL], [_SMALL.part()]
+        self.requirements.containers = [_SMALL]
+        self.needs = [_SMALL.part()]
         if not self.once["file"].strip():
             self.errors["file"] = "Paste your Compose file here."
             return
@@ -173,8 +176,10 @@ class ComposeForm(OrderForm):
         """Describe the file's services and volumes, and their total size."""
         if not self.project:
             return "", ""
-        services, disks = self.project.services.values(), self.project.volumes.values()
-        cores, memory = sum(each.millicores for each in services) / 1000, sum(each.memory for each in services)
+        services = self.project.services.values()
+        disks = self.project.volumes.values()
+        cores = sum(each.millicores for each in services) / 1000
+        memory = sum(each.memory for each in services)
         has = count(len(services), "service") + f" and {count(len(disks), 'disk')}" * bool(disks)
         sizes = [count(cores if cores % 1 else int(cores), "core"), f"{size(memory, 'MiB')} of memory"]
         sizes += [f"{size(sum(each.size for each in disks), 'GiB')} of disk"] * bool(disks)

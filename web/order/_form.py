@@ -59,7 +59,9 @@ class OrderForm(ABC):
         self.once["name"] = self.once["name"] or given.get("description", "")  # as released addresses have it
         self.parts: dict[str, list[dict[str, str]]] = {}
         self.errors = defaultdict[str, str](str)
-        self.requirements, self.needs, self.names = Requirements(), list[Part](), list[Publication]()
+        self.requirements = Requirements()
+        self.needs = list[Part]()
+        self.names = list[Publication]()
         for kind, fields in self.PARTS.items():
             typed = {name: given.getlist(name) for name in fields}
             if (number := len(next(iter(typed.values())))) > _MAX_PARTS:

@@ -71,7 +71,9 @@ class ImageForm(OrderForm):
 
     def __init__(self, given: QueryParams, calls: Any, now: int, earlier: Earlier | None) -> None:  # noqa: ANN401
         super().__init__(given)
-        self.earlier, self._calls, self._now = earlier, calls, now
+        self.earlier = earlier
+        self._calls = calls
+        self._now = now
         self._containers = list[_Container]()
         self._copies: dict[str, list[Copy]] = {}  # of each container, volume and zdb, in the order of the draft
 
@@ -97,10 +99,13 @@ class ImageForm(OrderForm):
     def read(self) -> None:
         """Parse the fields into `requirements`, and record validation errors."""
         super().read()
-        requirements, zdbs = self.requirements, list[int]()
+        requirements = self.requirements
+        zdbs = list[int]()
         self._copies = {"containers": [], "zdbs": [Copy(each["database_like"]) for each in self.parts["database"]]}
         self._containers = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
-        requirements.containers, requirements.disks, requirements.zdbs = self._containers, self._disks(), zdbs
+        requirements.containers = self._containers
+        requirements.disks = self._disks()
+        requirements.zdbs = zdbs
         for index, typed in enumerate(self.parts["database"], 1):
             with self.field(f"room-{index}"):
                 zdbs.append(size_of(typed["room"], "GiB"))
@@ -114,13 +119,16 @@ class ImageForm(OrderForm):
 
     def _disks(self) -> list[int]:
         """Give the services their further disks, and return the sizes of those that none mounts."""
-        containers, sizes, unmounted = self._containers, list[int](), list[str]()
+        containers = self._containers
+        sizes = list[int]()
+        unmounted = list[str]()
         for index, typed in enumerate(self.parts["disk"], 1):
             with self.field(f"size-{index}"):
                 size = size_of(typed["size"], "GiB")
                 user = int(typed["user"]) if re.fullmatch("[0-9]{1,3}", typed["user"]) else 0
                 if 0 < user <= len(containers):
-                    one, path = containers[user - 1], typed["path"].strip() or f"/disk{index}"
+                    one = containers[user - 1]
+                    path = typed["path"].strip() or f"/disk{index}"
                     one.mounts = [*one.mounts, (size, path)]
                     one.likes.append(typed["disk_like"])
                 else:
@@ -161,7 +169,8 @@ class ImageForm(OrderForm):
         return one
 
     def _web_address(self, index: int, typed: Mapping[str, str]) -> list[Publication]:
-        port, names = 0, list[Publication]()
+        port = 0
+        names = list[Publication]()
         with self.field(f"port-{index}"):
             if not (port := port_in(typed["port"])) and typed["web"].strip():
                 raise InputError("type the port to which the web address leads, such as 80 or 8000")
@@ -218,7 +227,8 @@ class ImageForm(OrderForm):
             yield number, "disk" if name_problem(stem, MAX_NAME) else stem
 
     def _field_of(self, problem: Problem) -> str:
-        keys, number = re.findall("[a-z_]+", problem.path), int(next(iter(re.findall(r"\[(\d+)\]", problem.path)), 0))
+        keys = re.findall("[a-z_]+", problem.path)
+        number = int(next(iter(re.findall(r"\[(\d+)\]", problem.path)), 0))
         if "publish" in keys and number < len(self.names):
             return self._field_of(self.names[number].origin)
         name = next((_FIELDS[key] for key in reversed(keys) if key in _FIELDS), "")

@@ -26,9 +26,11 @@ def order_page(page: PageRequest) -> PageData:
     Raises:
         Redirect: the page to sign the order.
     """
-    calls, owner = calls_of(page), str(page.caller)
+    calls = calls_of(page)
+    owner = str(page.caller)
     form, earlier = _form_of(page, calls, owner)
-    does, added = form.given.get("do", "") if page.form else "", _change_parts(page, form)
+    does = form.given.get("do", "") if page.form else ""
+    added = _change_parts(page, form)
     form.read()
     seconds = form.seconds()
     if added == "container" and isinstance(form, ImageForm):
@@ -43,7 +45,8 @@ def order_page(page: PageRequest) -> PageData:
             return data
     except WorkloadManagerError as error:
         form.note(error)
-    kept, is_compose = boxed(form.secrets(), owner), isinstance(form, ComposeForm)
+    kept = boxed(form.secrets(), owner)
+    is_compose = isinstance(form, ComposeForm)
     shows_errors = does or (earlier and page.form is None)  # not during live updates of the prices
     unit, length = ("hour", HOUR) if form.once["unit"] == "hours" else ("day", DAY)
     return {
@@ -81,7 +84,8 @@ def _form_of(page: PageRequest, calls: Any, owner: str) -> tuple[OrderForm, Earl
 
 def _change_parts(page: PageRequest, form: OrderForm) -> str:
     """Add or remove the part of the order whose button was pressed. Return the kind that was added."""
-    added, (kind, _, number) = form.given.get("add", ""), form.given.get("drop", "").partition("-")
+    added = form.given.get("add", "")
+    kind, _, number = form.given.get("drop", "").partition("-")
     if page.form is None and not any(parts for kind, parts in form.parts.items() if kind != "computer"):
         added = "container"
     if kind in form.PARTS:

@@ -53,7 +53,10 @@ class Places:
     """
 
     def __init__(self, page: PageRequest, calls: Any, form: OrderForm, seconds: int) -> None:  # noqa: ANN401 - of drafts
-        self._page, self._calls, self._form, self._seconds = page, calls, form, seconds
+        self._page = page
+        self._calls = calls
+        self._form = form
+        self._seconds = seconds
         farms = self._farms() if form.needs and seconds else {}
         known = self._known(node.node_id for allocations in farms.values() for node, _ in allocations)
         self._currencies = Counter({each.farm_id: each.currency for each in known.tariffs.values()}.values())
@@ -66,7 +69,8 @@ class Places:
         offers = [self._offer(number, farms[number]) for number in shown]  # finding gateways is slow
         self.listed = [offer for _, offer in sorted(offers, key=lambda each: (not each[1].route.is_reachable, each[0]))]
         self.chosen = next((each for each in self.listed if wanted in ("", each.farm_id)), None)
-        self.number, self.countries = len(near), sorted({*countries.values()} - {""})
+        self.number = len(near)
+        self.countries = sorted({*countries.values()} - {""})
         if self.listed and not self.chosen:
             form.errors["farm"] = "There is no room for this where you chose. This is the next place."
 
@@ -87,7 +91,8 @@ class Places:
 
     def _unpriced(self, known: KnownEntries, allocations: _Allocations) -> list[str]:
         """Return the nodes whose price has to be agreed with their farmer."""
-        whole, tid = reduce(Resources.plus, (resources for _, resources in allocations)), self._page.caller.tid
+        whole = reduce(Resources.plus, (resources for _, resources in allocations))
+        tid = self._page.caller.tid
         rules = {
             node.node_id: known.accept_rules.get(node.node_id, AcceptRule())
             for node, _ in allocations
@@ -112,11 +117,13 @@ class Places:
             return route_of(self._calls, node_ids, "", ())
 
     def _offer(self, farm_id: int, allocations: _Allocations) -> tuple[_Rank, Offer]:
-        page, nodes = self._page, [node for node, _ in allocations]
+        page = self._page
+        nodes = [node for node, _ in allocations]
         node_ids = list(dict.fromkeys(node.node_id for node in nodes))
         route = self._route(node_ids) if self._form.requirements.has_network else Route([], [], "", is_reachable=True)
         known = self._known([*node_ids, *route.gateways])
-        prices, unpriced = self._prices(known, allocations, route.names), self._unpriced(known, allocations)
+        prices = self._prices(known, allocations, route.names)
+        unpriced = self._unpriced(known, allocations)
         amounts = [f"{amount} {currency}" for currency, amount in totals_of(prices).items()]
         farms = dict.fromkeys(page.location(node.node_id).farm for node in sorted(nodes, key=lambda each: each.farm_id))
         whole = reduce(Resources.plus, (resources for _, resources in allocations), NOTHING)
@@ -136,7 +143,8 @@ class Places:
 
     def _advice(self, error: WorkloadManagerError) -> str:
         """Return why no farm can run the order, and what the customer can do."""
-        form, contact = self._form, self._page.site.contact
+        form = self._form
+        contact = self._page.site.contact
         later = f"Try again later{f', or ask who runs this grid: {contact}' if contact else '.'}"
         if form.requirements.nodes:
             return f"{_reason_of(error)} Choose another machine, or none."

@@ -37,22 +37,24 @@ _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 def review(page: PageRequest, calls: Any, form: OrderForm, offer: Offer, seconds: int) -> PageData | None:  # noqa: ANN401
     """Make the draft, register it as a dry run, and return the data of its review; None after validation errors."""
-    context, now = page.site.context, page.deadline_time
+    context = page.site.context
+    now = page.deadline_time
     tid = page.caller.tid or person_of(context, form.once["customer"])
-    more, name, typed = form.signers(context, tid), _name_of(calls, form, tid), " ".join(form.once["name"].split())
+    more = form.signers(context, tid)
+    name = _name_of(calls, form, tid)
+    typed = " ".join(form.once["name"].split())
     if form.errors:
         return None
     more |= {"description": "" if is_name(typed) else typed, "expiration_reservation": now + seconds}
     more |= {"expiration_provisioning": now + min(PAYING, seconds)} if offer.price else {}
-    form.requirements.network, form.requirements.nodes = (
-        name,
-        [each.node_id for each in offer.nodes],
-    )  # the price is for these nodes
+    form.requirements.network = name
+    form.requirements.nodes = [node.node_id for node in offer.nodes]  # the price is for these nodes
     draft = form.draft(tid, more, takes_names=all("options" in each.features for each in offer.nodes))
     order = {"customer_tid": tid, DATA: draft.data | {"name": name}}
     with form.locating():
         checked = page.call("reservation_register", reservation=order, dry_run=True, status=True)
-    made, case = checked.reservation, _case_of(page, checked)
+    made = checked.reservation
+    case = _case_of(page, checked)
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
@@ -126,14 +128,16 @@ def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator
 
 def _case_of(page: PageRequest, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
     """Build a `Case` from the reply of a dry run."""
-    made, status = checked.reservation, checked.status
+    made = checked.reservation
+    status = checked.status
     made.id = 0
     placements = placements_of(made.data_reservation)
     owners = {each.node_id: page.location(each.node_id).farmer_tid for each in placements}
     prices = tuple(Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in status.prices)
     free = tuple({each.farmer_tid for each in status.payments if each.state == PaymentState.free})
     terms = Terms(owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=sites_of(made.json))
-    farmers, options = sorted(set(owners.values())), options_of(made.json)
+    farmers = sorted(set(owners.values()))
+    options = options_of(made.json)
     return open_case(
         made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
     ).case

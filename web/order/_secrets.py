@@ -53,7 +53,8 @@ def with_secrets(fields: QueryParams, owner: str) -> QueryParams:
         content = _BOX.decrypt(fields.get("kept", "").encode(), encoder=URLSafeBase64Encoder)
         whose, hidden = msgspec.msgpack.decode(content, type=_Content)
         kept = QueryParams(hidden if whose == owner else [])
-    texts, merged = iter(kept.getlist("secrets")), []
+    texts = iter(kept.getlist("secrets"))
+    merged = []
     for name, value in fields.multi_items():
         if name == "secrets":
             merged.append((name, "\n".join(_filled(value, dict(_assigned(next(texts, "")))))))

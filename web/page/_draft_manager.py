@@ -46,7 +46,8 @@ def _nodes_by_farm(context: Context) -> dict[int, list[NodeCapacity]]:
 
 
 def _sort_key(node: NodeCapacity) -> tuple[bool, bool, bool, float]:
-    offer, cores = node.availability, node.total_resources.cru
+    offer = node.availability
+    cores = node.total_resources.cru
     return offer.waits or offer.paused, not cores, node.is_silent, node.reserved.cpu / (cores or 1)
 
 
@@ -75,7 +76,8 @@ def _nodes_find(
 
 
 def _as_found(node: NodeCapacity) -> SimpleNamespace:
-    offer, free = node.availability, Resources._make(max(amount, 0) for amount in node.total.minus(node.reserved))
+    offer = node.availability
+    free = Resources._make(max(amount, 0) for amount in node.total.minus(node.reserved))
     fields = asdict(offer) | {"approved": not offer.waits, "seen": node.seen}
     fields |= {"node_id": node.node_id, "farm_id": node.farm_id, "location": node.location}
     return SimpleNamespace(known=any(node.total), total=node.total, free=free, **fields)

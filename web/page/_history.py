@@ -60,13 +60,16 @@ class Line(NamedTuple):
 
 def lines_of(page: PageRequest, case: Case, entries: Sequence[Any]) -> list[Line]:
     """Return the history of a reservation as sentences, oldest first."""
-    results, signed = _results(case, entries), Counter[str]()
+    results = _results(case, entries)
+    signed = Counter[str]()
     lines = []
     for entry, revision in zip(entries, revisions_in(case, entries), strict=True):
         signed[entry.call] += 1
         reported = results[entry.who].pop(0) if entry.call == _REPORT and results[entry.who] else None
         if revision:
-            what, is_bad, alike = _about_revision(case, entry, revision), entry.call == "sign_decline", ""
+            what = _about_revision(case, entry, revision)
+            is_bad = entry.call == "sign_decline"
+            alike = ""
         else:
             what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
         moved = state_word(case, entry.to_state) if entry.to_state != entry.from_state else ""
@@ -79,14 +82,17 @@ def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
 
     Farmers decline or accept a revision and an extension with the same calls, but are never asked for both at once.
     """
-    terms, latest, is_asked = case.terms, 1, False
+    terms = case.terms
+    latest = 1
+    is_asked = False
     growths = terms.changes.growths if terms.changes else ()
     paid = [((str(each.tid), each.epoch), growth.revision) for growth in growths for each in growth.paid]
     others = {(str(each.tid), each.epoch) for answers in (terms.declined, terms.accepted) for each in answers}
     for entry in entries:
         answer = entry.who, entry.epoch
         if entry.call == "reservation_change":
-            latest, is_asked = latest + 1, True
+            latest = latest + 1
+            is_asked = True
         elif entry.call == "sign_extend":
             is_asked = False
         if entry.call == "sign_change_paid" and (found := next((each for each in paid if each[0] == answer), None)):

@@ -116,10 +116,8 @@ def _price_line(page: PageRequest, payment: Payment) -> str:
     if payment.state is PaymentState.free:
         return f"free on the machines of {farmer}"
     text = f"{amount_of(payment)} to {farmer}" if payment.amount else f"as agreed with {farmer}"
-    credit, account = (
-        "on credit" * (payment.state is PaymentState.credit),
-        payment.account and f"account {payment.account}",
-    )
+    credit = "on credit" * (payment.state is PaymentState.credit)
+    account = payment.account and f"account {payment.account}"
     return ", ".join(filter(None, (text, credit, account)))
 
 
@@ -127,10 +125,12 @@ def money_after(page: PageRequest, case: Case, ended: Case) -> list[str]:
     """Describe what happens to the payments if a reservation ends early. ``ended`` is its state afterwards."""
     if costs_nothing(case):
         return ["It is free, so nothing is owed."]
-    customer, lines = page.person(case.reservation.customer_tid), []
+    customer = page.person(case.reservation.customer_tid)
+    lines = []
     debts = set(map(key_of, rules.refunds_of(ended)))
     for each in payments_in(page, ended):
-        farmer, of = page.person(each.farmer_tid), f"{amount_of(each) or 'what was paid'} for “{each.reference}”"
+        farmer = page.person(each.farmer_tid)
+        of = f"{amount_of(each) or 'what was paid'} for “{each.reference}”"
         if each.state is PaymentState.credit and amount_of(each):
             lines.append(f"{customer} still has to pay {of} to {farmer}.")
         elif each.state is PaymentState.paid and each.amount:

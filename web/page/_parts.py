@@ -67,7 +67,8 @@ class Item(NamedTuple):
     @property
     def what(self) -> str:
         """Its size; for a network, its subnet on this node."""
-        workload, kind = self.ref.workload, self.ref.kind
+        workload = self.ref.workload
+        kind = self.ref.kind
         if kind is WorkloadKind.network:
             return str(next(each.iprange for each in workload.network_resources if each.node_id == self.node_id))
         if kind is WorkloadKind.kubernetes:

@@ -33,11 +33,9 @@ def signings_of(page: PageRequest, case: Case, ahead: Case, history: Sequence[An
 
 
 def _signing(page: PageRequest, case: Case, ahead: Case, purpose: Purpose, history: Sequence[Any]) -> PageData:
-    counted, reservation, terms = (
-        rules.quorum(ahead if purpose in PAYMENTS else case, purpose),
-        case.reservation,
-        case.terms,
-    )
+    counted = rules.quorum(ahead if purpose in PAYMENTS else case, purpose)
+    reservation = case.reservation
+    terms = case.terms
     if purpose in EXTENDING:
         answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
         when = {each.tid: each.epoch for each in answers}
@@ -60,12 +58,14 @@ def _of_revision(page: PageRequest, case: Case, ahead: Case) -> Iterator[PageDat
     """Yield the signers of the revision that waits."""
     if case.proposal is None or case.state is not NextAction.deploy:
         return
-    proposal, customer = case.proposal, case.reservation.customer_tid
+    proposal = case.proposal
+    customer = case.reservation.customer_tid
     when = {customer: proposal.epoch} | {each.tid: each.epoch for each in proposal.agreed}
     tids = dict.fromkeys((customer, *rules.signers_of(case, Purpose.change)))
     yield {"title": f"Version {proposal.number}", "signers": [_signer(page, tid, when.get(tid)) for tid in tids]}
     if growth := ahead.growth:
-        when, by_rule = {each.tid: each.epoch for each in growth.paid}, {each.tid for each in growth.accepted}
+        when = {each.tid: each.epoch for each in growth.paid}
+        by_rule = {each.tid for each in growth.accepted}
         signers = [_signer(page, tid, when.get(tid), by_rule=tid in by_rule) for tid in growth.ends]
         title = "Acceptance" if growth.ends.keys() <= {*growth.free, *(by_rule - when.keys())} else "Payment"
         yield {"title": f"{title} of the added room", "signers": signers}

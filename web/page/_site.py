@@ -127,7 +127,9 @@ class PageRequest:
         self.caller = site.who(request)
         self.now = site.context.clock()
         self.seen = origin_name(site.context.feed.number)  # the page shows at least the changes up to this one
-        self.person, self.location, self._age = cache(self._person), cache(self._location), cache(self._age_of)
+        self.person = cache(self._person)
+        self.location = cache(self._location)
+        self._age = cache(self._age_of)
         self._offline = cache(self._stored_offline_for)
         self._names: dict[str, str] = {}
 

@@ -9,8 +9,13 @@ from ...words import span
 from ._labels import number_of_part, one_line, part_name
 from ._site import PageRequest
 
-WAITING, STARTING, RUNNING, CHANGING = "Waiting", "Starting", "Running", "Changing"
-FAILED, SILENT, ENDED = "Failed", "Silent", "Ended"
+WAITING = "Waiting"
+STARTING = "Starting"
+RUNNING = "Running"
+CHANGING = "Changing"
+FAILED = "Failed"
+SILENT = "Silent"
+ENDED = "Ended"
 DONE = "Done"
 """Only for a service: a job that exited successfully."""
 
@@ -49,7 +54,8 @@ def app_state(page: PageRequest, case: Case) -> State:
 
 def service_state(page: PageRequest, case: Case, status: WorkloadStatus) -> State:
     """Return the state of a workload on its node."""
-    node_id, number = status.node_id, number_of_part(status)
+    node_id = status.node_id
+    number = number_of_part(status)
     message = one_line(status.message.strip().partition("\n")[0], _MAX_REASON_LENGTH).removesuffix(".")
     is_retried = (node_id, number) in case.terms.retries and case.state is NextAction.deploy
     if case.state in SIGNING:

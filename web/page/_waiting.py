@@ -80,12 +80,15 @@ def waiting_for(page: PageRequest, tid: int, *, of_farm: bool | None = None) -> 
 def _machines(page: PageRequest, actor: Any, _tid: int) -> Iterator[Task]:  # noqa: ANN401 - an object of a schema
     """Yield the machines that wait for one task of their farmer."""
     for node_id in actor.nodes[:_MAX_TASKS]:
-        path, name, farm = node_path(node_id), page.node(node_id), page.location(node_id).farm
+        path = node_path(node_id)
+        name = page.node(node_id)
+        farm = page.location(node_id).farm
         if actor.does == "nodes_approve":
             note = f"It gets no orders at {farm} until it is approved."
             yield Task("node", f"Is the machine {name} yours?", note, "Approve…", f"{path}/approve", path)
         else:
-            head, seconds = f"The machine {name} does not answer", page.offline_for(node_id)
+            head = f"The machine {name} does not answer"
+            seconds = page.offline_for(node_id)
             due = f"silent for {span(seconds)}" if seconds else ""
             yield Task("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
 
@@ -93,17 +96,20 @@ def _machines(page: PageRequest, actor: Any, _tid: int) -> Iterator[Task]:  # no
 def _apps(page: PageRequest, actor: Any, tid: int) -> Iterator[Task]:  # noqa: ANN401 - as above
     """Yield the apps that wait for one task of a person."""
     for case in page.cases(actor.reservations[:_MAX_TASKS]):
-        number, until = case.reservation.id, actor.until and next_deadline(case)
+        number = case.reservation.id
+        until = actor.until and next_deadline(case)
         make = {"look": _failure, "end": _end, "pay": _payment}.get(actor.does)
         task = make(page, case) if make else _answer(page, case, actor.does, tid)
         due = f"{'within' if case.state in SIGNING else 'ends in'} {page.left(until)}" if until else ""
         due = "" if actor.does == "end" else due
-        link, is_urgent = f"/reservations/{number}", number in page.urgent
+        link = f"/reservations/{number}"
+        is_urgent = number in page.urgent
         yield task._replace(link=link, due=due, until=until, id=number, is_urgent=is_urgent)
 
 
 def _failure(page: PageRequest, case: Case) -> Task:
-    path, name = f"/reservations/{case.reservation.id}", line_of(case)
+    path = f"/reservations/{case.reservation.id}"
+    name = line_of(case)
     note = app_state(page, case).reason
     if not case.failed():
         return Task("container", f"A change of {name} failed", note, "View…", path)
@@ -113,7 +119,8 @@ def _failure(page: PageRequest, case: Case) -> Task:
 
 
 def _end(page: PageRequest, case: Case) -> Task:
-    path, head = f"/reservations/{case.reservation.id}", f"{line_of(case)} ends in {page.left(next_deadline(case))}"
+    path = f"/reservations/{case.reservation.id}"
+    head = f"{line_of(case)} ends in {page.left(next_deadline(case))}"
     data = present(case).reservation.data_reservation
     then = "Then its data is erased." if data.volumes or data.zdbs else "Then it stops."
     if can_extend(case):
@@ -133,7 +140,9 @@ def _payment(page: PageRequest, case: Case) -> Task:
 
 def _answer(page: PageRequest, case: Case, does: str, tid: int) -> Task:
     """Return the row for a missing signature or a refund."""
-    purpose, name, customer = PURPOSE_OF.get(does), line_of(case), page.person(case.reservation.customer_tid)
+    purpose = PURPOSE_OF.get(does)
+    name = line_of(case)
+    customer = page.person(case.reservation.customer_tid)
     confirms = purpose in (*PAYMENTS, Purpose.change_paid)
     is_free = confirms and rules.is_free(case, tid)
     icon, text, button = (FREE_TASK_LABELS if is_free else TASK_LABELS)[does]

@@ -27,7 +27,8 @@ class _OfPages(Wording):
         return _NOUNS.get(word) or noun_of(word)
 
     def label(self, case: Case, workload_id: int) -> str:
-        label, number = part_label(case, workload_id), case.reservation.id
+        label = part_label(case, workload_id)
+        number = case.reservation.id
         is_named = any(each.name for each in case.options if each.workload_id == workload_id)
         if number == self.own.reservation.id or not is_named:  # an id says whose it is
             return label

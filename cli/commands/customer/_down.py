@@ -67,7 +67,8 @@ def down(
 
 
 def _show(run: Run, name: str, reply: Record) -> None:
-    session, data = run.session, reply.reservation.data_reservation
+    session = run.session
+    data = reply.reservation.data_reservation
     if not session.as_json:
         heading = paint(Style.HEADING, printable(f"Delete reservation {reply.reservation.id} ({name}):"))
         session.show(f"{heading}\n{workload_lines(data, current_text(session, reply))}")

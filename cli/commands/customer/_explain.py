@@ -100,7 +100,8 @@ def explain(session: Session, name: Name = "") -> None:
     """Explain the fields of a reservation file, with an example."""
     parts = _parts()
     name = _find(parts, name) if name else "reservation"
-    model, fields = parts[name], list(parts[name].properties)
+    model = parts[name]
+    fields = list(parts[name].properties)
     if name == "reservation":  # in a file, the fields of its data are at the top level, too
         fields = [field for field in fields if field.name in OF_THE_CUSTOMER]
         fields += parts["data_reservation"].properties
@@ -180,7 +181,8 @@ def _page(name: str, about: str, rows: Sequence[Mapping[str, Any]], fields: Sequ
         Column("what it is", itemgetter("help"), folds=True),
     )
     inside = "" if name in ("reservation", "data_reservation") else f"{name}."
-    top, last = name.split(".")[0], name.split(".")[-1]
+    top = name.split(".")[0]
+    last = name.split(".")[-1]
     parts = {part.partition(":")[0].strip(): part for part in EXAMPLE.read_text("utf-8").rstrip().split("\n\n")}
     shown = dict.fromkeys(("customer_tid", top if top in parts else "volumes", last, *TOGETHER.get(top, ())))
     blocks = {

@@ -106,12 +106,14 @@ def register(
     if timeout and not wait:
         raise InputError("is for --wait; give both", path="--timeout")
     check_access_file(access, no_access=no_access)
-    key, manager = session.key(sign_with) if sign_with else None, session.manager
+    key = session.key(sign_with) if sign_with else None
+    manager = session.manager
     logins = registry_login or ()
     order = read_order(session, file, key, node, logins, access=None if no_access else access, gateway=gateway)
     with naming_node_options():
         registered, earlier = order.register(once=once, dry_run=dry_run)
-    is_new, reply = earlier != registered.id, None
+    is_new = earlier != registered.id
+    reply = None
     remarks = [*order.remarks] if is_new else []
     if dry_run and is_new:
         _show_dry_run(session, order, registered, remarks)
@@ -282,7 +284,8 @@ def sign(
     It first shows what the signature confirms. If the customer has replaced an extension request, you are asked,
     or give --until or --amount, which have to match. For a revision that replaced another, give --revision.
     """
-    expected, manager = Expected(until, amount, extension), session.manager
+    expected = Expected(until, amount, extension)
+    manager = session.manager
     if any(expected) and purpose in (Purpose.delete, Purpose.decline):
         raise InputError(f"a signature for {purpose} has no price: leave out --until, --amount and --extension")
     if revision and not purpose.startswith("change"):

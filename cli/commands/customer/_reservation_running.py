@@ -67,7 +67,8 @@ def extend(
     """
     signer, pair = signer_of(session, key, tid)
     reply = session.manager.reservation_get(reservation_id=reservation, history=True, status=True)
-    order, status = reply.reservation, reply.status
+    order = reply.reservation
+    status = reply.status
     waiting = {(each.does, each.who) for each in status.tasks if each.does.startswith("sign_extend")}
     if signer == order.customer_tid and (until or added):
         if amount or extension:
@@ -86,7 +87,8 @@ def extend(
         purpose = "extend" if agrees and not extension else "extend-paid"
         answer = answer_request(session, reply, purpose, (signer, pair), Expected(until, amount, extension))
     now = session.manager.reservation_get(reservation_id=reservation, status=True)
-    ends, asked = now.status.ends, now.status.asked
+    ends = now.status.ends
+    asked = now.status.asked
     state = f"runs until {time_text(ends)}" if ends else is_in(now.reservation.next_action)
     later = f", and its customer asks for {time_text(asked)}" if 0 < ends < asked else ""
     session.say(answer, f"{counted_signatures(session, answer)}; reservation {reservation} {state}{later}.")
@@ -96,7 +98,8 @@ def extend(
 
 def _ask_for_end(session: Session, reply: Record, key: signing.Key, end: int, *, is_waiting: bool) -> Record:
     """Sign a request for an end as the customer, after saying what it costs. The same request again adds nothing."""
-    order, status = reply.reservation, reply.status
+    order = reply.reservation
+    status = reply.status
     preview = session.manager.reservation_get(reservation_id=order.id, status=True, until=end)
     if price := cost_of(preview.status.added):
         session.note(f"The added time costs {price}.")
@@ -165,7 +168,9 @@ def watch(
     interval: Interval = 1,
 ) -> None:
     """Print a line for each change of a reservation and for what its nodes do, until it reaches a final state."""
-    wanted, seen, reply = frozenset(map(str, until or (State.invalid, State.deleted))), 0, cast("Record", None)
+    wanted = frozenset(map(str, until or (State.invalid, State.deleted)))
+    seen = 0
+    reply = cast("Record", None)
     before = list[str]()
     for reply in follow(session, reservation, wanted, timeout=timeout, interval=interval):
         for entry in () if session.as_json else reply.history[seen:]:
@@ -173,7 +178,8 @@ def watch(
         progress = [] if session.as_json else progress_of(reply)
         for line in (each for each in progress if each not in before):
             session.show(f"{paint(Style.DIM, time_text(int(time())))}  {printable(line)}")
-        seen, before = len(reply.history), progress
+        seen = len(reply.history)
+        before = progress
     if session.as_json:
         session.result(reply.reservation)
     elif str(reply.reservation.next_action) not in wanted:

@@ -94,10 +94,12 @@ def up(
     project = opened.project(choices, may_keep=True)
     given = {"for": duration, "farm": farm, "node": node, "gateway": gateway}
     options = {**(project.defaults if project else {}), **{option: text for option, text in given.items() if text}}
-    seconds, requirements = _seconds(options.get("for", "")), _requirements(session, options, no_access=no_access)
+    seconds = _seconds(options.get("for", ""))
+    requirements = _requirements(session, options, no_access=no_access)
     app = opened.app(session, project, sources_for(opened.folder, registry_login or (), requirements), name)
     run = Run(session, customer_of(session, key, app.customer_tid), yes, dry_run, timeout)
-    found, connect = app.find(run.customer.tid), None if no_access else partial(_keep_access, run, access)
+    found = app.find(run.customer.tid)
+    connect = None if no_access else partial(_keep_access, run, access)
     run.remark(map(note_text, app.notes))
     with naming_node_options(), naming_option("unpublish", "--unpublish"):
         if found is not None and found.next_action in rules.LIVE:
@@ -134,14 +136,16 @@ def _farm_of(session: Session, node_id: str) -> int:
 
 def _hosts_in(data: Record) -> list[str]:
     """Return the nodes of a reservation, without a gateway that has only its network."""
-    placements, networks = rules.placements_of(data), {each.workload_id for each in data.networks}
+    placements = rules.placements_of(data)
+    networks = {each.workload_id for each in data.networks}
     own = [each for each in placements if each.workload_id not in networks]
     return list(dict.fromkeys(each.node_id for each in own or placements))
 
 
 def _check_placement(run: Run, reservation: Record, requirements: drafts.Requirements, *, is_for: bool) -> None:
     """Refuse another node or farm for a reservation that exists, and say that its end stays."""
-    session, nodes = run.session, _hosts_in(reservation.data_reservation)
+    session = run.session
+    nodes = _hosts_in(reservation.data_reservation)
     is_elsewhere = requirements.nodes and drafts.node_of(session.manager, requirements.nodes[0]) not in nodes
     if is_elsewhere or (
         requirements.farm_id and requirements.farm_id not in {_farm_of(session, each) for each in nodes}
@@ -160,7 +164,8 @@ def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.Ne
         if ending is None or app.has_errors or run.dry_run:
             raise
     run.session.note(f"Waiting until reservation {ending.id}, which had this name, is deleted.")
-    deadline, manager = monotonic() + (run.timeout or DELETION_TIMEOUT), run.session.manager
+    deadline = monotonic() + (run.timeout or DELETION_TIMEOUT)
+    manager = run.session.manager
     while monotonic() < deadline and manager.reservation_get(reservation_id=ending.id).next_action in rules.OPEN:
         sleep(POLL_INTERVAL)
     return app.first(run.customer, seconds)
@@ -168,8 +173,10 @@ def _first(run: Run, app: drafts.App, seconds: int, ending: Record) -> drafts.Ne
 
 def _order(run: Run, name: str, order: drafts.NewOrder, connect: Callable[[Record], None] | None) -> None:
     """Show a new reservation, and sign it if the customer agrees."""
-    session, reservation = run.session, order.dry_run.reservation
-    data, reply = reservation.data_reservation, order.dry_run if order.dry_run.status else None
+    session = run.session
+    reservation = order.dry_run.reservation
+    data = reservation.data_reservation
+    reply = order.dry_run if order.dry_run.status else None
     node_ids = list(dict.fromkeys(each.node_id for each in rules.placements_of(data)))
     nodes = ", ".join(session.manager.directory.names_of(node_ids).get(each, each) for each in _hosts_in(data))
     run.document |= {
@@ -227,7 +234,8 @@ def _change(
 
 def _keep_access(run: Run, file: str, reservation: Record) -> None:
     """Write the file for wg-quick, unless this computer has it. Its key is derived from the customer's."""
-    session, data = run.session, reservation.data_reservation
+    session = run.session
+    data = reservation.data_reservation
     if file or not access_file_of(session, data):
         text = drafts.access_of(data, run.customer.seed, session.manager.directory.get_node)
         if not text:

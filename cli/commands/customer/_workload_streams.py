@@ -37,7 +37,8 @@ def writer_of(stream: TextIO) -> Write:
 
 def escaping_writer_of(stream: TextIO) -> Write:
     """Return a function like that of `writer_of`, which escapes control characters if the stream is a terminal."""
-    write, decode = writer_of(stream), getincrementaldecoder("utf-8")(errors="replace").decode
+    write = writer_of(stream)
+    decode = getincrementaldecoder("utf-8")(errors="replace").decode
 
     def write_escaped(data: bytes) -> None:
         text = re.sub(r"[^\n\t]+", lambda part: printable(part[0]), decode(data).replace("\r\n", "\n"))
@@ -65,7 +66,8 @@ def raw_terminal(resize: Callable[[int, int], None]) -> Iterator[None]:
         raise SystemExit(128 + number)
 
     handlers = {signal.SIGWINCH: lambda *_: resize(*os.get_terminal_size()), signal.SIGTERM: leave}
-    settings, before = termios.tcgetattr(0), {number: signal.signal(number, each) for number, each in handlers.items()}
+    settings = termios.tcgetattr(0)
+    before = {number: signal.signal(number, each) for number, each in handlers.items()}
     try:
         tty.setraw(0, termios.TCSADRAIN)  # keeps what was typed ahead
         yield
@@ -86,7 +88,8 @@ def new_archive(file: str) -> Iterator[Write]:
     refuse_existing(file)
     if file == STANDARD and sys.stdout.isatty():
         raise InputError("an archive is nothing for a terminal; name a file, or pipe it into a program")
-    unfinished, held = file if file == STANDARD else f"{file}.{os.getpid()}.partial", bytearray()
+    unfinished = file if file == STANDARD else f"{file}.{os.getpid()}.partial"
+    held = bytearray()
     with open_output(unfinished) as stream, _emptied_on_failure(stream):
 
         def write(data: bytes) -> None:
@@ -124,7 +127,9 @@ class Archive:
     def __init__(self, stream: BinaryIO, name: str) -> None:
         if stream.isatty():
             raise InputError("name the archive, or pipe it into this command")
-        self._chunks, self._head, self._name = chunks_of(stream), b"", name
+        self._chunks = chunks_of(stream)
+        self._head = b""
+        self._name = name
         while len(self._head) < len(_END) and (data := next(self._chunks, b"")):
             self._head += data
         if self._head[257:262] != b"ustar":

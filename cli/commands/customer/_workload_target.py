@@ -94,7 +94,8 @@ class Target:
     @cached_property
     def networks(self) -> list[tuple[Record, Record]]:
         """The networks of its customer that its node is in, each after its reservation. Its own comes first."""
-        own, node_id = self._reply.reservation, self.status.node_id
+        own = self._reply.reservation
+        node_id = self.status.node_id
         listed = with_current_revision(
             self.session.manager.reservation_list, customer_tid=own.customer_tid, state="deploy"
         )
@@ -119,10 +120,8 @@ class Target:
 
     @cached_property
     def _container(self) -> Record | None:
-        containers, number = (
-            self._reply.reservation.data_reservation.containers,
-            rules.parse_gwid(self.gwid).workload_id,
-        )
+        containers = self._reply.reservation.data_reservation.containers
+        number = rules.parse_gwid(self.gwid).workload_id
         return next((each for each in containers if each.workload_id == number), None)
 
     def _reservation_named(self, name: str) -> int:
@@ -141,7 +140,8 @@ class Target:
 
     def _routes(self) -> list[Route]:
         """Return the routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""
-        hop, node_id = client.ssh_protocol.Hop, self.status.node_id
+        hop = client.ssh_protocol.Hop
+        node_id = self.status.node_id
         direct = self._public_hops(node_id, self.gwid)
         if direct is None:
             reason = "it is simulated or older, its farmer has turned SSH off, or the server is older"

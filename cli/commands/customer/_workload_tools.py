@@ -47,15 +47,18 @@ def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines =
     It logs in at the node with your key. Without that, or at an older node, this computer has to be connected to the
     container's network.
     """
-    write, target = escaping_writer_of(sys.stdout), Target(session, gwid, key)
+    write = escaping_writer_of(sys.stdout)
+    target = Target(session, gwid, key)
     with session.manager:  # closed before the logs, which can take days
         _ = target.status
         try:
-            connection, address = target.connect(), ""
+            connection = target.connect()
+            address = ""
         except WorkloadManagerError as error:
             if key and error.path == "--key":  # somebody else's key is refused, also inside the network
                 raise
-            connection, address = None, _address_in_tunnel(target, error)
+            connection = None
+            address = _address_in_tunnel(target, error)
     if connection is None:
         for piece in client.read_logs(address, target.gwid, lines=lines, follow=follow):
             write(piece)
@@ -66,7 +69,8 @@ def logs(session: Session, gwid: Gwid, *, follow: Follow = False, lines: Lines =
 
 def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
     """Return the address of a workload's node in its network. An error also says why SSH failed."""
-    gwid, node_id = target.gwid, target.status.node_id
+    gwid = target.gwid
+    node_id = target.status.node_id
     found = [(each.data_reservation, target.address) for each, _ in target.networks]
     beside = [(address, data) for data, own in found if (address := rules.node_address_beside(data, node_id, own))]
     refusal: WorkloadManagerError

@@ -66,7 +66,8 @@ def add_farm(
     max_time: MaxTime = "",
 ) -> None:
     """Add a farm. Adding the same one again changes nothing but what the options set."""
-    fields, limits = _fields(price, wallet, contact), limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    fields = _fields(price, wallet, contact)
+    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
     farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
     known = 0
     if accept:
@@ -90,7 +91,8 @@ def _logged_in_user(session: Session) -> int:
 @command("farm list")
 def list_farms(session: Session) -> None:
     """List the farms."""
-    found, columns = session.manager.directory.list_farms(), COLUMNS["tfgrid.directory.farm.1"]
+    found = session.manager.directory.list_farms()
+    columns = COLUMNS["tfgrid.directory.farm.1"]
     following = "farm add NAME --farmer NAME"
     session.rows({"farms": found}, found, columns=columns, empty="There are no farms yet.", next_step=following)
 
@@ -130,7 +132,8 @@ def edit_farm(
     Prices, accounts and contact replace the old ones; an empty string ("") removes them. Existing reservations
     keep their prices. --accept adds to the accepted customers, and also starts their waiting reservations.
     """
-    fields, limits = _fields(price, wallet, contact), limit_arguments(max_cpu, max_memory, max_disk, max_time)
+    fields = _fields(price, wallet, contact)
+    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time)
     refuse_nothing(name, farmer, fields, accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
     fields |= {"name": name} if name else {}
@@ -159,7 +162,8 @@ def show_earnings(
 
     asked = period_of(period, first, last) | {"farm_id": drafts.farm_of(session.manager, farm)}
     earnings = Earnings.read(session.manager.farms_earnings, with_payments=by is By.payment or session.as_json, **asked)
-    (texts, rows), sums = earnings.table(by_payment=by is By.payment), earnings.sums()
+    texts, rows = earnings.table(by_payment=by is By.payment)
+    sums = earnings.sums()
     session.rows(
         {"months": earnings.months, "payments": earnings.payments, "sums": sums},
         rows,

@@ -54,7 +54,8 @@ def _span_in(text: str) -> tuple[int, int] | None:
     if _YEAR.fullmatch(text):
         return _start(int(text), 1), _start(int(text) + 1, 1)
     if found := _MONTH.fullmatch(text):
-        year, month = int(found["year"] or found["last"]), int(found["month"] or found["first"])
+        year = int(found["year"] or found["last"])
+        month = int(found["month"] or found["first"])
     elif _NAMED_MONTH.fullmatch(text) and (begins := moment_in(f"1 {text}")) is not None:
         year, month = datetime.fromtimestamp(begins, UTC).timetuple()[:2]
     else:

@@ -46,7 +46,8 @@ def price_arguments(texts: Sequence[str] | None) -> dict[str, Any]:
 def left_out(price: dict[str, object]) -> str:
     """Return a warning about the resources that a typed price does not name; empty if it names all."""
     missing = [name for name in UNITS if name not in price]
-    titles, zeros = ", ".join(_TITLES[name] for name in missing), ",".join(f"{name}=0" for name in missing)
+    titles = ", ".join(_TITLES[name] for name in missing)
+    zeros = ",".join(f"{name}=0" for name in missing)
     return f"Left out of the price, and so free: {titles}. If you mean that, add {zeros}." if missing else ""
 
 
@@ -69,7 +70,8 @@ def describe_price(price: Record, digits: int = 2) -> dict[str, str] | str:
 
 def _price(text: str) -> Iterator[tuple[str, object]]:
     """Yield the fields of a price that somebody typed: ``EUR:cru=3,mru=2``, also as ``eur cpu=3 memory=2,50``."""
-    whole, seen = _PRICE.fullmatch(text), set[str]()
+    whole = _PRICE.fullmatch(text)
+    seen = set[str]()
     if whole is None:
         raise InputError(f'"{printable(text)}" is not clear; write it as EUR:cru=3,mru=2,hru=0.05', path="--price")
     yield "currency", whole[1].upper()

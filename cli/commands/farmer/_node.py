@@ -68,7 +68,8 @@ def list_nodes(session: Session, *, farm: OfFarm = "") -> None:
     nodes = session.manager.directory.list_nodes(farm_id=farm_id or None)
     found = nodes if session.as_json else sorted(session.manager.nodes_find(farm_id=farm_id).nodes, key=_name)
     empty = "There are no nodes in this farm yet." if farm else "There are no nodes yet."
-    wanted, columns = "node add NODE_ID --farm NAME", () if session.as_json else _columns_of(session, found)
+    wanted = "node add NODE_ID --farm NAME"
+    columns = () if session.as_json else _columns_of(session, found)
     session.rows({"nodes": nodes}, found, empty=empty, next_step=wanted, columns=columns)
     if len(found) < len(nodes):  # a server limits the length of a reply
         session.note(f"There are {len(nodes) - len(found)} more: name a farm with --farm, or list all with --json")
@@ -329,7 +330,8 @@ def _capacity(node: Record, name: str, unit: str = "") -> str:
     if not node.known:
         return f"? ({size(reserved, unit)} reserved)" if reserved else "?"
     overbooked = f" ({size(reserved, unit)} reserved)" if reserved > total else ""
-    left, there = size(free, unit), size(total, unit)
+    left = size(free, unit)
+    there = size(total, unit)
     return f"{left.removesuffix(there.lstrip('0123456789.'))} of {there}{overbooked}"
 
 

@@ -49,7 +49,8 @@ def join_farm(
     from ....directory import token_in
     from ....node import problems
 
-    token, argv = token_in(token), typed.argv()
+    token = token_in(token)
+    argv = typed.argv()
     server = str(address.parse_address(address.server_beside(url.strip()), path="URL"))
     typed.gateway()  # invalid options are reported before problems of the machine
     _refuse(problems(as_root=as_root()))

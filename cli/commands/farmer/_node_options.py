@@ -73,9 +73,13 @@ class NodeOptions:
         """Return the options of the node, and the capacity that it offers. This makes its folder."""
         from ....node import Options, default_root_size
 
-        root, images = _gibibytes(self.root_size, "--root-size"), _gibibytes(self.image_space, "--image-space")
-        registries, folder = tuple(map(_registry, self.allow_registry or ())), _folder(self.data_dir)
-        root, resolver, public = root or default_root_size(folder), _resolver(self.nameserver), _range(self.public_ip6)
+        root = _gibibytes(self.root_size, "--root-size")
+        images = _gibibytes(self.image_space, "--image-space")
+        registries = tuple(map(_registry, self.allow_registry or ()))
+        folder = _folder(self.data_dir)
+        root = root or default_root_size(folder)
+        resolver = _resolver(self.nameserver)
+        public = _range(self.public_ip6)
         more = self.trial_time, self.gateway(), self.ssh_port
         options = Options(folder, root, self.zdb_image, resolver, public, images, registries, *more)
         return options, _offered(options, cpu=self.cpu, memory=self.memory, hdd=self.hdd, ssd=self.ssd)
@@ -84,7 +88,8 @@ class NodeOptions:
         """Return the options that differ from their defaults, as ``--cpu=2``. Paths are absolute."""
         argv = []
         for field in fields(self):
-            given, option = getattr(self, field.name), f"--{field.name.replace('_', '-')}"
+            given = getattr(self, field.name)
+            option = f"--{field.name.replace('_', '-')}"
             for value in given if isinstance(given, list) else [given] * (given != field.default):
                 text = str(value.absolute()) if isinstance(value, Path) else " ".join(str(value).split())
                 if not text.isprintable():
@@ -95,7 +100,8 @@ class NodeOptions:
 
 def with_node_options(function: Callable[..., None]) -> Callable[..., None]:
     """Let a command take each field of `NodeOptions` as an option, and get them together as its argument ``typed``."""
-    own, together = signature(function, eval_str=True), signature(NodeOptions).parameters
+    own = signature(function, eval_str=True)
+    together = signature(NodeOptions).parameters
 
     def flat(**given: Any) -> None:  # noqa: ANN401 - typer has converted them
         typed = NodeOptions(**{name: given.pop(name) for name in together})
@@ -103,7 +109,8 @@ def with_node_options(function: Callable[..., None]) -> Callable[..., None]:
 
     groups = (together.values() if name == "typed" else [each] for name, each in own.parameters.items())
     parameters = [each for group in groups for each in group]
-    flat.__doc__, flat.__annotations__ = function.__doc__, {each.name: each.annotation for each in parameters}
+    flat.__doc__ = function.__doc__
+    flat.__annotations__ = {each.name: each.annotation for each in parameters}
     vars(flat)["__signature__"] = own.replace(parameters=parameters)
     return flat
 

@@ -210,7 +210,8 @@ def trust(
         refusal = PermissionDenied("only root can change the keys that a node trusts")
         refusal.add_note(f"Next: {as_root()}")
         raise refusal from error
-    who, new = f"{printable(known.name)} ({known.tid})", "".join(public_key.split()).lower() or known.offered
+    who = f"{printable(known.name)} ({known.tid})"
+    new = "".join(public_key.split()).lower() or known.offered
     if not new:
         raise InputError(f"the node has refused no key of {who}; name the new one with --public-key")
     if not re.fullmatch("[0-9a-f]{64}", new):
@@ -283,7 +284,8 @@ def manager_for_node(session: Session, key: signing.Key, farm: str) -> host.Work
 
     If the session has another login, or is a guest at an open server, it adds the node first, to spare the approval.
     """
-    manager, role = session.manager, "host" if session.server is None else "stranger"
+    manager = session.manager
+    role = "host" if session.server is None else "stranger"
     with suppress(Unavailable):  # a server that does not answer may want a login
         role = getattr(manager, "role", role)
     if role == "host" or role.startswith("node:"):
@@ -304,7 +306,8 @@ def say_that_it_polls(
     """Print the id of a running node and the next command: its approval if it needs one, or else ``following``."""
     how = "once" if once else "until Ctrl-C; continue in another terminal"
     if is_journal():
-        how, following = "once" if once else "until it is stopped", ""
+        how = "once" if once else "until it is stopped"
+        following = ""
     session.say({"node_id": node_id}, f"Node {node_id} polls {how}.")
     with suppress(WorkloadManagerError):  # the server is unreachable, or older
         nodes = manager.nodes_find(farm_id=drafts.farm_of(manager, farm)).nodes

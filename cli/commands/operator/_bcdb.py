@@ -114,7 +114,8 @@ def backup(
     parent = Path(folder).expanduser()
     if keep:
         folder = str(parent / time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime()))
-    location, target = session.existing_location(), Path(folder).expanduser()
+    location = session.existing_location()
+    target = Path(folder).expanduser()
     with session.progress("Backing up") as progress:
         made = bcdb.back_up_store(location, target, compact=compact, verify=not no_verify, progress=progress)
     # The new one stays, even if a wrong clock gave others a later name.
@@ -138,7 +139,8 @@ def restore(session: Session, file: Backups) -> None:
 
     An existing store is never overwritten: restore into a new folder, stop the server, and swap the folders.
     """
-    target, sources = session.folder(), [Path(each).expanduser() for each in file]
+    target = session.folder()
+    sources = [Path(each).expanduser() for each in file]
     source = sources[0] if len(sources) == 1 else bcdb.newest_backup(sources)
     with session.progress("Restoring") as progress:
         made = bcdb.restore_store(source, target, progress)
@@ -178,7 +180,8 @@ def upgrade(session: Session, *, keep: Keep = None) -> None:
             location if bcdb.is_database(location) else session.folder(), keep=kept, progress=progress
         )
     if done.before == done.after:
-        sentence, keep = f"The store already has the current layout, {done.after}.", None
+        sentence = f"The store already has the current layout, {done.after}."
+        keep = None
     else:
         what = f"Upgraded the store from layout {done.before} to" if done.before else "Created a store with layout"
         kept_in = f" The old version is in {keep}." if keep is not None else ""

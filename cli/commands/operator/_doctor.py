@@ -31,8 +31,8 @@ from ..._text import Style, paint
 OK, WARNING, WRONG = State
 STYLES = {OK: Style.DIM, WARNING: Style.SECRET, WRONG: Style.ERROR}
 
-MAX_SKEW, MAX_SKEW_ERROR = 10, 300
-"""Seconds between two clocks: more than the first is a warning, more than the second an error."""
+MAX_SKEW = 10  # seconds between two clocks; more is a warning
+MAX_SKEW_ERROR = 300  # more is an error
 
 NETWORK_FILESYSTEMS = re.compile(
     "9p|afs|beegfs|ceph|cifs|coda|gfs2|glusterfs|gpfs|lustre|ncpfs|nfs4?|ocfs2|orangefs|smb2|smb3|smbfs|virtiofs"
@@ -65,7 +65,8 @@ def check_manager(session: Session, *, full: bool = False) -> list[Check]:
 
 def report(session: Session, found: Sequence[Check]) -> None:
     """Print checks as the result, each with its advice. If something is wrong, the command ends with status 1."""
-    healthy, lines = all(check.state is not WRONG for check in found), list[str]()
+    healthy = all(check.state is not WRONG for check in found)
+    lines = list[str]()
     for check in found:
         lines.append(paint(STYLES[check.state], f"{check.state:8}") + printable(check.sentence))
         if check.next:
@@ -210,7 +211,8 @@ def check_database(address: str, *, full: bool, progress: bcdb.Progress) -> Iter
 def _folder(folder: Path) -> Iterator[Check]:
     """Check the owner, the permissions, the disk and the free space of the folder."""
     files = [path for path in sorted(folder.iterdir()) if path.is_file()]
-    owner, found = folder.stat().st_uid, list[Check]()
+    owner = folder.stat().st_uid
+    found = list[Check]()
     for path in (folder, *files):
         status = path.stat()
         if status.st_mode & 0o077:
@@ -279,7 +281,8 @@ def _processes(processes: Sequence[int]) -> Iterator[Check]:
             folder = Path("/proc") / str(process)
             limits = (folder / "limits").read_text(encoding="ascii", errors="replace")
             if limit := re.search(r"^Max open files\s+(\d+)", limits, re.MULTILINE):
-                maximum, used = int(limit[1]), sum(1 for _ in (folder / "fd").iterdir())
+                maximum = int(limit[1])
+                used = sum(1 for _ in (folder / "fd").iterdir())
                 sentence = f"process {process} has {used:,} of at most {maximum:,} files open"
                 advice = "raise the limit (LimitNOFILE in the unit, or ulimit -n), and restart it; check who connects"
                 yield usage_check("open files", sentence, used / max(maximum, 1), advice)
@@ -359,7 +362,8 @@ def _progress(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
 
 def _work(found: bcdb.Examined, now: int) -> Iterator[Check]:
     """Report the nodes that do not fetch their work."""
-    history, old = History(Registry()), []
+    history = History(Registry())
+    old = []
     for work in found.work:
         with suppress(WorkloadManagerError):  # an entry that is missing or cannot be read has no time
             last: Any = history.decode(work.entry)

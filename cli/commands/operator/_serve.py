@@ -31,7 +31,8 @@ EASIEST = ("tcp", "unix", "tls")  # the schemes, the easiest for redis-cli first
 
 def _option(name: str, help_text: str, metavar: str | None) -> Any:  # noqa: ANN401 - typer's is private
     """Return an option, which can also be set by an environment variable."""
-    flag, variable = f"--{name.replace('_', '-')}", f"WORKLOADMANAGER_{name.upper()}"
+    flag = f"--{name.replace('_', '-')}"
+    variable = f"WORKLOADMANAGER_{name.upper()}"
     return Option(flag, metavar=metavar, help=help_text, envvar=variable, show_envvar=False)
 
 
@@ -126,7 +127,8 @@ def _announce(session: Session, configuration: Configuration, ready: server.Read
 def _first_steps(ready: server.Ready, configuration: Configuration) -> Iterator[str]:
     """Yield commands that work at the easiest address. If all are closed, say how others and the operator get in."""
     easiest, is_open = min(ready.addresses, key=lambda each: (not each[1], EASIEST.index(each[0].scheme)))
-    first, name = _reached(easiest), urlsplit(configuration.url).hostname
+    first = _reached(easiest)
+    name = urlsplit(configuration.url).hostname
     webs = sorted(ready.http, key=lambda each: not each[1])[:1]
     if is_open:
         yield f"redis-cli {_redis_cli(first)} {TRY}"

@@ -28,7 +28,10 @@ KeyFile = Annotated[str, Option(metavar="FILE", help="Its key; by default in the
 Root = Annotated[str, Option(metavar="FOLDER", help="Use this folder as /, and start nothing.")]
 
 _SMTP = re.compile(r"(?P<host>[^:/@\s]+)(:(?P<port>[0-9]{1,5}))?")
-_STARTTLS, _TLS = 587, 465  # ports
+
+# The ports of mail servers.
+_STARTTLS = 587
+_TLS = 465
 
 
 @command(

@@ -20,11 +20,15 @@ from ....private_files import replace_private_file
 from ....text_files import text_of
 from ..._lazy import server
 
-CONFIGURATION, SECRETS = Path("/etc/workloadmanager/serve.toml"), Path("/etc/workloadmanager/secrets.toml")
+CONFIGURATION = Path("/etc/workloadmanager/serve.toml")
+SECRETS = Path("/etc/workloadmanager/secrets.toml")
 MAIL_PASSWORD = "MAIL_PASSWORD"  # noqa: S105 - its name, in the file of secrets and in the environment
 
-_UNITS, _CERTBOT = Path("/etc/systemd/system"), Path("/etc/letsencrypt")
-_SERVICE, _BACKUP, _TIMER = "workloadmanager.service", "workloadmanager-backup.service", "workloadmanager-backup.timer"
+_UNITS = Path("/etc/systemd/system")
+_CERTBOT = Path("/etc/letsencrypt")
+_SERVICE = "workloadmanager.service"
+_BACKUP = "workloadmanager-backup.service"
+_TIMER = "workloadmanager-backup.timer"
 _PROGRAM = "/opt/workloadmanager/bin/workloadmanager"  # as the units among the examples name it
 
 _FIRST = """# The configuration of the grid. After a change: systemctl restart workloadmanager
@@ -75,10 +79,13 @@ class Installation:
     """
 
     def __init__(self, host: str, root: Path) -> None:
-        self.host, self.root, self.url = host, root, f"https://{host}"
+        self.host = host
+        self.root = root
+        self.url = f"https://{host}"
         self.is_here = root == Path("/")
         anywhere = ["0.0.0.0", *["[::]"] * _has_ipv6()]  # noqa: S104 - it serves the public
-        listen, http = [f"tls://{at}:{DEFAULT_PORT}" for at in anywhere], [f"https://{at}:443" for at in anywhere]
+        listen = [f"tls://{at}:{DEFAULT_PORT}" for at in anywhere]
+        http = [f"https://{at}:443" for at in anywhere]
         first = _FIRST.format(host=host, listen=tomlkit.item(listen).as_string(), http=tomlkit.item(http).as_string())
         if self.path_of(CONFIGURATION).exists():
             earlier, problems = server.read_configuration(self.path_of(CONFIGURATION))
@@ -88,7 +95,8 @@ class Installation:
                 raise Conflict(f"{self.path_of(CONFIGURATION)} is for another address than {self.url}: {advice}")
         if self.path_of(SECRETS).exists():
             server.read_secrets(self.path_of(SECRETS))
-        self._options, self._secrets = self._read(CONFIGURATION, first), self._read(SECRETS, "")
+        self._options = self._read(CONFIGURATION, first)
+        self._secrets = self._read(SECRETS, "")
         if "operator" not in self._secrets:
             self._secrets["operator"] = server.new_secret()
 
@@ -107,7 +115,8 @@ class Installation:
 
     def use_certificate(self, certificate: str, key: str) -> None:
         """Use these files; without them the earlier ones, or those of certbot."""
-        serve, live = self._options.setdefault("serve", {}), _CERTBOT / "live" / self.host
+        serve = self._options.setdefault("serve", {})
+        live = _CERTBOT / "live" / self.host
         if certificate:
             files = (Path(each).expanduser().absolute() for each in (certificate, key or certificate))
             serve["tls_certificate"], serve["tls_key"] = map(str, files)
@@ -115,7 +124,8 @@ class Installation:
             if not self.path_of(live).exists():
                 advice = f"sudo certbot certonly --standalone -d {self.host}"
                 raise NotFound(f"there is no certificate yet; name yours with --tls-certificate, or get one: {advice}")
-            serve["tls_certificate"], serve["tls_key"] = str(live / "fullchain.pem"), str(live / "privkey.pem")
+            serve["tls_certificate"] = str(live / "fullchain.pem")
+            serve["tls_key"] = str(live / "privkey.pem")
 
     def use_mail(self, url: str, password: str) -> None:
         """Send mail with a service."""
@@ -130,7 +140,8 @@ class Installation:
             raise Unavailable("this machine does not run systemd; --root FOLDER only writes the files")
         certificate, key = map(self.path_of, self._certificate())
         with TemporaryDirectory() as name:
-            file, secrets = Path(name, CONFIGURATION.name), Path(name, SECRETS.name)
+            file = Path(name, CONFIGURATION.name)
+            secrets = Path(name, SECRETS.name)
             replace_private_file(file, tomlkit.dumps(self._options).encode())
             replace_private_file(secrets, tomlkit.dumps(self._secrets).encode())
             given = {"store": ":memory:", "secrets": secrets, "tls_certificate": certificate, "tls_key": key}
