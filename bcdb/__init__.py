@@ -64,9 +64,11 @@ __all__ += ["Hear", "Room"]
 __all__ += ["Counts", "Together", "once_together"]
 
 
-def __getattr__(name: str) -> object:
-    """Import maintenance functions on first use, so that programs start faster."""
-    for module in ("._backup", "._examine", "._maintenance") if name in __all__ else ():
-        if found := getattr(import_module(module, __name__), name, None):
-            return globals().setdefault(name, found)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+if not TYPE_CHECKING:  # otherwise, type checkers accept every name
+
+    def __getattr__(name: str) -> object:
+        """Import maintenance functions on first use, so that programs start faster."""
+        for module in ("._backup", "._examine", "._maintenance") if name in __all__ else ():
+            if found := getattr(import_module(module, __name__), name, None):
+                return globals().setdefault(name, found)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -24,14 +24,16 @@ __all__ = ["Client", "InProgress", "NodeAgent", "Round", "Workload", "connect"]
 ssh_protocol = _ssh_protocol  # for the command line and the node alone
 
 
-def __getattr__(name: str) -> object:
-    """Import a client when it is first used: `Client` needs redis-py, and asyncssh is slow to load."""
-    if name == "SshConnection":
-        from ._ssh import SshConnection
+if not TYPE_CHECKING:  # otherwise, type checkers accept every name
 
-        return SshConnection
-    if name != "Client":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from ._client import Client
+    def __getattr__(name: str) -> object:
+        """Import a client when it is first used: `Client` needs redis-py, and asyncssh is slow to load."""
+        if name == "SshConnection":
+            from ._ssh import SshConnection
 
-    return Client
+            return SshConnection
+        if name != "Client":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from ._client import Client
+
+        return Client

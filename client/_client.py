@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import msgspec
 
@@ -17,6 +17,7 @@ from ..actors import seconds_to_wait
 from ..directory import FarmEntry, NodeEntry, Proof, UserEntry, errors_by_argument, same_name
 from ..errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable
 from ..host import Health, call_method
+from ..models.calls import CallMethods
 from ..schema import Registry, near_miss
 from ..signing import Key, sign_user
 from ._calls import ALL_CALLS, NAMES, REGISTRY, command_of, is_repeatable, lacking, read_pages, reply_of
@@ -28,7 +29,7 @@ _AS_MESSAGE_PACK = b'{"content_type":"json","response_type":"msgpack"}'
 """Requests MessagePack replies, which keep the types of numbers and bytes."""
 
 
-class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Client"]):
+class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Client"], CallMethods):
     """A client of a workload manager, made by `connect` (``docs/client.md``).
 
     Every documented call is a method with keyword arguments. Replies and errors are the same as with the handle that
@@ -51,11 +52,15 @@ class Client(AbstractContextManager["Client"], AbstractAsyncContextManager["Clie
         who = self._address.role or ("the owner of its secret" if self._address.secret else "nobody")
         return f"<Client of {self._address} as {who}{'' if self._close.alive else ', closed'}>"
 
-    def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - it never returns; the calls are set on the class
-        if name == "actors":
-            raise AttributeError("the actors run in the server; their calls are methods here, as reservation_list()")
-        public = [each for each in dir(self) if not each.startswith("_")]
-        raise AttributeError(f'there is no call "{name}"{near_miss(name, public)}')
+    if not TYPE_CHECKING:  # otherwise, type checkers accept every name
+
+        def __getattr__(self, name: str) -> NoReturn:
+            if name == "actors":
+                raise AttributeError(
+                    "the actors run in the server; their calls are methods here, as reservation_list()"
+                )
+            public = [each for each in dir(self) if not each.startswith("_")]
+            raise AttributeError(f'there is no call "{name}"{near_miss(name, public)}')
 
     @property
     def phonebook(self) -> Phonebook:
@@ -190,7 +195,7 @@ class Phonebook:
         signature = "" if key is None else sign_user(key, entry)
         with errors_by_argument(pubkey="public_key", signature="key"):
             try:
-                return cast("UserEntry", self._client.call("users_register", json=entry, signature=signature))
+                return self._client.users_register(json=entry, signature=signature)
             except PermissionDenied as error:
                 if key is not None:
                     raise
@@ -199,15 +204,15 @@ class Phonebook:
 
     def get(self, tid: int, /) -> UserEntry:
         """Return the user with a threebot id."""
-        return cast("UserEntry", self._client.call("users_get", tid=tid))
+        return self._client.users_get(tid=tid)
 
     def find(self, name: str) -> UserEntry:
         """Return the user with a name, ignoring case."""
-        return cast("UserEntry", self._client.call("users_get", name=name))
+        return self._client.users_get(name=name)
 
     def list(self) -> builtins.list[UserEntry]:
         """Return all users in the order of their threebot ids."""
-        return cast("builtins.list[UserEntry]", self._client.call("users_list").users)
+        return self._client.users_list().users
 
     def _with_tid(self, tid: int, name: str, public_key: str | None) -> UserEntry:
         """Return an existing user with this id. New users cannot choose their id."""
@@ -236,20 +241,20 @@ class Directory:
         if known and known[0].threebot_id == farmer_tid:
             return known[0]  # registering it again would remove all other fields
         with errors_by_argument(threebot_id="farmer_tid"):
-            reply = self._client.call("farms_register", farm={"name": name, "threebot_id": farmer_tid})
+            reply = self._client.farms_register(farm={"name": name, "threebot_id": farmer_tid})
         return self.get_farm(reply.farm_id)
 
     def get_farm(self, farm_id: int, /) -> FarmEntry:
         """Return the farm with an id."""
-        return cast("FarmEntry", self._client.call("farms_get", farm_id=farm_id))
+        return self._client.farms_get(farm_id=farm_id)
 
     def find_farm(self, name: str) -> FarmEntry:
         """Return the farm with a name, ignoring case."""
-        return cast("FarmEntry", self._client.call("farms_get", name=name))
+        return self._client.farms_get(name=name)
 
     def list_farms(self) -> list[FarmEntry]:
         """Return all farms in the order of their ids."""
-        return cast("list[FarmEntry]", self._client.call("farms_list").farms)
+        return self._client.farms_list().farms
 
     def add_node(
         self, *, node_id: str, farm_id: int, public_key: str | None = None, name: str | None = None
@@ -261,27 +266,27 @@ class Directory:
         """
         node = {"node_id": node_id, "farm_id": farm_id, "public_key_hex": public_key or ""}
         with errors_by_argument(public_key_hex="public_key"):
-            return cast("NodeEntry", self._client.call("nodes_add", node=node, name=name or ""))
+            return self._client.nodes_add(node=node, name=name or "")
 
     def approve_node(self, node_id: str, /, *, approved: bool = True) -> NodeEntry:
         """Approve a node, or revoke the approval, as its farmer or an operator."""
         try:
-            return cast("NodeEntry", self._client.call("nodes_approve", node_id=node_id, approved=approved))
+            return self._client.nodes_approve(node_id=node_id, approved=approved)
         except NotFound:  # perhaps an older server, where only an operator approves nodes
             if not approved:
                 raise
         node = {"node_id": node_id, "farm_id": self.get_node(node_id).farm_id, "approved": True}
-        return cast("NodeEntry", self._client.call("nodes_add", node=node))
+        return self._client.nodes_add(node=node)
 
     def names_of(self, node_ids: Iterable[str], /) -> Mapping[str, str]:
         """Return the names of those nodes that have one, by node id."""
         wanted = set(node_ids)
-        nodes = self._client.call("nodes_find").nodes
+        nodes = self._client.nodes_find().nodes
         return {each.node_id: each.name for each in nodes if each.name and each.node_id in wanted}
 
     def get_node(self, node_id: str, /, *, proofs: bool = True) -> NodeEntry:
         """Return the node with an id. It includes the hardware descriptions unless ``proofs`` is False."""
-        node = cast("NodeEntry", self._client.call("nodes_get", node_id=node_id))
+        node = self._client.nodes_get(node_id=node_id)
         if not proofs:
             node.proofs = []
         return node
@@ -292,7 +297,7 @@ class Directory:
 
     def list_nodes(self, farm_id: int | None = None) -> list[NodeEntry]:
         """Return the nodes of a farm, or all, sorted by id and without their proofs."""
-        return cast("list[NodeEntry]", self._client.call("nodes_list", farm_id=farm_id).nodes)
+        return self._client.nodes_list(farm_id=farm_id).nodes
 
 
 def _wait(future: Future[Any]) -> Any:  # noqa: ANN401 - the result of the future

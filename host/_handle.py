@@ -3,12 +3,13 @@
 import inspect
 from collections.abc import Callable, Iterator, Mapping
 from types import MethodType
-from typing import Any, Self, cast
+from typing import TYPE_CHECKING, Any, Self, cast
 
 from ..actors import CALLS, CallActor, call_of
 from ..bcdb import Store
 from ..directory import Directory, Phonebook
 from ..errors import InputError
+from ..models.calls import CallMethods
 from ..schema import Registry, near_miss
 from ._discovery import PackageRecord
 from ._health import Health, health_of
@@ -81,7 +82,7 @@ class _Actors(Mapping[str, ActorRef]):
         return f'there is no call "{name}"{near_miss(str(name), self) or "; list(wm.actors) has all"}'
 
 
-class WorkloadManager:
+class WorkloadManager(CallMethods):
     """A running workload manager, made by `start`. End it with a ``with`` block, or by `stop`.
 
     Every documented call is a method that takes its arguments by name (``docs/calls.md``), and so is every call of the
@@ -104,12 +105,14 @@ class WorkloadManager:
         packages = [name for name, record in self.packages.items() if record.status == "running"]
         return f"<WorkloadManager on {self._runtime.location}, {len(self.actors)} calls of {', '.join(packages)}>"
 
-    def __getattr__(self, name: str) -> Callable[..., Any]:
-        """Return a call of another package as a method."""
-        actor_ref = None if name.startswith("_") else self.actors.get(name)
-        if actor_ref is None:
-            raise AttributeError(f'there is no call "{name}"{near_miss(name, dir(self))}')
-        return MethodType(call_method(name, actor_ref.actor_class), self)
+    if not TYPE_CHECKING:  # otherwise, type checkers accept every name
+
+        def __getattr__(self, name: str) -> Callable[..., Any]:
+            """Return a call of another package as a method."""
+            actor_ref = None if name.startswith("_") else self.actors.get(name)
+            if actor_ref is None:
+                raise AttributeError(f'there is no call "{name}"{near_miss(name, dir(self))}')
+            return MethodType(call_method(name, actor_ref.actor_class), self)
 
     def __dir__(self) -> Iterator[str]:
         return iter({*super().__dir__(), *self.actors})

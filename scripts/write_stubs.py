@@ -1,59 +1,179 @@
 #!/usr/bin/env python3
-"""Write the types of documents for type checkers: ``models/documents.pyi``, from the models.
+"""Write the stubs in ``models/``: the types of documents, replies and calls, from the models and the actors.
 
-Run it with ``make stubs``. With ``--check`` it writes nothing, and fails if the file is not up to date.
+Run it with ``make stubs``. With ``--check`` it writes nothing, and fails if a file is not up to date.
 """
 
 from __future__ import annotations
 
 import inspect
+import subprocess
 import sys
+from collections.abc import Iterator, Mapping
+from itertools import product
 from pathlib import Path
 
-from workloadmanager.models import FOLDER, documents
+from workloadmanager import actors, directory
+from workloadmanager.actors import Call, call_of, larger_reply, schemas_of
+from workloadmanager.models import FOLDER, documents, replies
+from workloadmanager.models.calls import CallMethods
 from workloadmanager.schema import Property, Registry, Schema
 
-STUB = Path(__file__).parent.parent / "models" / "documents.pyi"
+STUBS = Path(__file__).parent.parent / "models"
+CALLS = [call_of(actor) for actor in (*actors.CALLS.values(), *directory.CALLS.values())]
+
 TYPES = {"I": "int", "T": "int", "E": "int", "F": "float", "B": "bool", "bytes": "bytes", "dict": "dict[str, Any]"}
-"""The types of fields by the kinds of the schema language; all others are texts."""
+"""The types of fields by the kinds of the schema language; all others are strings."""
+
+WIDER_ARGUMENTS = {
+    ("reservation_list", "state"): "str | int | Sequence[str | int]",
+    ("workload_deleted", "workload_id"): "str | int",
+}
+"""The arguments that their actor accepts in more forms than its ``in`` block declares."""
+
+WRITTEN_CLASSES = (documents.User, documents.Node, documents.Farm, documents.Location, documents.Amount)
+"""The classes that ``documents.py`` spells out."""
+
+DOCUMENT_TYPES = {
+    "tfgrid.directory.location.1": "Location",
+    "tfgrid.directory.node.resource.amount.1": "Amount",
+    **{url: name for name, (url, *_) in documents.MODELS.items()},
+}
+REPLY_TYPES = {url: name for name, url in replies.SCHEMAS.items()}
 
 
-def stub_of(registry: Registry) -> str:
-    """Return the stub: what the module defines itself, and the types with the fields of their models."""
-    names = {url: name for name, (url, *_) in documents.MODELS.items()}
-    own = [each for name, each in vars(documents).items() if inspect.isclass(each) and name not in names.values()]
-    own = [each for each in own if each.__module__ == documents.__name__]
-    names |= {each.__doc__.split("``")[1]: each.__name__ for each in own if hasattr(each, "__struct_fields__")}
-    blocks = ['"""The fields of the types. `make stubs` writes this file from the models."""']
-    blocks += ["from typing import Any, Protocol", "import msgspec"]
-    blocks += [inspect.getsource(each).strip() for each in own]
-    for name, (url, text, *more) in documents.MODELS.items():
-        above = ", ".join([*(base.__name__ for base in more), "Protocol"])
-        blocks.append(f'class {name}({above}):\n    """{text}."""\n\n{fields_of(registry.get(url), names)}')
-    return "\n\n".join(blocks) + "\n"
+def qualify_types(module: str, types: Mapping[str, str]) -> dict[str, str]:
+    """Return the names of types by url, as another module spells them."""
+    return {url: f"{module}.{name}" for url, name in types.items()}
 
 
-def fields_of(schema: Schema, names: dict[str, str]) -> str:
-    """Return the fields of a model with their types, a line for each."""
-    lines = [f"    {each.name}: {type_of(each, names)}" for each in schema.properties]
-    return "\n".join([*lines, *["    id: int"] * schema.has_id])
+ALL_TYPES = qualify_types("documents", DOCUMENT_TYPES) | qualify_types("replies", REPLY_TYPES)
 
 
-def type_of(field: Property, names: dict[str, str]) -> str:
-    """Return the type of a field. ``names`` has those of the models, by url."""
-    kind = field.kind.name
-    single = names[field.reference] if field.reference else TYPES.get(kind.removeprefix("L"), "str")
-    return f"list[{single}]" if kind.startswith("L") else single
+def render_documents(registry: Registry) -> Iterator[str]:
+    """Yield the parts of ``documents.pyi``."""
+    yield '"""The fields of the types. `make stubs` writes this file from the models."""'
+    yield "from typing import Any, Protocol"
+    yield "import msgspec"
+    yield from map(inspect.getsource, WRITTEN_CLASSES)
+    for name, (url, description, *bases) in documents.MODELS.items():
+        base_names = [base.__name__ for base in bases]
+        yield f'class {name}({", ".join([*base_names, "Protocol"])}):\n    """{description}."""'
+        yield render_fields(registry.get(url), DOCUMENT_TYPES)
+
+
+def render_replies(registry: Registry) -> Iterator[str]:
+    """Yield the parts of ``replies.pyi``."""
+    yield '"""The fields of replies. `make stubs` writes this file from the calls and ``_replies.toml``."""'
+    yield "from typing import Protocol"
+    yield "from . import documents"
+    for name, url in replies.SCHEMAS.items():
+        yield f"class {name}(Protocol):\n{render_fields(registry.get(url), ALL_TYPES | REPLY_TYPES)}"
+
+
+def render_calls(registry: Registry) -> Iterator[str]:
+    """Yield the parts of ``calls.pyi``."""
+    yield '"""The arguments and the reply of each call. `make stubs` writes this file from the actors."""'
+    yield "from collections.abc import Mapping, Sequence\nfrom typing import Literal, Protocol, overload"
+    yield "from . import documents, replies"
+    yield inspect.getsource(CallMethods)
+    for call in CALLS:
+        signatures = list(render_signatures(call, registry))
+        decorator = "    @overload\n" if len(signatures) > 1 else ""
+        for name in (call.name, *call.aliases):
+            yield "\n".join(f"{decorator}    def {name}{signature}: ..." for signature in signatures)
+
+
+def render_fields(schema: Schema, types: Mapping[str, str]) -> str:
+    """Return a line for each field of a schema. ``types`` has the names of other schemas' types, by url."""
+    lines = []
+    for field in schema.properties:
+        annotation = find_item_type(field, types)
+        if field.kind.name.startswith("L"):
+            annotation = f"list[{annotation}]"
+        lines.append(f"    {field.name}: {annotation}")
+    if schema.has_id:
+        lines.append("    id: int")
+    return "\n".join(lines)
+
+
+def find_item_type(field: Property, types: Mapping[str, str]) -> str:
+    """Return the type of a field, or of its items if it is a list."""
+    if not field.reference:
+        return TYPES.get(field.kind.name.removeprefix("L"), "str")
+    if field.reference not in types:
+        raise SystemExit(f"{field.reference} has no type: name it in models/documents.py or models/replies.py")
+    return types[field.reference]
+
+
+def find_reply_type(schema: Schema, registry: Registry) -> str:
+    """Return the type of a reply: its own, or that of a reply with the same fields."""
+    if schema.url in ALL_TYPES:
+        return ALL_TYPES[schema.url]
+    for url in REPLY_TYPES:
+        if render_fields(registry.get(url), ALL_TYPES) == render_fields(schema, ALL_TYPES):
+            return ALL_TYPES[url]
+    raise SystemExit(f"{schema.url} has no type: name it in models/replies.py")
+
+
+def render_signatures(call: Call, registry: Registry) -> Iterator[str]:
+    """Yield the signature of a call. If flags such as ``status`` change its reply, each combination has its own."""
+    schemas = schemas_of(call, registry)
+    arguments = {field.name: render_argument(call, field) for field in schemas.input.properties}
+    flags = [name for name in arguments if larger_reply(call.name, {name: True})]
+    reply_types = []
+    for values in product((False, True), repeat=len(flags)):
+        given = dict(zip(flags, values, strict=True))
+        url = larger_reply(call.name, given)
+        reply_type = find_reply_type(registry.get(url) if url else schemas.output, registry)
+        reply_types.append(reply_type)
+        literals = {flag: "Literal[True]" if given[flag] else "Literal[False] | None = ..." for flag in flags}
+        yield render_signature(arguments | literals, reply_type)
+    if flags:  # for flags that are known only at run time
+        yield render_signature(arguments, " | ".join(reply_types))
+
+
+def render_signature(arguments: Mapping[str, str], reply_type: str) -> str:
+    """Return the signature of a method that takes its arguments by name."""
+    if not arguments:
+        return f"(self) -> {reply_type}"
+    parameters = ", ".join(f"{name}: {annotation}" for name, annotation in arguments.items())
+    return f"(self, *, {parameters}) -> {reply_type}"
+
+
+def render_argument(call: Call, field: Property) -> str:
+    """Return the annotation of an argument, with a default if it is optional. None counts as left out."""
+    annotation = find_item_type(field, ALL_TYPES)
+    if field.reference:
+        annotation += " | Mapping[str, object]"
+    elif field.kind.name == "T":
+        annotation += " | str"
+    if field.kind.name.startswith("L"):
+        annotation = f"Sequence[{annotation}]"
+    annotation = WIDER_ARGUMENTS.get((call.name, field.name), annotation)
+    return annotation if field.name in call.required else f"{annotation} | None = ..."
+
+
+def format_stub(path: Path, parts: Iterator[str]) -> str:
+    """Return the text of a stub as ruff formats it."""
+    command = [sys.executable, "-m", "ruff", "format", "--stdin-filename", str(path)]
+    return subprocess.check_output(command, input="\n\n".join(parts), encoding="utf-8")  # noqa: S603 - a fixed command
 
 
 def main() -> int:
     """Write the stubs, or check that they are up to date."""
     registry = Registry(clock=lambda: 0)
     registry.add_folder(FOLDER)
-    text = stub_of(registry)
-    if "--check" in sys.argv[1:]:
-        return int(STUB.read_text(encoding="utf-8") != text)
-    STUB.write_text(text, encoding="utf-8")
+    for call in CALLS:
+        schemas_of(call, registry)
+    for name, render in {"documents": render_documents, "replies": render_replies, "calls": render_calls}.items():
+        path = STUBS / f"{name}.pyi"
+        text = format_stub(path, render(registry))
+        if "--check" not in sys.argv[1:]:
+            path.write_text(text, encoding="utf-8")
+        elif path.read_text(encoding="utf-8") != text:
+            print(f"models/{path.name} is out of date: run make stubs")
+            return 1
     return 0
 
 

@@ -28,23 +28,23 @@ LAYERS = {
     "released": 1,
     "text_files": 1,
     "schema": 2,
-    "models": 2,
-    "rules": 3,
-    "address": 3,
-    "signing": 4,
-    "bcdb": 3,
-    "actors": 4,
-    "directory": 5,
-    "drafts": 6,
-    "host": 6,
-    "web": 7,
-    "client": 7,
-    "server": 8,
-    "node": 8,
-    "launcher": 9,
-    "cli": 10,
-    "threebot": 11,
-    "": 12,
+    "models": 3,
+    "rules": 4,
+    "address": 4,
+    "signing": 5,
+    "bcdb": 4,
+    "actors": 5,
+    "directory": 6,
+    "drafts": 7,
+    "host": 7,
+    "web": 8,
+    "client": 8,
+    "server": 9,
+    "node": 9,
+    "launcher": 10,
+    "cli": 11,
+    "threebot": 12,
+    "": 13,
 }
 COPIED_TO_USERS = Path("cli/shop/test_shop.py")  # it imports as their programs do
 MAX_FUNCTION_LINES = 60
@@ -143,7 +143,7 @@ def test_the_wheel_holds_exactly_what_the_repository_ships(wheel):
         members = {name for name in archive.namelist() if ".dist-info/" not in name}
     shipped = {f"workloadmanager/{path.as_posix()}" for path in package_modules()}
     shipped |= {f"workloadmanager/models/{path.name}" for path in (REPOSITORY / "models").glob("*.toml")}
-    shipped |= {"workloadmanager/models/documents.pyi"}
+    shipped |= {f"workloadmanager/models/{name}.pyi" for name in ("calls", "documents", "replies")}
     shipped |= {f"workloadmanager/server/http/{path.name}" for path in (REPOSITORY / "server/http").glob("rapidoc-*")}
     shipped |= {f"workloadmanager/cli/shop/{name}" for name in ("README.md", "item.toml", "package.toml")}
     shipped |= {f"workloadmanager/{path.relative_to(REPOSITORY)}" for path in (REPOSITORY / "web").glob("[!_]*/*")}

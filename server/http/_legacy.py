@@ -218,9 +218,9 @@ async def _nodes(request: LegacyRequest) -> AsyncIterator[object]:
     minimums = {name: _amount(query[name], name) for name in ("cru", "mru", "sru", "hru") if query.get(name)}
     async for node in request.each("nodes_list", filters):
         if all(getattr(node.total_resources, name) >= amount for name, amount in minimums.items()):
-            yield format_node(
-                await request.call("nodes_get", {"node_id": node.node_id}) if _wants_proofs(request) else node
-            )
+            if _wants_proofs(request):
+                node = await request.call("nodes_get", {"node_id": node.node_id})
+            yield format_node(node)
 
 
 def _amount(text: str, name: str) -> int:

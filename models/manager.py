@@ -1,0 +1,91 @@
+"""What a workload manager in this process and a client of a server have in common."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Protocol
+
+from .calls import CallMethods
+from .documents import FarmEntry, NodeEntry, UserEntry
+
+if TYPE_CHECKING:
+    from ..schema import Registry
+
+
+class PhonebookMethods(Protocol):
+    """The users, in the store or at a server."""
+
+    def add(self, *, name: str, public_key: str, tid: int | None = None) -> UserEntry:
+        """Add a user."""
+
+    def get(self, tid: int, /) -> UserEntry:
+        """Return the user with a threebot id."""
+
+    def find(self, name: str) -> UserEntry:
+        """Return the user with a name, ignoring case."""
+
+    def list(self) -> Sequence[UserEntry]:
+        """Return all users in the order of their threebot ids."""
+
+
+class DirectoryMethods(Protocol):
+    """Farms and nodes, in the store or at a server."""
+
+    def add_farm(self, *, name: str, farmer_tid: int) -> FarmEntry:
+        """Add the farm of a user."""
+
+    def get_farm(self, farm_id: int, /) -> FarmEntry:
+        """Return the farm with an id."""
+
+    def find_farm(self, name: str) -> FarmEntry:
+        """Return the farm with a name, ignoring case."""
+
+    def list_farms(self) -> list[FarmEntry]:
+        """Return all farms in the order of their ids."""
+
+    def add_node(
+        self, *, node_id: str, farm_id: int, public_key: str | None = None, name: str | None = None
+    ) -> NodeEntry:
+        """Add a node to a farm."""
+
+    def approve_node(self, node_id: str, /, *, approved: bool = True) -> NodeEntry:
+        """Approve a node, or revoke the approval."""
+
+    def get_node(self, node_id: str, /, *, proofs: bool = ...) -> NodeEntry:
+        """Return the node with an id."""
+
+    def names_of(self, node_ids: Iterable[str], /) -> Mapping[str, str]:
+        """Return the names of those nodes that have one, by node id."""
+
+    def list_nodes(self, farm_id: int | None = None) -> list[NodeEntry]:
+        """Return the nodes of a farm, or all, sorted by id."""
+
+
+class Manager(CallMethods, Protocol):
+    """The result of `workloadmanager.start` or of `workloadmanager.connect`, for code that works with both."""
+
+    @property
+    def phonebook(self) -> PhonebookMethods:
+        """The users."""
+
+    @property
+    def directory(self) -> DirectoryMethods:
+        """Farms and nodes."""
+
+    @property
+    def registry(self) -> Registry:
+        """The schemas of models and calls."""
+
+
+class CallProxy(CallMethods):
+    """Has each call as a method, and passes its name and arguments to a function that makes it."""
+
+    def __init__(self, make_call: Callable[[str, Mapping[str, object]], object]) -> None:
+        self._make_call = make_call
+
+    if not TYPE_CHECKING:  # otherwise, type checkers accept every name
+
+        def __getattr__(self, name: str) -> Callable[..., object]:
+            if name.startswith("_"):
+                raise AttributeError(name)
+            return lambda **arguments: self._make_call(name, arguments)

@@ -1,0 +1,69 @@
+"""The types of replies and of their parts, for annotations.
+
+The objects themselves are made at start from the ``out`` blocks of the calls, and from ``_replies.toml``. Type checkers
+read the fields of these types in ``replies.pyi``, which ``make stubs`` writes from the same sources.
+"""
+
+_CALL = "actors.tfgrid.workloadmanager"
+
+SCHEMAS = {
+    # Reservations
+    "ReservationWithStatus": f"{_CALL}.reservation_get.status",
+    "ReservationWithHistory": f"{_CALL}.reservation_get.history",
+    "ReservationWithHistoryAndStatus": f"{_CALL}.reservation_get.history.status",
+    "ReservationList": f"{_CALL}.reservation_list.out",
+    "ReservationListWithStatuses": f"{_CALL}.reservation_list.status",
+    "ReservationKeys": f"{_CALL}.reservation_keys.out",
+    "ReservationState": f"{_CALL}.set_workload_result.out",
+    "SigningProgress": f"{_CALL}.sign_provision.out",
+    "HistoryEntry": "tfgrid.workloads.reservation.history.entry.1",
+    "RevisionList": f"{_CALL}.reservation_revisions.out",
+    "Revision": "tfgrid.workloads.revision.1",
+    "RevisionStep": "tfgrid.workloads.revision.step.1",
+    # The status of a reservation
+    "Status": "tfgrid.workloads.status.1",
+    "StatusWorkload": "tfgrid.workloads.status.workload.1",
+    "StatusSite": "tfgrid.workloads.status.site.1",
+    "StatusTask": "tfgrid.workloads.status.task.1",
+    "StatusPrice": "tfgrid.workloads.status.price.1",
+    "StatusPayment": "tfgrid.workloads.status.payment.1",
+    "StatusRefund": "tfgrid.workloads.status.refund.1",
+    # Who has to act
+    "Attention": f"{_CALL}.reservations_attention.out",
+    "AttentionCounts": "tfgrid.workloads.attention.counts.1",
+    "AttentionActor": "tfgrid.workloads.attention.actor.1",
+    "AttentionReservation": "tfgrid.workloads.attention.reservation.1",
+    "ClockConfirmation": f"{_CALL}.clock_confirm.out",
+    # Polls
+    "WorkloadList": f"{_CALL}.workloads_list.out",
+    "WorkloadListWithEnds": f"{_CALL}.workloads_list.ends",
+    # Nodes
+    "NodeList": f"{_CALL}.nodes_list.out",
+    "NodeName": f"{_CALL}.nodes_resolve.out",
+    "NodeUpdate": f"{_CALL}.nodes_offer.out",
+    "NodeResources": "tfgrid.directory.node.room.1",
+    "FoundNodeList": f"{_CALL}.nodes_find.out",
+    "FoundNode": "tfgrid.directory.node.found.1",
+    "JoinedNode": f"{_CALL}.nodes_join.out",
+    "StoredProof": f"{_CALL}.nodes_add_proof.out",
+    "PublicInterfaceVersion": f"{_CALL}.nodes_set_public_iface.out",
+    # Farms
+    "FarmList": f"{_CALL}.farms_list.out",
+    "FarmTerms": f"{_CALL}.farms_terms.out",
+    "FarmAcceptance": f"{_CALL}.farms_accept.out",
+    "FarmEarnings": f"{_CALL}.farms_earnings.out",
+    "EarningsMonth": "tfgrid.directory.farm.earnings.month.1",
+    "EarningsPayment": "tfgrid.directory.farm.earnings.payment.1",
+    "RegisteredFarm": f"{_CALL}.farms_register.out",
+    "JoinToken": f"{_CALL}.farms_token.out",
+    "JoinTokenUse": f"{_CALL}.farms_joined.out",
+    # Users
+    "UserList": f"{_CALL}.users_list.out",
+    "UserCounter": f"{_CALL}.users_counter.out",
+    "NotificationSettings": f"{_CALL}.users_get_notifications.out",
+    "ConfirmedAddress": f"{_CALL}.users_confirm_notifications.out",
+}
+"""By type, the url of its schema. Replies with the same fields share a type."""
+
+for _name, _url in SCHEMAS.items():
+    globals()[_name] = type(_name, (), {"__doc__": f"An object of ``{_url}``.", "__module__": __name__})

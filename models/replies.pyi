@@ -1,0 +1,368 @@
+"""The fields of replies. `make stubs` writes this file from the calls and ``_replies.toml``."""
+
+from typing import Protocol
+
+from . import documents
+
+class ReservationWithStatus(Protocol):
+    reservation: documents.Reservation
+    status: Status
+
+class ReservationWithHistory(Protocol):
+    reservation: documents.Reservation
+    history: list[HistoryEntry]
+    waits_for: str
+    metadata: str
+
+class ReservationWithHistoryAndStatus(Protocol):
+    reservation: documents.Reservation
+    history: list[HistoryEntry]
+    waits_for: str
+    metadata: str
+    status: Status
+
+class ReservationList(Protocol):
+    reservations: list[documents.Reservation]
+
+class ReservationListWithStatuses(Protocol):
+    reservations: list[documents.Reservation]
+    statuses: list[Status]
+
+class ReservationKeys(Protocol):
+    name: str
+    keys: list[str]
+    changes: list[str]
+    signatures: list[str]
+    json: str
+
+class ReservationState(Protocol):
+    next_action: int
+
+class SigningProgress(Protocol):
+    next_action: int
+    signed: list[int]
+    needed: int
+    missing: list[int]
+
+class HistoryEntry(Protocol):
+    epoch: int
+    call: str
+    who: str
+    from_state: str
+    to_state: str
+
+class RevisionList(Protocol):
+    revisions: list[Revision]
+    customer_tid: int
+    current: int
+    next: int
+    base: str
+    last_id: int
+
+class Revision(Protocol):
+    number: int
+    epoch: int
+    since: int
+    outcome: str
+    reason: str
+    plan: list[RevisionStep]
+    prices: list[StatusPrice]
+    signers: list[int]
+    farmers: list[int]
+    images: list[str]
+    json: str
+    signature: str
+
+class RevisionStep(Protocol):
+    workload_id: int
+    kind: str
+    name: str
+    action: str
+    fields: list[str]
+    text: str
+
+class Status(Protocol):
+    summary: str
+    workloads: list[StatusWorkload]
+    tasks: list[StatusTask]
+    ends: int
+    asked: int
+    asked_ends: list[int]
+    requests: int
+    prices: list[StatusPrice]
+    added: list[StatusPrice]
+    refunds: list[StatusRefund]
+    payments: list[StatusPayment]
+    name: str
+    revision: int
+    waiting: int
+    warnings: list[str]
+    sites: list[StatusSite]
+
+class StatusWorkload(Protocol):
+    workload_id: str
+    node_id: str
+    status: str
+    message: str
+    address: str
+    name: str
+    ports: list[str]
+    http_ports: list[int]
+    image_digest: str
+    done: bool
+    revision: int
+    reverted: bool
+
+class StatusSite(Protocol):
+    name: str
+    url: str
+    port: int
+    workload_id: str
+    node_id: str
+    status: str
+    message: str
+    cname: str
+
+class StatusTask(Protocol):
+    who: str
+    does: str
+    until: int
+    done: int
+    needed: int
+    free: bool
+
+class StatusPrice(Protocol):
+    farm_id: int
+    farmer_tid: int
+    amount: str
+    currency: str
+    account: str
+    monthly: str
+    reference: str
+
+class StatusPayment(Protocol):
+    farm_id: int
+    farmer_tid: int
+    number: int
+    revision: int
+    state: str
+    reference: str
+    account: str
+    currency: str
+    amount: str
+    begins: int
+    ends: int
+    confirmed: int
+    ran: str
+    remaining: str
+    forfeited: str
+    owed: str
+    returned: str
+
+class StatusRefund(Protocol):
+    farmer_tid: int
+    number: int
+    reason: str
+    amount: str
+    revision: int
+
+class Attention(Protocol):
+    counts: AttentionCounts
+    actors: list[AttentionActor]
+    waiting: list[AttentionReservation]
+    urgent: int
+    silence_since: int
+    clock: str
+
+class AttentionCounts(Protocol):
+    create: int
+    sign: int
+    pay: int
+    deploy: int
+    delete: int
+    invalid: int
+    deleted: int
+
+class AttentionActor(Protocol):
+    who: str
+    name: str
+    does: str
+    reservations: list[int]
+    number: int
+    until: int
+    urgent: bool
+    silent: int
+    free: bool
+    nodes: list[str]
+
+class AttentionReservation(Protocol):
+    reservation_id: int
+    state: str
+    since: int
+    until: int
+    urgent: bool
+
+class ClockConfirmation(Protocol):
+    gap: int
+
+class WorkloadList(Protocol):
+    workloads: list[documents.Workload]
+
+class WorkloadListWithEnds(Protocol):
+    workloads: list[documents.Workload]
+    ends: list[int]
+
+class NodeList(Protocol):
+    nodes: list[documents.NodeEntry]
+
+class NodeName(Protocol):
+    node_id: str
+    name: str
+
+class NodeUpdate(Protocol):
+    node_id: str
+    updated: int
+
+class NodeResources(Protocol):
+    cpu: int
+    memory: int
+    hdd: int
+    ssd: int
+    millicores: int
+
+class FoundNodeList(Protocol):
+    nodes: list[FoundNode]
+
+class FoundNode(Protocol):
+    node_id: str
+    name: str
+    farm_id: int
+    farm: str
+    city: str
+    country: str
+    known: bool
+    total: NodeResources
+    reserved: NodeResources
+    used: NodeResources
+    free: NodeResources
+    seen: int
+    kinds: list[str]
+    images: list[str]
+    public_ip6: bool
+    approved: bool
+    paused: bool
+    features: list[str]
+    root_size: int
+    architecture: str
+    registries: list[str]
+    gateway: str
+    name_price: str
+    ssh_port: int
+
+class JoinedNode(Protocol):
+    node_id: str
+    farm_id: int
+    farm_name: str
+
+class StoredProof(Protocol):
+    node_id: str
+    created: int
+    hardware_hash: str
+    disk_hash: str
+
+class PublicInterfaceVersion(Protocol):
+    node_id: str
+    version: int
+
+class FarmList(Protocol):
+    farms: list[documents.FarmEntry]
+
+class FarmTerms(Protocol):
+    farm_id: int
+    customers: list[int]
+    everybody: bool
+    millicores: int
+    memory: int
+    disk: int
+    seconds: int
+    currency: str
+    digits: int
+    cru: float
+    mru: float
+    hru: float
+    sru: float
+    account: str
+    contact: str
+
+class FarmAcceptance(Protocol):
+    farm_id: int
+    customers: list[int]
+    everybody: bool
+    millicores: int
+    memory: int
+    disk: int
+    seconds: int
+    started: list[int]
+
+class FarmEarnings(Protocol):
+    months: list[EarningsMonth]
+    payments: list[EarningsPayment]
+
+class EarningsMonth(Protocol):
+    month: str
+    currency: str
+    payments: int
+    received: str
+    returned: str
+    earned: str
+    owed: str
+    credit: str
+
+class EarningsPayment(Protocol):
+    reservation_id: int
+    customer_tid: int
+    customer: str
+    number: int
+    revision: int
+    state: str
+    reference: str
+    currency: str
+    amount: str
+    begins: int
+    ends: int
+    confirmed: int
+    ran: str
+    remaining: str
+    forfeited: str
+    owed: str
+    returned: str
+
+class RegisteredFarm(Protocol):
+    farm_id: int
+
+class JoinToken(Protocol):
+    token: str
+    until: int
+    number: int
+
+class JoinTokenUse(Protocol):
+    node_id: str
+    until: int
+
+class UserList(Protocol):
+    users: list[documents.UserEntry]
+
+class UserCounter(Protocol):
+    counter: int
+
+class NotificationSettings(Protocol):
+    service: str
+    address: str
+    about: list[str]
+    services: list[str]
+    unconfirmed: bool
+    asked: int
+
+class ConfirmedAddress(Protocol):
+    service: str
+    address: str
