@@ -13,14 +13,14 @@ def problems(count):
     return [Problem(f"mistake {number}", path="field") for number in range(count)]
 
 
-def test_one_mistake_is_the_error_itself():
+def test_one_problem_is_the_error_itself():
     """With its path, and where a file is wrong with its place."""
     error = InputError.of([Problem("is wrong", path="field", source="model.toml", line=3)], call="get")
     assert (error.message, error.path, error.call) == ("model.toml:3: is wrong", "field", "get")
     assert len(error.errors) == 1
 
 
-def test_several_mistakes_are_all_there_in_their_order():
+def test_several_errors_are_all_there_in_their_order():
     """Up to a hundred."""
     error = InputError.of(problems(100))
     assert error.errors == tuple(problems(100))
@@ -29,7 +29,7 @@ def test_several_mistakes_are_all_there_in_their_order():
 
 
 @pytest.mark.parametrize(("count", "written"), [(101, "101"), (8_334, "8,334")])
-def test_of_more_mistakes_the_first_hundred_are_there_and_how_many_there_are(count, written):
+def test_of_more_errors_the_first_hundred_are_there_and_how_many_there_are(count, written):
     """In the message and in what programs read."""
     error = InputError.of(problems(count))
     assert error.errors[:100] == tuple(problems(100))
@@ -38,13 +38,13 @@ def test_of_more_mistakes_the_first_hundred_are_there_and_how_many_there_are(cou
     assert error.message.endswith(f"; field: mistake 99; these are the first 100 of {written} mistakes")
 
 
-def test_an_error_is_of_a_mistake():
+def test_an_error_is_of_one_problem():
     """Of none, it would say nothing."""
     with pytest.raises(ValueError, match="at least one"):
         InputError.of([])
 
 
-def test_a_text_of_nothing_but_mistakes_makes_a_short_error():
+def test_a_text_of_nothing_but_problems_makes_a_short_error():
     """However long it is."""
     with pytest.raises(SchemaError) as caught:
         Registry().add_text("@url = some.url.1\n" + "x\n" * 8_000)

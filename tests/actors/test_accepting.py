@@ -22,7 +22,7 @@ def states(new_world, reservation):
 
 
 @pytest.mark.slow
-def test_a_free_order_of_a_trusted_customer_runs_at_once_and_the_history_says_why(new_world):
+def test_a_free_reservation_of_a_trusted_customer_runs_at_once_and_the_history_says_why(new_world):
     accept(new_world, add=[new_world.alice.tid], caller=user(new_world.frank))
     one = order(new_world)
     last = new_world.get(one).history[-1]
@@ -72,7 +72,7 @@ def test_the_rule_of_a_nodes_buyer_does_not_accept_for_the_seller(new_world):
     assert new_world.state(waiting) == "pay"
 
 
-def test_the_limits_count_all_free_orders_of_one_customer(new_world):
+def test_the_limits_count_all_free_reservations_of_one_customer(new_world):
     accept(new_world, everybody=True, disk=150, seconds=30 * DAY)
     first = order(new_world)
     assert [order(new_world, {new_world.north: size}).next_action for size in (51, 50)] == ["pay", "deploy"]
@@ -132,7 +132,7 @@ def test_a_price_on_credit_falls_by_what_would_be_owed(new_world):
     assert (states(new_world, one), books(new_world, one)) == ([("paid", "4.00")], [{"ran": "4.00"}])
 
 
-def test_nothing_is_due_for_an_accepted_part_of_an_order_that_never_runs(new_world):
+def test_nothing_is_due_for_an_accepted_part_of_a_reservation_that_never_runs(new_world):
     set_prices(new_world)
     accept(new_world, add=[new_world.alice.tid])
     one = order(new_world, {new_world.north: 100, new_world.south: 1})
@@ -151,7 +151,7 @@ def test_pages_can_foresee_what_a_rule_will_accept(new_world):
     assert len(new_world.get(one).history) == 1
 
 
-def test_everybody_does_not_extend_an_order_whose_price_was_agreed_elsewhere(new_world):
+def test_everybody_does_not_extend_a_reservation_whose_price_was_agreed_elsewhere(new_world):
     one = order(new_world)
     new_world.sign(one, "farmer", new_world.frank)
     accept(new_world, everybody=True)
@@ -159,7 +159,7 @@ def test_everybody_does_not_extend_an_order_whose_price_was_agreed_elsewhere(new
     assert states(new_world, one) == [("paid", ""), ("due", "")]
 
 
-def test_an_accepted_order_counts_for_the_limits_also_after_its_hold_was_released(new_world):
+def test_an_accepted_reservation_counts_for_the_limits_also_after_its_hold_was_released(new_world):
     accept(new_world, everybody=True, disk=100)
     order(new_world, {new_world.north: 100, new_world.south: 1}, wait=30)
     new_world.clock.now += 8 * DAY

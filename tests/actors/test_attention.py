@@ -124,7 +124,7 @@ def test_a_customer_is_told_in_the_last_tenth_of_the_time(world):
     assert waiting(world) == []
 
 
-def test_of_a_long_order_its_customer_is_told_seven_days_before_the_end(world):
+def test_of_a_long_reservation_its_customer_is_told_seven_days_before_the_end(world):
     end = NOW + 365 * 86400
     one = world.bring("deploy", world.order(expiration_reservation=end))
     world.report(f"{one.id}-1", world.north)

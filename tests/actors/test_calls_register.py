@@ -245,7 +245,7 @@ FOLLOWING = {
 
 
 @pytest.mark.parametrize(("path", "value", "fragment"), ROWS)
-def test_a_single_mistake_is_reported_with_its_path(world, path, value, fragment):
+def test_a_single_error_is_reported_with_its_path(world, path, value, fragment):
     reservation = order(world)
     put(reservation, path, value)
     if fragment is None:
@@ -257,7 +257,7 @@ def test_a_single_mistake_is_reported_with_its_path(world, path, value, fragment
     assert set(paths(problems)) - FOLLOWING.get(path, set()) == {where}
 
 
-def test_all_mistakes_are_reported_at_once(world):
+def test_all_errors_are_reported_at_once(world):
     reservation = order(world)
     for path, value in ((f"{CONTAINER}.flist", ""), (f"{MOUNT}.volume_id", "99-1"), ("customer_tid", 77)):
         put(reservation, path, value)
@@ -267,7 +267,7 @@ def test_all_mistakes_are_reported_at_once(world):
     assert (len(problems), problems[-1].message.startswith("these are the first 100 of")) == (101, True)
 
 
-def test_an_order_of_nothing_by_nobody_is_refused(world):
+def test_a_reservation_of_nothing_by_nobody_is_refused(world):
     """And the ids of one and of two workloads are named."""
     assert "the reservation has no workloads" in [problem.message for problem in refused(world, {"customer_tid": 1})]
     assert paths(refused(world, {"data_reservation": world.order()})) == ["customer_tid"]
@@ -562,7 +562,7 @@ def test_a_private_key_is_refused_in_a_field_that_only_the_signed_text_has(world
     assert [(each.path, each.message[:17]) for each in problems] == [("json", "has a private key")]
 
 
-def test_signed_extras_hide_no_other_mistake(world):
+def test_signed_extras_hide_no_other_error(world):
     """However many there are."""
     volume = {"node_id": world.north.node_id, "size": 1, "extra": 1}
     data = world.order(volumes=[{**volume, "workload_id": path} for path in range(1, 61)], extra=1)
@@ -702,7 +702,7 @@ def test_a_key_is_forgotten_after_thirty_days(new_world):
     assert made == [151, 152, 153]
 
 
-def test_a_key_is_short_and_counts_for_one_order_of_who_can_sign(new_world):
+def test_a_key_is_short_and_counts_for_one_reservation_of_who_can_sign(new_world):
     order = new_world.order()
     new_world.register(order, idempotency_key="order-7")
     sent = {"reservation": {"customer_tid": new_world.alice.tid, DATA: new_world.order()}, "idempotency_key": "order-7"}
@@ -719,7 +719,7 @@ def test_a_key_is_short_and_counts_for_one_order_of_who_can_sign(new_world):
 @pytest.mark.parametrize(
     "new_world", [{}, {"unbound_signatures": "refuse"}], indirect=True, ids=["single-use", "refuse"]
 )
-def test_a_signature_that_does_not_verify_is_refused_after_all_mistakes(new_world):
+def test_a_signature_that_does_not_verify_is_refused_after_all_errors(new_world):
     """Where plain ones are refused, the error says what to do."""
     data, before = new_world.order(), new_world.content()
     text = spelled(data)

@@ -89,20 +89,20 @@ def test_what_does_not_fit_beside_others_is_refused_with_what_is_free_and_the_ne
 
 
 @pytest.mark.parametrize("state", ["invalid", "deleted"])
-def test_a_reservation_that_is_over_keeps_no_room(world: World, state: str) -> None:
+def test_a_reservation_that_is_over_keeps_no_capacity(world: World, state: str) -> None:
     world.bring(state, disks(world, 100))
     world.call("reservation_list")
     world.register(disks(world, 100))
 
 
-def test_a_deletion_frees_room_that_was_counted(world: World) -> None:
+def test_a_deletion_frees_capacity_that_was_counted(world: World) -> None:
     one = world.register(disks(world, 100))
     world.call("nodes_find")
     world.call("sign_delete", caller=OPERATOR, reservation_id=one.id)
     world.register(disks(world, 100))
 
 
-def test_a_workload_that_failed_keeps_its_room_as_it_can_be_tried_again(world: World) -> None:
+def test_a_workload_that_failed_keeps_its_capacity_as_it_can_be_retried(world: World) -> None:
     one = world.bring("deploy", disks(world, 60, 40))
     world.call("nodes_find")  # it is in the sums from now on
     world.report(f"{one.id}-1", world.north, "error")

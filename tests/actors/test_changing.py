@@ -89,7 +89,7 @@ def test_replies_keep_the_first_text_so_that_earlier_clients_can_extend_and_dele
 
 
 @pytest.mark.slow
-def test_another_encoding_of_the_same_order_touches_nothing(app):
+def test_another_encoding_of_the_same_reservation_touches_nothing(app):
     draft = app.edited(4, hub_url="", farmer_tid=0)
     draft["containers"].reverse()
     assert (app.change(dict(reversed(draft.items()))).plan, app.queued()) == ([], {})
@@ -173,7 +173,7 @@ def test_only_a_running_reservation_changes(new_world, guarded):
         (1, {"iprange": "10.0.0.0/8"}, "networks[0].iprange"),
     ],
 )
-def test_what_cannot_change_and_what_no_order_can_have_is_refused(unchanged_app, number, fields, path):
+def test_what_cannot_change_and_what_no_reservation_can_have_is_refused(unchanged_app, number, fields, path):
     assert paths(unchanged_app.refused(unchanged_app.edited(number, **fields))) == [path]
 
 
@@ -248,7 +248,9 @@ def test_a_volume_stays_while_a_version_that_mounts_it_may_run(app):
 
 
 @pytest.mark.slow
-def test_a_volume_stays_while_another_order_mounts_it_also_one_that_came_while_the_revision_waited(new_world, guarded):
+def test_a_volume_stays_while_another_reservation_mounts_it_also_one_that_came_while_the_revision_waited(
+    new_world, guarded
+):
     guarded.change(guarded.without(2, 3, delete_data=[2]))
     mount = {"volume_id": f"{guarded.id}-2", "mountpoint": "/data"}
     new_world.register(new_world.order(volumes=[], containers=[container(new_world, 1, volumes=[mount])]))
@@ -264,7 +266,7 @@ def test_a_node_that_cannot_change_anything_is_refused_before_anybody_signs(new_
     assert "its farmer has to upgrade it" in str(app.refused(app.edited(4, flist=NEW)))
 
 
-def test_what_is_lost_or_tried_again_does_not_change(new_world, app):
+def test_what_is_lost_or_retried_does_not_change(new_world, app):
     new_world.report(f"{app.id}-4", new_world.north, "error")
     new_world.call("workload_retry", gwid=f"{app.id}-4")
     assert app.refused(app.edited(4, flist=NEW)).kind == Conflict.kind

@@ -119,7 +119,7 @@ def test_a_dry_run_has_the_warnings_before_anything_is_stored(world):
     assert world.refused("reservation_register", reservation=draft, status=True).path == "status"
 
 
-def test_a_container_with_data_in_its_root_is_tried_again_only_if_the_data_can_go(world):
+def test_a_container_with_data_in_its_root_is_retried_only_if_the_data_can_go(world):
     reservation = world.bring("deploy", order(world))
     report(world, reservation, DB, "error", image_volumes=["/var/lib/mysql"])
     report(world, reservation, APP, "error")
@@ -130,7 +130,7 @@ def test_a_container_with_data_in_its_root_is_tried_again_only_if_the_data_can_g
     assert {each.content["workload_id"] for each in world.polled(world.north, reservation) if each.to_delete} == {2, 3}
 
 
-def test_a_network_is_not_tried_again_at_the_cost_of_its_containers_data(world):
+def test_a_network_is_not_retried_at_the_cost_of_its_containers_data(world):
     reservation = world.bring("deploy", order(world))
     report(world, reservation, 1, "error")
     report(world, reservation, APP, image_volumes=["/var/lib/mysql"])

@@ -49,7 +49,7 @@ def test_a_message_may_be_any_mapping_and_may_be_told(world):
     assert world.call("reservation_get", reservation_id=before - 1).next_action == "create"
 
 
-def test_blocks_that_do_not_fit_are_a_mistake_at_the_start(world):
+def test_blocks_that_do_not_fit_are_an_error_at_the_start(world):
     class Odd(CallActor):
         """Takes something else than it says.
 

@@ -151,7 +151,7 @@ def test_an_end_before_the_present_one_or_too_far_away_is_refused(new_world, run
         new_world.answer("extend", running, new_world.alice, until=new_world.clock.now + 11 * 365 * DAY)
 
 
-def test_who_signed_the_deletion_cannot_ask_for_a_later_end(new_world, running):
+def test_who_signed_the_deletion_cannot_ask_for_an_extension(new_world, running):
     until = end_of(running) + DAY
     new_world.answer("extend", running, new_world.alice, until=until)
     new_world.sign(running, "delete", new_world.bob)
@@ -175,7 +175,7 @@ def test_only_a_signature_that_names_the_request_counts(new_world, running):
 
 @pytest.mark.parametrize("new_world", [{"unbound_signatures": "accept"}], indirect=True)
 @pytest.mark.parametrize("form", ["id-bound", "plain"])
-def test_signatures_of_older_programs_say_nothing_about_a_later_end(new_world, running, form):
+def test_signatures_of_older_programs_say_nothing_about_an_extension(new_world, running, form):
     """Whatever the operator accepts for other purposes."""
     until = end_of(running) + DAY
     new_world.extend(running, until)
@@ -190,7 +190,7 @@ def test_signatures_of_older_programs_say_nothing_about_a_later_end(new_world, r
 
 
 @pytest.mark.slow
-def test_the_signed_order_keeps_its_first_end_and_each_workload_has_its_own(new_world, running):
+def test_the_signed_reservation_keeps_its_first_end_and_each_workload_has_its_own(new_world, running):
     until = end_of(running) + DAY
     new_world.extend(running, until, new_world.frank)
     stored = new_world.get(running).reservation
@@ -200,7 +200,7 @@ def test_the_signed_order_keeps_its_first_end_and_each_workload_has_its_own(new_
     assert new_world.status(running).ends == end_of(running), "the earlier one"
 
 
-def test_a_declined_order_is_invalid_and_says_why(new_world):
+def test_a_declined_reservation_is_invalid_and_says_why(new_world):
     one = new_world.bring("pay")
     assert new_world.answer("decline", one, new_world.frank, reason="no disks left").next_action == "invalid"
     assert new_world.status(one).summary == "was declined by frank.3bot (no disks left)"
@@ -218,7 +218,7 @@ def refunds(new_world, reservation):
     return [(each.farmer_tid, each.number) for each in new_world.status(reservation).refunds]
 
 
-def test_money_for_an_order_that_never_ran_is_named_until_it_is_back(new_world):
+def test_money_for_a_reservation_that_never_ran_is_named_until_it_is_back(new_world):
     one = new_world.bring("pay", on_both(new_world))
     new_world.sign(one, "farmer", new_world.frank)
     new_world.clock.now += HOUR
@@ -239,7 +239,7 @@ def test_money_at_one_farmer_is_named_if_another_declines(new_world):
     assert waiting(new_world) == {("alice", "payment_returned"), ("frank", "refund")}
 
 
-def test_who_deletes_an_order_that_ran_gets_no_money_back(new_world, running):
+def test_who_deletes_a_reservation_that_ran_gets_no_money_back(new_world, running):
     new_world.sign(running, "delete", new_world.bob, new_world.carol)
     assert refunds(new_world, running) == []
 
@@ -340,7 +340,7 @@ def test_a_new_request_ends_nothing_that_still_waits_for_its_payment(new_world, 
 
 
 @pytest.mark.slow
-def test_an_order_of_an_earlier_version_ends_on_nodes_that_were_sold_since(new_world, running, tmp_path):
+def test_a_reservation_of_an_earlier_version_ends_on_nodes_that_were_sold_since(new_world, running, tmp_path):
     """Such an order does not say whose each node was. That is found out at the first start."""
     farm = new_world.manager.directory.add_farm(name="buyer", farmer_tid=new_world.mallory.tid)
     new_world.call("nodes_edit", node_id=new_world.south.node_id, farm_id=farm.id)

@@ -48,7 +48,7 @@ def test_deadlines_that_have_passed_count_for_everybody_who_reads(full):
     assert world.polled(world.north, ended)
 
 
-def test_a_dry_run_stores_nothing_and_needs_no_room_for_it():
+def test_a_dry_run_stores_nothing_and_needs_no_space_for_it():
     """Also where the server counts the reserved capacity."""
     with World({"map_size": 2**20, "overbooking": "refuse"}) as world:
         world.register()
@@ -57,7 +57,7 @@ def test_a_dry_run_stores_nothing_and_needs_no_room_for_it():
         assert world.call("reservation_register", reservation=reservation, dry_run=True).next_action == "create"
 
 
-def test_who_has_to_act_and_which_room_is_free_are_told_too(full):
+def test_who_has_to_act_and_which_capacity_is_free_are_told_too(full):
     world, made = full
     attention = world.call("reservations_attention")
     assert (attention.counts.invalid, attention.counts.delete) == (1, 1)

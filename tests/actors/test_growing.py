@@ -46,7 +46,7 @@ def ask_for_later(app, days=30):
     return until
 
 
-def test_added_room_costs_todays_price_until_the_end_and_waits_for_the_farmer(new_world, app):
+def test_added_capacity_costs_todays_price_until_the_end_and_waits_for_the_farmer(new_world, app):
     new_world.clock.now += 15 * DAY
     set_prices(new_world, cru=5)
     reply = app.change(with_cores(app, 3))
@@ -62,13 +62,13 @@ def test_added_room_costs_todays_price_until_the_end_and_waits_for_the_farmer(ne
     assert [each.received for each in new_world.call("farms_earnings", farm_id=1).months] == ["16.00"]
 
 
-def test_a_farmer_confirms_more_room_also_without_prices(new_world):
+def test_a_farmer_confirms_more_capacity_also_without_prices(new_world):
     app = App(new_world)
     assert app.change(app.edited(2, size=11)).farmers == [new_world.frank.tid]
 
 
 @pytest.mark.slow
-def test_shrinking_returns_no_money_and_keeps_the_room_so_going_back_is_free(new_world, app):
+def test_shrinking_returns_no_money_and_keeps_the_capacity_so_going_back_is_free(new_world, app):
     grow(app, 3)
     app.change(with_cores(app, 1))
     app.work()
@@ -78,7 +78,7 @@ def test_shrinking_returns_no_money_and_keeps_the_room_so_going_back_is_free(new
 
 
 @pytest.mark.slow
-def test_an_extension_prices_the_present_size_and_gives_up_spare_room_once_it_is_paid(new_world, app):
+def test_an_extension_prices_the_present_size_and_gives_up_spare_capacity_once_it_is_paid(new_world, app):
     grow(app, 3)
     app.change(with_cores(app, 2))
     until = ask_for_later(app)
@@ -112,7 +112,7 @@ def test_an_extension_that_was_declined_is_not_paid_at_the_price_of_a_smaller_si
     assert (app.status().ends < until, owed(new_world, app.reservation)) == (True, ["11.00 EUR"])
 
 
-def test_a_farmer_can_decline_more_room(new_world, app):
+def test_a_farmer_can_decline_more_capacity(new_world, app):
     app.change(with_cores(app, 3))
     app.answer("decline", new_world.frank, reason="no cores left")
     last = app.history().revisions[-1]
@@ -124,7 +124,7 @@ def test_a_farmer_can_decline_more_room(new_world, app):
     )
 
 
-def test_days_for_which_added_room_waited_are_owed(new_world, app):
+def test_days_for_which_added_capacity_waited_are_owed(new_world, app):
     app.change(with_cores(app, 3))
     new_world.clock.now += 5 * DAY
     app.answer("change-paid", new_world.frank)
@@ -132,7 +132,7 @@ def test_days_for_which_added_room_waited_are_owed(new_world, app):
 
 
 @pytest.mark.slow
-def test_added_room_is_paid_back_like_the_rest(new_world, app):
+def test_added_capacity_is_paid_back_like_the_rest(new_world, app):
     grow(app, 3)
     new_world.clock.now += 15 * DAY
     new_world.call("sign_delete", caller=OPERATOR, reservation_id=app.id)
@@ -158,7 +158,7 @@ def test_everybody_grows_within_the_limits(new_world):
     assert {each.state for each in app.status().payments} == {"free"}
 
 
-def test_a_free_order_pays_for_what_it_adds_once_the_farm_has_prices(new_world):
+def test_a_free_reservation_pays_for_what_it_adds_once_the_farm_has_prices(new_world):
     new_world.call("farms_accept", farm_id=1, everybody=True)
     app = App(new_world)
     set_prices(new_world)
@@ -187,7 +187,7 @@ def test_a_paused_node_takes_changes_and_no_growth(new_world, app):
 
 
 @pytest.mark.slow
-def test_a_revision_needs_free_room_when_it_is_signed_and_when_it_begins_to_count():
+def test_a_revision_needs_free_capacity_when_it_is_signed_and_when_it_begins_to_count():
     with World({"overbooking": "refuse"}) as own:
         own.call("nodes_update_total_capacity", node_id=own.north.node_id, resource={"cru": 2, "mru": 2, "hru": 30})
         app = App(own)
@@ -200,7 +200,7 @@ def test_a_revision_needs_free_room_when_it_is_signed_and_when_it_begins_to_coun
         assert refusal.value.next_step.startswith("reservation decline")
 
 
-def test_a_trusted_customer_adds_room_on_credit_where_the_price_is_agreed_elsewhere(new_world):
+def test_a_trusted_customer_adds_capacity_on_credit_where_the_price_is_agreed_elsewhere(new_world):
     app = App(new_world)
     new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
     app.change(app.edited(2, size=11))

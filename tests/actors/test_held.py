@@ -90,7 +90,7 @@ def test_a_port_that_the_node_reports_is_taken(new_world):
 
 
 @pytest.mark.slow
-def test_orders_of_earlier_versions_that_share_a_name_go_on(new_world):
+def test_reservations_of_earlier_versions_that_share_a_name_go_on(new_world):
     documents = new_world.context().documents
     made = [new_world.bring("deploy", network(new_world, port=port, name=str(port))) for port in (6001, 6002)]
 
@@ -111,7 +111,7 @@ def test_orders_of_earlier_versions_that_share_a_name_go_on(new_world):
 
 
 @pytest.mark.slow
-def test_a_later_order_adds_a_node_to_a_network(new_world):
+def test_a_later_reservation_adds_a_node_to_a_network(new_world):
     """It has the same key, port and subnet on the first node, and other addresses."""
 
     def shop(address, *others, key="J6FrOXIkKVLnkOVrL9RxBXkCYdtu9eJIZBjL2qNTaV0=", port=6001):

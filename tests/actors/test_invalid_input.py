@@ -139,6 +139,6 @@ BAD_INPUTS = [
 
 
 @pytest.mark.parametrize(("call", "change", "kind", "path"), BAD_INPUTS, ids=lambda value: str(value)[:40])
-def test_a_single_mistake_is_named(unchanged, call, change, kind, path):
+def test_a_single_error_is_named(unchanged, call, change, kind, path):
     error = refused(unchanged, call, {**GOOD[call], **change})
     assert (type(error), error.path) == (kind, path)

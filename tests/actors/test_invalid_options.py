@@ -111,14 +111,14 @@ OTHER_PROBLEMS = [
 
 
 @pytest.mark.parametrize(("fields", "path"), SEALABLE_PROBLEMS + OTHER_PROBLEMS, ids=lambda each: ascii(each)[:40])
-def test_a_mistake_is_refused_with_its_path(world, fields, path):
+def test_invalid_input_is_refused_with_its_path(world, fields, path):
     found = problems_of(world, order(world, [{"workload_id": DB, **fields}]))
     assert list(found) == [f"[0].{path}"]
     assert "hunter2" not in str(found.values()) or path == "name"
 
 
 @pytest.mark.parametrize(("fields", "path"), SEALABLE_PROBLEMS, ids=lambda each: ascii(each)[:40])
-def test_a_node_finds_the_same_mistake_in_what_was_sealed(fields, path):
+def test_a_node_finds_the_same_error_in_what_was_sealed(fields, path):
     assert sealed_problems_of(fields, {"volumes": [{"mountpoint": "/data"}]}) == [f"sealed.{path}"]
 
 
@@ -146,7 +146,7 @@ def test_every_option_is_accepted_as_people_use_it(world):
     assert described["command"] == r"'' 'ü\n'"
 
 
-def test_all_mistakes_come_at_once_with_those_of_the_workloads(world):
+def test_all_errors_come_at_once_with_those_of_the_workloads(world):
     options = [
         {"workload_id": DB, "comand": ["a"], "init": 1, "user": "a b"},
         {"workload_id": DB},

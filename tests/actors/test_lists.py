@@ -131,7 +131,7 @@ def test_an_envelope_has_what_a_node_needs(world):
     assert world.get(one).reservation.data_reservation.containers[0].volumes[0].volume_id == "-3"
 
 
-def test_a_node_gets_what_a_container_reserves_if_its_order_does_not_say_it(world):
+def test_a_node_gets_what_a_container_reserves_if_its_reservation_does_not_say_it(world):
     """One core and 1 GiB; nodes do not know the number that means unset."""
     data = world.every_kind()
     data["containers"][0]["capacity"] = {"cpu": None}

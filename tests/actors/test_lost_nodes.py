@@ -33,7 +33,7 @@ def lost(new_world, reservation):
     return [each.status for each in status.workloads], [(each.farmer_tid, each.number) for each in status.refunds]
 
 
-def test_orders_that_wait_for_a_lost_node_become_invalid_and_payments_are_named(new_world, on_both):
+def test_reservations_that_wait_for_a_lost_node_become_invalid_and_payments_are_named(new_world, on_both):
     waiting, paid = new_world.register(on_both()), new_world.bring("pay", on_both())
     new_world.sign(paid, "farmer", new_world.grace)
     other = new_world.register(
@@ -142,7 +142,7 @@ def test_a_node_that_is_lost_after_the_deletion_was_signed_owes_nothing(new_worl
     assert lost(new_world, deleting) == (["lost", "pending"], [])
 
 
-def test_money_that_is_back_for_an_order_that_never_ran_leaves_nodes_in_peace(new_world):
+def test_money_that_is_back_for_a_reservation_that_never_ran_leaves_nodes_in_peace(new_world):
     waiting = new_world.bring("pay")
     lose(new_world, new_world.north)
     new_world.sign(waiting, "farmer", new_world.frank)
@@ -170,7 +170,7 @@ def test_other_nodes_of_a_farmer_with_a_lost_one_go_on(new_world):
 
 
 @pytest.mark.slow
-def test_a_farmer_whose_nodes_are_all_lost_is_not_asked_for_a_later_end(new_world, on_both):
+def test_a_farmer_whose_nodes_are_all_lost_is_not_asked_for_an_extension(new_world, on_both):
     running = new_world.bring("deploy", on_both())
     lose(new_world, new_world.north)
     new_world.extend(running, running.data_reservation.expiration_reservation + DAY)

@@ -46,7 +46,7 @@ def test_a_node_is_found_with_its_offer_until_it_makes_another(new_world):
     assert not any(getattr(found(new_world), name) for name in more)
 
 
-def test_the_mistakes_of_an_offer_come_at_once(new_world):
+def test_the_errors_of_an_offer_come_at_once(new_world):
     wrong = {"root_size": -1, "registries": ["a.example", "https://a.example", "a:70000"], "features": ["x" * 5000]}
     refusal = new_world.refused("nodes_offer", node_id=new_world.north.node_id, kinds=["volume"], **wrong)
     assert {each.path for each in refusal.problems} == {"features[0]", "root_size", "registries[1]", "registries[2]"}
@@ -173,7 +173,7 @@ def test_a_quarter_of_a_core_costs_a_quarter_and_roots_cost_nothing(new_world):
     assert prices == ["26.00", "14.00"]
 
 
-def test_roots_have_to_fit_beside_the_volumes_of_an_order(new_world):
+def test_roots_have_to_fit_beside_the_volumes_of_a_reservation(new_world):
     equip(new_world, root_size=2, hru=13)
     fragment = (
         "needs 14 GiB of hard disk with the workloads before it and the roots of its containers, but its node has 13"

@@ -123,7 +123,7 @@ def test_a_reservation_that_was_returned_can_be_registered_with_its_options(worl
     assert world.status(world.call("reservation_register", reservation=checked)).workloads[0].name == "db"
 
 
-def test_an_idempotency_key_does_not_return_an_order_with_other_options(world):
+def test_an_idempotency_key_does_not_return_a_reservation_with_other_options(world):
     data = order(world, NAMED)
     first = world.register(data, idempotency_key="options")
     assert world.register(data, idempotency_key="options").id == first.id

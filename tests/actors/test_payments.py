@@ -41,14 +41,14 @@ def test_payments_go_to_the_present_account(new_world):
     assert asked(new_world, running)[1][3] == "new bank"
 
 
-def test_the_buyer_of_a_farm_is_not_paid_for_earlier_orders(new_world):
+def test_the_buyer_of_a_farm_is_not_paid_for_earlier_reservations(new_world):
     waiting = new_world.bring("pay", disks(new_world, {new_world.north: 100}))
     new_world.call("farms_edit", farm_id=1, farmer_tid=new_world.mallory.tid, wallet_addresses=["the buyer's bank"])
     assert asked(new_world, waiting) == [("due", "10.00", "order 1", "first bank")]
 
 
 @pytest.mark.parametrize(("waited", "moved"), [(3600, 0), (3601, 3601), (6 * DAY, 6 * DAY)])
-def test_the_end_moves_by_the_time_that_an_order_with_a_price_waits_beyond_an_hour(new_world, waited, moved):
+def test_the_end_moves_by_the_time_that_a_reservation_with_a_price_waits_beyond_an_hour(new_world, waited, moved):
     one = new_world.bring("pay", disks(new_world, {new_world.north: 300}, days=8))
     new_world.clock.now += waited
     new_world.sign(one, "farmer", new_world.frank)
@@ -68,7 +68,7 @@ def test_an_extension_begins_at_the_moved_end(new_world):
     assert books(new_world, one) == [{"remaining": "30.00"}, {"remaining": "10.00"}]
 
 
-def test_the_end_of_an_order_without_a_price_stays(new_world):
+def test_the_end_of_a_reservation_without_a_price_stays(new_world):
     one = new_world.bring("pay", disks(new_world, {new_world.south: 1}))
     new_world.clock.now += 5 * DAY
     new_world.sign(one, "farmer", new_world.grace)

@@ -75,14 +75,14 @@ def test_the_customer_signs_the_prices(priced):
     assert priced.sign(one, "customer", priced.alice).next_action == "sign"
 
 
-def test_a_trial_shows_the_prices_and_the_text_can_be_sent_back(priced):
+def test_a_dry_run_shows_the_prices_and_the_text_can_be_sent_back(priced):
     data = order(priced, priced.north)
     reservation = {"customer_tid": priced.alice.tid, "data_reservation": data}
     tried = priced.call("reservation_register", reservation=reservation, dry_run=True)
     assert priced.register_signed(json.loads(tried.json)).next_action == "sign"
 
 
-def test_an_order_of_an_older_program_is_taken_and_has_the_price_of_the_moment(priced):
+def test_a_reservation_of_an_older_program_is_taken_and_has_the_price_of_the_moment(priced):
     one = priced.register_signed(order(priced, priced.north))
     assert amounts(priced.status(one).prices) == ["0.50 EUR"]
     assert "prices" not in json.loads(one.json)
@@ -108,7 +108,7 @@ def test_a_signed_price_below_the_present_one_is_refused(priced, offer, found):
     assert str(caught.value).endswith(f"farm 1 asks for 0.50 EUR now, and the order offers {found}")
 
 
-def test_a_repeated_order_is_found_after_the_price_has_risen(priced):
+def test_a_repeated_reservation_is_found_after_the_price_has_risen(priced):
     sent = order(priced, priced.north) | {"prices": [{"farm": 1, "amount": "0.50", "currency": "EUR"}]}
     one = priced.register_signed(sent)
     priced.call("farms_edit", farm_id=1, resource_prices=[{**PRICES, "hru": 7}])
@@ -117,7 +117,7 @@ def test_a_repeated_order_is_found_after_the_price_has_risen(priced):
 
 
 @pytest.mark.slow
-def test_a_later_end_costs_the_same_for_each_day(priced):
+def test_an_extension_costs_the_same_for_each_day(priced):
     one = priced.bring("deploy", order(priced, priced.north, priced.south))
     until = one.data_reservation.expiration_reservation + 60 * DAY
     reply = priced.call("reservation_get", reservation_id=one.id, status=True, until=until)
@@ -174,6 +174,6 @@ def test_a_farm_keeps_what_is_not_given_and_can_be_free_again(priced):
         ({"wallet_addresses": ["x" * 256]}, "wallet_addresses[0]"),
     ],
 )
-def test_mistakes_in_prices_and_accounts_are_refused(priced, values, path):
+def test_invalid_prices_and_accounts_are_refused(priced, values, path):
     refusal = priced.refused("farms_edit", farm_id=1, **values)
     assert (refusal.kind, refusal.path) == (InputError.kind, path)

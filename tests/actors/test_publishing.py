@@ -86,7 +86,7 @@ def test_a_field_publish_of_a_clients_own_is_ignored(world):
     assert (world.status(one).sites, sites_of(text)) == ([], ())
 
 
-def test_a_key_of_one_order_is_refused_for_the_same_with_another_name(world):
+def test_a_key_of_one_reservation_is_refused_for_the_same_with_another_name(world):
     world.register(website(world, site(world)), idempotency_key="once")
     with pytest.raises(Conflict):
         world.register(website(world, site(world, "band")), idempotency_key="once")
@@ -112,7 +112,7 @@ def test_a_key_of_one_order_is_refused_for_the_same_with_another_name(world):
         ({"gateway": "south"}, "gateway"),
     ],
 )
-def test_a_name_with_a_mistake_is_refused_with_its_path(shared, fields, path):
+def test_an_invalid_name_is_refused_with_its_path(shared, fields, path):
     assert problems_of(shared, website(shared, site(shared) | fields)) == [f"publish[0].{path}"]
 
 
@@ -122,7 +122,7 @@ def test_a_name_needs_a_gateway_that_reaches_its_container(world):
     assert "publish[0].workload_id" in problems_of(world, website(world, site(world, workload_id=2), containers=alone))
 
 
-def test_an_order_has_each_name_once_and_at_most_twenty(world):
+def test_a_reservation_has_each_name_once_and_at_most_twenty(world):
     assert problems_of(world, website(world, site(world), site(world, port=81))) == ["publish[1].name"]
     assert problems_of(world, website(world, *[site(world, f"n{number}") for number in range(21)])) == ["publish"]
 
@@ -134,20 +134,20 @@ def test_a_name_is_held_from_the_signature_of_its_customer(world):
     assert (is_free(world), is_free(world, "band")) == (False, True)
 
 
-def test_of_two_unsigned_orders_the_second_signature_is_refused(world):
+def test_of_two_unsigned_reservations_the_second_signature_is_refused(world):
     one = world.register(website(world, site(world)))
     world.register_signed(website(world, site(world), number=1), world.bob)
     with pytest.raises(Conflict, match="another customer"):
         world.sign(one, "customer", world.alice)
 
 
-def test_a_name_that_never_ran_is_free_when_its_order_ends(world):
+def test_a_name_that_never_ran_is_free_when_its_reservation_ends(world):
     one = world.register_signed(website(world, site(world)))
     world.clock.now = one.data_reservation.expiration_provisioning + 1
     assert is_free(world)
 
 
-def test_an_unpaid_order_gives_up_its_name_with_its_room_and_cannot_be_paid_once_another_has_it(world):
+def test_an_unpaid_reservation_gives_up_its_name_with_its_capacity_and_cannot_be_paid_once_another_has_it(world):
     one = world.register_signed(website(world, site(world), expiration_provisioning=world.clock.now + 20 * DAY))
     world.clock.now += 8 * DAY
     world.register_signed(website(world, site(world), number=1), world.bob)
@@ -163,7 +163,7 @@ def test_a_name_stays_with_its_customer_for_thirty_days_after_it_ran(world):
     assert is_free(world)
 
 
-def test_a_customer_moves_a_name_by_ordering_it_again_and_keeps_it_when_the_first_order_goes(world):
+def test_a_customer_moves_a_name_by_ordering_it_again_and_keeps_it_when_the_first_reservation_goes(world):
     app = Website(world, site(world))
     second = world.register_signed(website(world, site(world), expiration_reservation=world.clock.now + 90 * DAY))
     world.sign(second, "farmer", world.frank, world.grace)
@@ -193,7 +193,7 @@ def test_the_status_says_which_names_are_served(world):
     assert names(app) == {"choir": "pending", "band": "pending"}
 
 
-def test_a_name_that_fails_is_no_reason_to_make_its_network_anew(world):
+def test_a_name_that_fails_is_no_reason_to_make_its_network_again(world):
     app = Website(world, site(world))
     app.serve("error", "choir.gw.example has no certificate yet", [])
     assert world.refused("workload_retry", gwid=f"{app.id}-1").kind == "conflict"
@@ -283,6 +283,6 @@ def test_gateways_are_found_with_their_domain_and_their_price(world):
 @pytest.mark.parametrize(
     "offer", [{"gateway": "example"}, {"gateway": "GW.example"}, {"name_price": "-1"}, {"ssh_port": 70000}]
 )
-def test_an_offer_with_a_mistake_is_refused(world, offer):
+def test_an_invalid_offer_is_refused(world, offer):
     about = {"node_id": world.south.node_id, "kinds": ["network"], "gateway": "gw.example"}
     assert [world.refused("nodes_offer", **about | offer).path] == list(offer)

@@ -153,14 +153,14 @@ def test_an_extension_has_a_price_at_a_farmer_whose_only_node_comes_back(new_wor
     assert [each.amount for each in new_world.status(running).added] == ["10.00"]
 
 
-def test_nothing_of_a_payment_runs_while_the_order_waits_for_another_farmer(new_world, west):
+def test_nothing_of_a_payment_runs_while_the_reservation_waits_for_another_farmer(new_world, west):
     waiting = new_world.bring("pay", disks(new_world, {west: 100, new_world.south: 1}))
     new_world.sign(waiting, "farmer", new_world.frank)
     after(new_world, 5)
     assert books(new_world, waiting)[0] == {"remaining": "10.00"}
 
 
-def test_an_order_with_only_lost_nodes_cannot_be_extended(new_world, running, west):
+def test_a_reservation_with_only_lost_nodes_cannot_be_extended(new_world, running, west):
     lose(new_world, west)
     lose(new_world, new_world.north)
     with pytest.raises(Conflict, match="are lost; order it again"):
@@ -214,7 +214,7 @@ def test_the_reservations_of_a_farm_include_those_on_its_lost_nodes(new_world, w
     assert [each.id for each in new_world.call("reservation_list", farm_id=1).reservations] == [only_there.id]
 
 
-def test_an_order_says_that_its_node_is_offline_until_it_polls_again(new_world):
+def test_a_reservation_says_that_its_node_is_offline_until_it_polls_again(new_world):
     running = new_world.bring("deploy", disks(new_world, {new_world.north: 1}, days=90))
     new_world.polled(new_world.north, running)
     new_world.report(f"{running.id}-1", new_world.north)

@@ -61,7 +61,7 @@ def test_what_the_operator_deleted_is_owed_and_counts_in_the_earnings(manager):
 
 
 @pytest.mark.slow
-def test_an_unpaid_order_holds_its_room_for_seven_days_from_the_first_start(store, clock):
+def test_an_unpaid_reservation_holds_its_capacity_for_seven_days_from_the_first_start(store, clock):
     def reserved_after(days):
         clock.now += days * DAY
         with workloadmanager.start(store, clock=clock, packages=None) as manager:

@@ -53,7 +53,7 @@ def running(manager):
     return [each.id for each in manager.reservation_list(state="deploy").reservations]
 
 
-def test_its_orders_are_there_and_one_that_is_extended_outlives_the_others(stored, version):
+def test_its_reservations_are_there_and_one_that_is_extended_outlives_the_others(stored, version):
     clock, later = Clock(), [46] if version == "711fa72" else []
     with workloadmanager.start(stored, clock=clock, packages=None) as manager:
         orders = manager.reservation_list(limit=40).reservations

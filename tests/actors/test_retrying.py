@@ -40,7 +40,7 @@ def test_a_failed_container_is_deleted_and_runs_again(new_world, order):
 
 
 @pytest.mark.slow
-def test_a_failed_disk_needs_a_word_and_takes_its_container_along(new_world, order):
+def test_a_failed_volume_needs_a_word_and_takes_its_container_along(new_world, order):
     gwid = f"{order.id}-3"
     new_world.report(gwid, new_world.north, "error")
     with pytest.raises(Conflict, match="can have data") as refusal:
@@ -59,7 +59,7 @@ def test_asking_twice_is_asking_once(new_world, order):
     assert new_world.get(order) == before
 
 
-def test_what_runs_cannot_be_tried_again(new_world, order):
+def test_what_runs_cannot_be_retried(new_world, order):
     with pytest.raises(Conflict, match="has no failed workload"):
         new_world.call("workload_retry", gwid=f"{order.id}-2")
 
@@ -85,14 +85,14 @@ def test_a_node_that_deletes_what_should_run_makes_it_an_error(new_world, order)
     assert node_tasks(new_world, new_world.north, order) == [("2", "delete")]
 
 
-def test_who_tried_again_has_nothing_to_look_at(new_world, order):
+def test_who_retried_has_nothing_to_look_at(new_world, order):
     new_world.report(f"{order.id}-2", new_world.north, "error")
     assert "look" in [task.does for task in new_world.status(order).tasks]
     new_world.call("workload_retry", gwid=f"{order.id}-2")
     assert [task.does for task in new_world.status(order).tasks] == ["workload_deleted"]
 
 
-def test_a_network_that_fails_on_one_node_after_another_is_tried_again_on_both(new_world, order):
+def test_a_network_that_fails_on_one_node_after_another_is_retried_on_both(new_world, order):
     gwid = f"{order.id}-1"
     for machine in (new_world.north, new_world.south):
         new_world.report(gwid, machine, "error")
@@ -101,7 +101,7 @@ def test_a_network_that_fails_on_one_node_after_another_is_tried_again_on_both(n
 
 
 @pytest.mark.slow
-def test_what_ended_while_it_was_tried_again_does_not_run_again(new_world, order):
+def test_what_ended_while_it_was_retried_does_not_run_again(new_world, order):
     """The other farmer's part goes on."""
     until = order.data_reservation.expiration_reservation + 86400
     new_world.report(f"{order.id}-2", new_world.north, "error")
@@ -114,7 +114,7 @@ def test_what_ended_while_it_was_tried_again_does_not_run_again(new_world, order
     assert statuses(new_world, order)["2"] == "deleted"
 
 
-def test_the_history_names_who_tried_again(new_world, order):
+def test_the_history_names_who_retried(new_world, order):
     new_world.report(f"{order.id}-2", new_world.north, "error")
     new_world.call("workload_retry", caller=user(new_world.alice), gwid=f"{order.id}-2")
     assert new_world.get(order).history[-1].who == str(new_world.alice.tid)

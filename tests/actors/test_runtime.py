@@ -213,7 +213,7 @@ def test_a_call_that_takes_long_is_warned_of_with_its_stages(ref, caplog, monkey
     assert (record.levelname, record.waited, record.handled) == ("WARNING", 1.0, 2.0)
 
 
-def test_a_told_mistake_is_logged_and_a_told_fault_ends_the_actor(ref, caplog):
+def test_an_input_error_after_tell_is_logged_and_a_fault_ends_the_actor(ref, caplog):
     """As Pykka does with a fault that nobody waits for."""
     caplog.set_level(logging.INFO, LOGGER)
     ref.tell(failing(Conflict("not now")))

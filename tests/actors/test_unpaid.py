@@ -42,7 +42,7 @@ def strict(request):
 
 
 @pytest.mark.parametrize("state", ["create", "sign", "pay"])
-def test_an_unpaid_order_holds_its_room_for_seven_days(strict, state):
+def test_an_unpaid_reservation_holds_its_capacity_for_seven_days(strict, state):
     one = strict.bring(state, disks(strict, {strict.north: 500}, days=YEARS, wait=YEARS))
     strict.clock.now += 7 * DAY - 1
     assert free_disk(strict) == 0
@@ -52,7 +52,7 @@ def test_an_unpaid_order_holds_its_room_for_seven_days(strict, state):
     assert (len(status.warnings), status.tasks[0].until) == (1, one.data_reservation.expiration_provisioning)
 
 
-def test_it_takes_its_room_again_when_it_is_deployed(strict):
+def test_it_takes_its_capacity_again_when_it_is_deployed(strict):
     one = strict.bring("pay", disks(strict, {strict.north: 500}, days=YEARS, wait=YEARS))
     strict.clock.now += 8 * DAY
     assert free_disk(strict) == 500
@@ -60,7 +60,7 @@ def test_it_takes_its_room_again_when_it_is_deployed(strict):
 
 
 @pytest.mark.slow
-def test_money_for_an_order_whose_room_is_taken_goes_back(strict):
+def test_money_for_a_reservation_whose_capacity_is_taken_goes_back(strict):
     set_prices(strict)
     late = strict.bring("pay", disks(strict, {strict.north: 500}, wait=30))
     strict.clock.now += 8 * DAY
@@ -89,14 +89,14 @@ def test_its_port_is_free_after_seven_days_and_it_can_be_signed_only_while_that_
         new_world.register_signed(network(new_world, 6001), new_world.bob)
 
 
-def test_an_order_whose_port_is_taken_can_still_be_deleted(new_world):
+def test_a_reservation_whose_port_is_taken_can_still_be_deleted(new_world):
     first = new_world.register_signed(network(new_world, 6001))
     new_world.clock.now += 7 * DAY
     new_world.register_signed(network(new_world, 6001), new_world.bob)
     assert new_world.sign(first, "delete", new_world.bob, new_world.carol).next_action == "deleted"
 
 
-def test_a_running_order_keeps_its_room(strict):
+def test_a_running_reservation_keeps_its_capacity(strict):
     strict.bring("deploy", disks(strict, {strict.north: 500}, days=YEARS, wait=YEARS))
     strict.clock.now += 100 * DAY
     assert free_disk(strict) == 0
@@ -113,7 +113,7 @@ def register(new_world, caller, data=None, customer=None, **more):
     return new_world.call("reservation_register", caller=caller, reservation=reservation, **more)
 
 
-def test_a_customer_has_only_so_many_unpaid_orders(limited):
+def test_a_customer_has_only_so_many_unpaid_reservations(limited):
     alice, data = user(limited.alice), limited.order()
     first, second = register(limited, alice), register(limited, GUEST, data, idempotency_key="again")
     with pytest.raises(Conflict, match="has 2 unpaid reservations, and the limit is 2"):
@@ -124,7 +124,7 @@ def test_a_customer_has_only_so_many_unpaid_orders(limited):
     assert register(limited, alice).next_action == "create"
 
 
-def test_orders_that_are_sent_together_do_not_get_past_the_limit(limited):
+def test_reservations_that_are_sent_together_do_not_get_past_the_limit(limited):
     actor, reservation = limited.manager.actors["reservation_register"], {"customer_tid": limited.alice.tid}
     orders = [{"reservation": reservation | {"data_reservation": limited.order()}} for _ in range(20)]
     for future in [actor.ask(Request(each, GUEST), block=False) for each in orders]:

@@ -32,7 +32,7 @@ def network_of(lender):
     return lender.data_reservation.networks[0].name
 
 
-def test_who_deletes_an_order_is_told_who_uses_it(new_world, lender):
+def test_who_deletes_a_reservation_is_told_who_uses_it(new_world, lender):
     assert new_world.status(lender).warnings == []
     one = using(new_world, lender)
     machine = {"workload_id": 1, "node_id": new_world.south.node_id, "size": 1, "network_id": network_of(lender)}
@@ -48,7 +48,7 @@ def test_who_deletes_an_order_is_told_who_uses_it(new_world, lender):
 
 
 @pytest.mark.slow
-def test_an_order_says_what_ends_before_it(new_world, lender):
+def test_a_reservation_says_what_ends_before_it(new_world, lender):
     lasting = using(new_world, lender, 7200)
     end = "2027-01-15 09:00:00 UTC"
     assert new_world.status(lasting).warnings == [

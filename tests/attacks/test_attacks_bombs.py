@@ -79,7 +79,7 @@ def test_a_bomb_in_the_text_that_is_signed_registers_nothing(world, field):
         assert len(str(error)) < 20_000
 
 
-def test_a_long_text_is_not_told_again_in_each_mistake(world):
+def test_a_long_text_is_not_told_again_in_each_error(world):
     """A name of half a megabyte that twenty errors are about would come back twenty times."""
     data = world.every_kind()
     data["volumes"][0]["node_id"] = "\x1b" * 100_000

@@ -6,20 +6,20 @@ from pathlib import Path
 SHOWN_BY = """
 j1   somebody deletes for others           test_a_bound_signature_is_for_one_text_reservation_signer_and_purpose
 j2   one signer reaches a quorum of two    test_signers_are_counted_not_signatures
-j3   a quorum of nought is no approval     test_a_single_mistake_is_reported_with_its_path
+j3   a quorum of nought is no approval     test_a_single_error_is_reported_with_its_path
 j4   garbage as the customer's signature   test_what_was_made_of_a_good_signature_is_none
 j5   what is no hex breaks later reads     test_what_was_made_of_a_good_signature_is_none
 j6   what was signed is changed            test_an_envelope_has_what_a_node_needs
 j7   a bad signature registers             test_what_was_made_of_a_good_signature_registers_nothing
 j8   a copied registration is a second one test_a_signed_registration_goes_on_at_once_and_is_made_once
-j9   an unknown node has no farmer         test_a_single_mistake_is_reported_with_its_path
+j9   an unknown node has no farmer         test_a_single_error_is_reported_with_its_path
 j10  garbage as a farmer's signature       test_what_was_made_of_a_good_signature_is_none
 j11  results of others, or too early       test_only_a_node_of_the_workload_reports_on_it
 j12  what never ran is to be deleted       test_what_is_not_deployed_in_time_is_invalid
 j13  signatures come with a registration   test_what_is_the_servers_is_ignored_where_it_is_sent
 j14  a farmer signs for each farm          test_every_farmer_signs_once
 j15  a signature counts for two purposes   test_a_signature_that_does_not_say_what_it_is_for_counts_once
-j16  an unset quorum is one of nought      test_a_single_mistake_is_reported_with_its_path
+j16  an unset quorum is one of nought      test_a_single_error_is_reported_with_its_path
 j17  who declares a farmer signs as one    test_a_farmer_is_whose_farm_it_was_at_registration
 j18  reading changes something             test_reading_changes_nothing
 j19  one node empties the queue of others  test_a_network_is_deleted_when_each_of_its_nodes_has_said_so
@@ -46,8 +46,8 @@ t18  farms and nodes are taken             test_a_role_may_do_the_same_wherever_
 t19  an old change of a user counts again  test_an_old_change_is_worth_nothing
 t20  secrets are shown to others           test_everybody_sees_what_is_theirs
 t21  nothing has a largest size            test_a_page_is_no_longer_than_the_limit
-t22  free room is computed wrong           test_each_kind_of_workload_reserves_its_room
-t23  an unknown id is a fault              test_a_single_mistake_is_named
+t22  free room is computed wrong           test_each_kind_of_workload_reserves_its_capacity
+t23  an unknown id is a fault              test_a_single_error_is_named
 t25  it runs before its farmers agreed     test_every_farmer_signs_once
 t26  events are not kept                   test_a_reservation_of_every_kind_lives_from_register_to_deleted
 """

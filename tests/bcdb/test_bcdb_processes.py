@@ -91,7 +91,7 @@ with open_store(sys.argv[1]) as store:
 
 
 @pytest.mark.parametrize("store_path", [":memory:", "on disk"])
-def test_a_forked_process_opens_the_store_anew(tmp_path, run, store_path):
+def test_a_forked_process_opens_the_store_again(tmp_path, run, store_path):
     """The parent's store refuses it at once; its own works, and the parent's goes on."""
     program = """
 store = open_store(sys.argv[1])
@@ -156,7 +156,7 @@ tell_and_wait("reading")
 """
 
 
-def test_killed_readers_keep_no_room(tmp_path, start):
+def test_killed_readers_keep_no_space(tmp_path, start):
     """Others may read in their place, and what changes free is used again, though nobody opens the store anew."""
 
     def change(transaction):

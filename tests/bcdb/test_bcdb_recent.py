@@ -60,7 +60,7 @@ def test_it_knows_the_last_4096_commits(store):
     assert [since(store, before).ids, since(store, before + 1).ids] == [None, {2}]
 
 
-def test_anything_may_have_changed_in_a_store_that_was_written_anew(store):
+def test_anything_may_have_changed_in_a_store_that_was_written_again(store):
     """Even if it has as many commits afterwards as it had before. Archives have none of this."""
     store.write(register)
     archive = io.BytesIO()

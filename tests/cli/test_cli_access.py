@@ -31,7 +31,7 @@ def shop(cli, grid, served):
 
 
 @pytest.mark.slow
-def test_a_running_order_says_how_to_reach_it(cli, grid, shop):
+def test_a_running_reservation_says_how_to_reach_it(cli, grid, shop):
     shop()
     state, connect, where, *_ = cli("reservation", "get", "1").out.splitlines()
     assert state == "Reservation 1 runs: 2 of 2 ok."
@@ -88,7 +88,7 @@ def files(cli, grid, served):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["list", "get 1", "watch 1"])
-def test_the_file_that_register_made_goes_when_its_order_is_over(cli, grid, files, command):
+def test_the_file_that_register_made_goes_when_its_reservation_is_over(cli, grid, files, command):
     assert cli(*REGISTER, "--access", "laptop.conf", stdin=SHOP).status == 0
     assert (cli("reservation", "list").status, files()) == (0, ["laptop.conf", "network.conf"])
     for number in "12":
@@ -98,7 +98,7 @@ def test_the_file_that_register_made_goes_when_its_order_is_over(cli, grid, file
 
 
 @pytest.mark.slow
-def test_it_stays_while_another_order_or_the_interface_needs_it(cli, files, monkeypatch):
+def test_it_stays_while_another_reservation_or_the_interface_needs_it(cli, files, monkeypatch):
     same = cli("reservation", "get", "1", "--json").out
     assert cli("reservation", "delete", "1", "--yes", "--json").status == 0
     assert cli(*REGISTER[:5], stdin=same).status == 0

@@ -41,7 +41,7 @@ def test_the_settings_of_the_configuration_count_unless_they_are_set(cli, config
     assert cli(*order, "--set", "maximum_duration=31536000").status == 0
 
 
-def test_a_mistake_in_the_configuration_never_leads_to_another_store(cli, configured):
+def test_an_error_in_the_configuration_never_leads_to_another_store(cli, configured):
     configured.write_text('stor = "../store"\n')
     assert "did you mean 'store'?" in cli("user", "list", "--config", str(configured)).err
     configured.write_text('store = "nowhere"\n')

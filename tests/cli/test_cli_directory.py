@@ -101,7 +101,7 @@ CORRECTIONS = {
 @pytest.mark.slow
 @pytest.mark.parametrize("case", CORRECTIONS)
 @pytest.mark.usefixtures("grid", "served")
-def test_a_mistake_is_put_right_by_one_command(cli, case):
+def test_an_error_is_put_right_by_one_command(cli, case):
     cli("farm", "add", "blue", "--farmer", "farmer")
     cli("farm", "add", "bobs", "--farmer", "bob")
     cli("node", "add", "node-1", "--farm", "green", "--name", "machine", "--public-key", BOB.public_key)

@@ -212,7 +212,7 @@ def test_a_file_of_another_user_is_found(examine, store):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount")
-def test_a_disk_that_is_mounted_to_be_read_only_is_no_fault_of_the_user(examine, store):
+def test_a_volume_that_is_mounted_to_be_read_only_is_no_fault_of_the_user(examine, store):
     if subprocess.run(["mount", "--bind", store, store], capture_output=True, check=False).returncode:
         pytest.skip("this container may not mount")
     try:

@@ -127,7 +127,7 @@ def test_a_rule_that_is_not_clear_changes_nothing(cli, options, path):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("registered", "served")
-def test_the_farmer_hears_which_orders_her_rule_has_accepted(cli):
+def test_the_farmer_hears_which_reservations_her_rule_has_accepted(cli):
     for name in ("bob", "carol"):
         cli("reservation", "sign", "provision", "1", "--key", name)
     assert "accepted now: 1." in cli("farm", "edit", "green", "--accept", "alice", *login("farmer")).out

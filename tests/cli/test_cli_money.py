@@ -168,7 +168,7 @@ def test_get_and_list_show_each_payment_with_its_state(swapped):
 
 
 @pytest.mark.slow
-def test_the_end_of_an_order_that_waited_is_shown_as_it_counts(shop):
+def test_the_end_of_a_reservation_that_waited_is_shown_as_it_counts(shop):
     shop.order()
     first, shop.ago = shop.status().ends, -1800
     for _ in range(4):  # in steps, as the clock must not jump

@@ -138,7 +138,7 @@ def test_a_cluster_has_a_master_that_the_others_join(new):
 
 
 @pytest.mark.usefixtures("nodes")
-def test_each_container_gets_its_own_disks_and_secrets(new, monkeypatch):
+def test_each_container_gets_its_own_volumes_and_secrets(new, monkeypatch):
     monkeypatch.setenv("ADMIN", "hunter2")
     options = ("--container", FLIST, "--container", FLIST, "--volume", "10GiB:/data", "--env", "A=b=c")
     asked = new(*options, "--secret", "ADMIN", "--node", "home", "--node", "public", "--memory", "512MiB")
@@ -245,7 +245,7 @@ def test_the_computer_stays_out_if_the_customer_or_the_nodes_say_so(cli, nodes):
     assert list((nodes / "keys").glob("*.conf")) == []
 
 
-def test_an_order_needs_no_folder_for_keys(cli, nodes, monkeypatch):
+def test_ordering_needs_no_folder_for_keys(cli, nodes, monkeypatch):
     """As in a script that only writes orders. The computer then stays out of the network."""
     (nodes / "file").touch()
     monkeypatch.setenv("WORKLOADMANAGER_KEYS", str(nodes / "file" / "keys"))
@@ -413,7 +413,7 @@ def test_what_fits_nowhere_is_said_with_the_numbers(cli, served):
 
 
 @pytest.mark.slow
-def test_a_node_that_is_silent_for_a_day_is_named_before_anybody_pays(cli, grid):
+def test_a_node_that_is_offline_for_a_day_is_named_before_anybody_pays(cli, grid):
     """And only chosen if there is no other, however much capacity it has."""
     with workloadmanager.start(grid / "store", clock=lambda: time.time() - 40 * 86400) as manager:
         manager.directory.add_node(node_id=HOME.node_id, farm_id=1, name="home")

@@ -116,6 +116,6 @@ def test_a_machine_that_has_not_joined_yet_needs_no_store(diagnose, folder, monk
         (("https://grid.example", "a" * 26), "Next: sudo "),
     ],
 )
-def test_node_join_names_a_mistake_before_it_asks_the_server(diagnose, cli, arguments, named):  # noqa: ARG001 - not root
+def test_node_join_names_an_error_before_it_asks_the_server(diagnose, cli, arguments, named):  # noqa: ARG001 - not root
     finished = cli("node", "join", *arguments)
     assert (finished.status, named in finished.err) == (1, True), finished.err

@@ -31,7 +31,7 @@ def hooks(folder, mail):
 
 
 @pytest.mark.slow
-def test_a_trial_shows_whether_a_service_works(cli, mail, hooks):
+def test_a_test_message_shows_whether_a_service_works(cli, mail, hooks):
     """Mail goes to its sender, if no other address is given."""
 
     def trial(name):

@@ -48,7 +48,7 @@ def report(cli, name, state="ok", message="", **data):
 
 
 @pytest.mark.slow
-def test_a_hand_written_order_is_for_who_signs_it_and_gets_a_file_for_the_tunnel(cli, grid):
+def test_a_hand_written_reservation_is_for_who_signs_it_and_gets_a_file_for_the_tunnel(cli, grid):
     assert cli(*REGISTER, "--dry-run").status == 0
     assert list(grid.glob("keys/*.conf")) == []
     made = cli(*REGISTER, "--json").document
@@ -65,13 +65,13 @@ def test_nothing_is_ordered_if_the_file_for_the_tunnel_cannot_be_written(cli):
 
 
 @pytest.mark.parametrize("option", [("--node", NODE.node_id), ("--access", "laptop.conf")])
-def test_an_option_that_would_change_nothing_in_the_order_is_refused(cli, shop, option):
+def test_an_option_that_would_change_nothing_in_the_reservation_is_refused(cli, shop, option):
     shop.write_text(f"expiration_reservation: 30 days\nvolumes: [{{size: 1, type: ssd, node_id: {NODE.node_id}}}]")
     assert cli(*REGISTER, "--json", *option).error["path"] == option[0]
 
 
 @pytest.mark.slow
-def test_files_are_found_beside_the_order_and_own_variables_stay_here(cli, grid, shop):
+def test_files_are_found_beside_the_order_file_and_own_variables_stay_here(cli, grid, shop):
     (grid / "project").mkdir()
     (grid / "project" / "a.conf").write_text("a")
     (grid / "project" / "shop.yaml").write_text(SHOP.replace("command: serve --fast", "files: {/a: a.conf}"))

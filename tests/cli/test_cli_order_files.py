@@ -208,7 +208,7 @@ def test_a_secret_that_everybody_could_read_is_refused(read, kind, fields, name)
     assert sealed in str(read(order.format(kind, fields.format(sealed)))[kind][0][name])
 
 
-def test_an_unknown_signer_is_the_only_mistake_of_a_quorum(read):
+def test_an_unknown_signer_is_the_only_error_of_a_quorum(read):
     request = "signing_request_provision: {signers: [alice, bobb], quorum_min: 2}"
     with pytest.raises(InputError) as refused:
         read(f"{YAML}{request}\n")
@@ -226,7 +226,7 @@ def test_json_means_what_the_call_reads(world, tmp_path):
     assert order_in(world.manager, str(tmp_path / "order.json"), NOW).reservation == expected
 
 
-def test_the_same_order_is_known_again_on_another_day(manager, tmp_path):
+def test_the_same_reservation_is_known_again_on_another_day(manager, tmp_path):
     """Its durations count from then, and what is filled in may differ; another duration is another order."""
     file = tmp_path / "order.yaml"
     keys = []
@@ -346,7 +346,7 @@ def test_a_duration_counts_from_now(read, parts):
         (" 1 pib ", 1024 * 1024),
     ],
 )
-def test_a_disk_has_the_size_that_people_type(text, size):
+def test_a_volume_has_the_size_that_people_type(text, size):
     assert size_in(text, "GiB") == size
 
 

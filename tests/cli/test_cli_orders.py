@@ -114,7 +114,7 @@ def test_a_json_file_is_registered_as_it_was_sent(cli, register, reservation):
     assert cli("reservation", "get", str(last["id"]), "--json").document["json"] == text
 
 
-def test_a_signed_text_has_its_mistakes_at_its_own_fields(register, reservation):
+def test_a_signed_text_has_its_errors_at_its_own_fields(register, reservation):
     """In other files, the end of provisioning follows from the end of the reservation."""
     now = int(time.time())
     data = reservation["data_reservation"] | {"expiration_provisioning": now - 9, "expiration_reservation": now + 9999}
@@ -123,7 +123,7 @@ def test_a_signed_text_has_its_mistakes_at_its_own_fields(register, reservation)
 
 
 @pytest.mark.slow
-def test_every_mistake_has_its_line(register):
+def test_every_error_has_its_line(register):
     text = YAML.replace("alice\n", "alicia\n").replace("size: 10 GiB", "size: ten").replace("cpu: 2", "cpu: 1.500")
     found = register(text.replace("flist:", "flits:"))["errors"]
     assert [(each["line"], each["path"]) for each in found] == [
@@ -166,7 +166,7 @@ def test_one_alone_needs_no_list(register):
     assert [(each["line"], each["path"]) for each in wrong] == [(8, "volumes[0].size")]
 
 
-def test_no_mistake_hides_another(register):
+def test_no_error_hides_another(register):
     """Be it of the customer, or in a list."""
     text = YAML.replace("alice", "[alice]").replace("[bob, carol]", "[bob, {}]").replace("6001", "0")
     assert [each["line"] for each in register(text)["errors"]] == [3, 7, 27]
@@ -259,7 +259,7 @@ def test_a_file_is_ordered_once(cli, grid):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
-def test_a_deleted_order_is_ordered_anew(cli, grid):
+def test_a_deleted_reservation_is_ordered_again(cli, grid):
     (grid / "order.toml").write_text(TOML)
     once = ("reservation", "register", "order.toml", "--once", "--json", "--sign-with", "alice")
     for number in (1, 2, 3):
@@ -269,7 +269,7 @@ def test_a_deleted_order_is_ordered_anew(cli, grid):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
-def test_a_signed_order_that_was_deleted_is_no_success(cli, grid):
+def test_a_signed_reservation_that_was_deleted_is_no_success(cli, grid):
     (grid / "order.toml").write_text(TOML)
     text = cli("reservation", "register", "order.toml", "--json", "--dry-run").document["json"]
     signed = {"customer_tid": 1, "json": text, "customer_signature": sign(ALICE, "customer", json=text, form="plain")}
@@ -280,7 +280,7 @@ def test_a_signed_order_that_was_deleted_is_no_success(cli, grid):
     assert (again.status, "order again with --sign-with KEY" in again.err) == (1, True)
 
 
-def test_a_new_file_says_when_an_order_with_a_date_ends(cli, asked, register):
+def test_a_new_file_says_when_a_reservation_with_a_date_ends(cli, asked, register):
     assert cli("reservation", "new", "disk.yaml", "--customer", "alice", "--volume", "1GiB", "--yes").status == 0
     text = (asked / "disk.yaml").read_text()
     end = datetime.fromtimestamp(register(text.replace("30 days", f"{SOON}-01-31"))["expiration_reservation"], UTC)

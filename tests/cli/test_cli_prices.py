@@ -64,7 +64,7 @@ def test_a_farm_has_prices_and_accounts_until_they_are_removed(cli):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("grid")
-def test_the_customer_sees_what_an_order_costs_and_how_to_pay(cli, order):
+def test_the_customer_sees_what_a_reservation_costs_and_how_to_pay(cli, order):
     cli("farm", "edit", "green", "--price", PRICE, "--wallet", "BE68 5390 0754 7034")
     assert "It costs 1.00 EUR at farm 1." in cli("reservation", "register", order, "--dry-run").out
     before, after = cli("reservation", "register", order, "--sign-with", "alice").out.split("Reservation 1 is in pay")
@@ -79,7 +79,7 @@ def test_the_customer_sees_what_an_order_costs_and_how_to_pay(cli, order):
 
 
 @pytest.mark.usefixtures("grid")
-def test_an_order_that_says_until_when_it_is_paid_keeps_that(cli, reservation, folder):
+def test_a_reservation_that_says_until_when_it_is_paid_keeps_that(cli, reservation, folder):
     cli("farm", "edit", "green", "--price", PRICE)
     (folder / "order.json").write_text(json.dumps(reservation))
     made = cli("reservation", "register", "order.json", "--json").document
@@ -88,7 +88,7 @@ def test_an_order_that_says_until_when_it_is_paid_keeps_that(cli, reservation, f
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("grid", "served")
-def test_farmers_and_customers_see_the_price_of_a_later_end(cli, order):
+def test_farmers_and_customers_see_the_price_of_an_extension(cli, order):
     cli("farm", "edit", "green", "--price", PRICE)
     cli("reservation", "register", order, "--sign-with", "alice")
     paid = cli("reservation", "sign", "farmer", "1", "--key", "farmer").out

@@ -38,7 +38,7 @@ def test_a_reservation_is_registered(cli, grid, reservation):
 
 
 @pytest.mark.usefixtures("asked")
-def test_every_mistake_of_a_reservation_is_a_line(cli, reservation):
+def test_every_error_of_a_reservation_is_a_line(cli, reservation):
     reservation["data_reservation"]["volumes"][0].update(size=0, node_id="nowhere")
     finished = cli(*REGISTER, stdin=json.dumps(reservation))
     lines = finished.err.splitlines()

@@ -15,7 +15,7 @@ def status(cli):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
-def test_a_running_order_ends_later_once_everybody_agreed(cli, status):
+def test_a_running_reservation_ends_later_once_everybody_agreed(cli, status):
     """Asking for the same again by mistake adds nothing."""
     first = status()["ends"]
     for _ in range(2):
@@ -55,7 +55,7 @@ def test_an_end_that_cannot_be_is_refused_with_the_way_out(cli, line, fragment):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("registered")
-def test_a_declined_order_says_why_and_who_has_to_return_money(cli):
+def test_a_declined_reservation_says_why_and_who_has_to_return_money(cli):
     for name in ("bob", "carol"):
         cli("reservation", "sign", "provision", "1", "--key", name)
     declined = cli("reservation", "decline", "1", "--key", "farmer", "--reason", "no disks left")
@@ -72,7 +72,7 @@ def test_a_declined_order_says_why_and_who_has_to_return_money(cli):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
-def test_the_customer_reads_why_a_later_end_was_declined_until_the_next_request(cli, status):
+def test_the_customer_reads_why_an_extension_was_declined_until_the_next_request(cli, status):
     cli("reservation", "extend", "1", "--for", "10 days", "--key", "alice")
     for name in ("bob", "carol"):
         cli("reservation", "extend", "1", "--key", name)
@@ -84,7 +84,7 @@ def test_the_customer_reads_why_a_later_end_was_declined_until_the_next_request(
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("deployed")
-def test_a_failed_workload_is_tried_again(cli):
+def test_a_failed_workload_is_retried(cli):
     cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "disk full")
     refused = cli("workload", "retry", "1-1")
     assert "Next: workloadmanager workload retry 1-1 --delete-data" in refused.err

@@ -67,7 +67,7 @@ def test_a_server_with_these_files_is_closed_speaks_tls_and_knows_its_operator(s
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd-analyze is not installed (systemd in Debian)")
-def test_systemd_finds_no_mistake_in_the_units_and_their_additions(setup, root):
+def test_systemd_finds_no_error_in_the_units_and_their_additions(setup, root):
     setup()
     units = root / "etc/systemd/system"
     wanted = [link.resolve() for link in sorted(units.glob("*.wants/*"))]
@@ -128,7 +128,7 @@ def test_a_second_run_adds_mail_and_keeps_the_secret_and_what_was_edited(setup, 
 
 
 @pytest.mark.filterwarnings("ignore:Session.login_data is deprecated")
-def test_if_the_trial_mail_fails_nothing_is_written(setup, root, mail):
+def test_if_the_test_mail_fails_nothing_is_written(setup, root, mail):
     mail.is_away = True
     assert "451 try again later" in setup(*mail.options).err
     assert [each.name for each in (root / "etc").iterdir()] == ["letsencrypt"]
@@ -151,7 +151,7 @@ def test_the_host_can_be_typed_as_people_do(setup, typed):
         ("grid.example", ("--tls-certificate", "missing.pem"), "--tls-certificate: "),
     ],
 )
-def test_a_mistake_is_refused_before_anything_is_written(setup, root, host, options, fragment):
+def test_invalid_input_is_refused_before_anything_is_written(setup, root, host, options, fragment):
     refused = setup(*options, host=host)
     assert (refused.status, fragment in refused.err) == (1, True), refused.err
     assert [each.name for each in (root / "etc").iterdir()] == ["letsencrypt"]

@@ -295,7 +295,7 @@ def test_another_project_in_a_folder_of_the_same_name_is_refused(running):
 
 
 @pytest.mark.slow
-def test_an_order_that_waits_for_payment_ends_with_3_and_is_not_ordered_twice(shop):
+def test_a_reservation_that_waits_for_payment_ends_with_3_and_is_not_ordered_twice(shop):
     shop.sell()
     out = shop.up(status=3).out
     assert 'Pay 5.00 EUR to BE68, and write "order 1" beside it.' in out

@@ -107,7 +107,7 @@ def test_a_watch_for_deploy_fails_after_an_error_of_a_node(cli):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("deployed", "served")
-def test_a_watch_waits_for_a_workload_that_is_tried_again(cli, meanwhile, on_another_terminal):
+def test_a_watch_waits_for_a_workload_that_is_retried(cli, meanwhile, on_another_terminal):
     cli("workload", "result", "1-1", "--state", "error", "--key", "node", "--message", "no disk")
     following = cli("workload", "retry", "1-1", "--delete-data").out.partition("Next: workloadmanager ")[2]
     meanwhile(

@@ -156,7 +156,7 @@ def test_an_error_carries_what_to_type_next(world, client):
     assert said["next_step"].startswith("--role user:TID --login KEY")
 
 
-def test_mistakes_in_a_program_are_explained(client):
+def test_errors_in_a_program_are_explained(client):
     """A call that is not there has a near miss, arguments are given by name, and what JSON cannot hold is not sent."""
     with pytest.raises(AttributeError, match="did you mean 'reservation_get'"):
         client.reservation_gett  # noqa: B018 - it raises
@@ -283,7 +283,7 @@ def test_a_client_is_who_its_secret_or_key_says(world):
 
 
 @pytest.mark.parametrize("options", [{"secret": "guessed"}, {"secret": SECRET_OF_TWO, "role": "user:1"}])
-def test_a_wrong_secret_is_refused_and_not_tried_again(line, options):
+def test_a_wrong_secret_is_refused_and_not_retried(line, options):
     """With the first call, in words that do not repeat it."""
     with connect(line.address, **options) as client, pytest.raises(PermissionDenied, match="wrong secret") as raised:
         client.reservation_list()

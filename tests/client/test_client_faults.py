@@ -43,7 +43,7 @@ def test_a_signed_registration_is_made_once_whatever_breaks(world, line, fault):
     assert world.count() == before + 1 + (fault != "request")
 
 
-def test_a_registration_that_was_certainly_not_sent_is_tried_again(world, line):
+def test_a_registration_that_was_certainly_not_sent_is_retried(world, line):
     """The connection broke before the command went out: while logging in."""
     before = world.count()
     line.lose("request", b"AUTH", times=2)

@@ -110,7 +110,7 @@ def test_a_failure_is_reported_with_its_words(world, node, agent):
     assert node.did == ["deploy 1", "deploy 2"]
 
 
-def test_a_failure_is_tried_again_if_its_customer_asks_for_it(world, node, agent):
+def test_a_failure_is_retried_if_its_customer_asks_for_it(world, node, agent):
     node.broken = {"1"}
     reservation = world.deployed()
     agent.run_once()

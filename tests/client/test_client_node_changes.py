@@ -107,7 +107,7 @@ def test_only_what_a_revision_touches_is_changed(app, host):
     assert host.runs[f"{app.id}-4"] == "web:2"
 
 
-def test_a_version_that_fails_goes_back_and_is_not_tried_again(world, app, host):
+def test_a_version_that_fails_goes_back_and_is_not_retried(world, app, host):
     host.broken = {"web:2"}
     app.change(app.edited(4, **image("web:2")))
     for _ in range(2):
@@ -176,7 +176,7 @@ def test_what_never_ran_fails_until_a_revision_repairs_it(world, app, host):
             assert result(app, 5) == expected
 
 
-def test_a_volume_that_cannot_grow_fails_and_is_tried_again(world, app, host):
+def test_a_volume_that_cannot_grow_fails_and_is_retried(world, app, host):
     host.broken = {"20"}
     app.change(app.edited(2, size=20))
     app.answer("change-paid", world.frank)

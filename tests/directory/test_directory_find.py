@@ -32,7 +32,7 @@ def reserved(world):
     }
 
 
-def test_the_node_with_most_room_left_comes_first_and_one_that_never_told_comes_last(world):
+def test_the_node_with_most_capacity_left_comes_first_and_one_that_never_told_comes_last(world):
     north, south, named = world.north.node_id, world.south.node_id, world.named.node_id
     assert found(world, ssd=10) == [north, south, named]
     world.register(world.order(volumes=[{"workload_id": 1, "node_id": north, "size": 80, "type": "SSD"}]))
@@ -59,7 +59,7 @@ def test_a_node_that_was_not_seen_lately_comes_behind_the_others_until_it_polls(
     assert [node.seen for node in world.call("nodes_find", ssd=10).nodes] == [NOW + 3600, NOW + 3600, NOW]
 
 
-def test_nodes_are_found_by_farm_and_place(world):
+def test_nodes_are_found_by_farm_and_location(world):
     farm = world.manager.directory.get_node(world.south.node_id).farm_id
     entry = {"node_id": world.south.node_id, "farm_id": farm, "location": {"city": "Gent", "country": "BE"}}
     world.call("nodes_add", node=entry)
@@ -68,7 +68,7 @@ def test_nodes_are_found_by_farm_and_place(world):
     assert found(world, country="NL") == []
 
 
-def test_each_kind_of_workload_reserves_its_room(world):
+def test_each_kind_of_workload_reserves_its_capacity(world):
     world.register(world.every_kind())
     assert reserved(world) == {
         world.north.node_id: (1, 1024, 10, 0),

@@ -35,7 +35,7 @@ BAD_INPUTS = [
 """Good arguments of a method, the one that is wrong in them, and what is said."""
 
 
-def test_a_mistake_names_its_argument(world):
+def test_an_error_names_its_argument(world):
     for method, good, wrong, error, fragment in BAD_INPUTS:
         holder = world.manager.phonebook if method == "add" else world.manager.directory
         with pytest.raises(error, match=fragment) as refusal:

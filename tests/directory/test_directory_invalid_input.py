@@ -174,7 +174,7 @@ def stored(world):
 
 
 @pytest.mark.parametrize(("call", "arguments", "error", "path", "fragment"), CASES)
-def test_a_mistake_is_refused(*, world, call, arguments, error, path, fragment):
+def test_invalid_input_is_refused(*, world, call, arguments, error, path, fragment):
     """The tables above have each once."""
     needs_node = call.startswith("nodes_") and call not in ("nodes_add", "nodes_list")
     before = stored(world)
@@ -186,7 +186,7 @@ def test_a_mistake_is_refused(*, world, call, arguments, error, path, fragment):
     assert stored(world) == before
 
 
-def test_all_mistakes_are_reported_at_once(world):
+def test_all_errors_are_reported_at_once(world):
     """Up to fifty, each with its path."""
 
     def paths(call, **arguments):

@@ -121,7 +121,7 @@ def test_a_node_stays_with_its_key(world, node_id):
     assert add(node_id=world.north.node_id, farm_id=1, public_key=own.upper()).public_key_hex == own
 
 
-def test_a_farm_is_written_anew_by_its_name(world):
+def test_a_farm_is_written_again_by_its_name(world):
     """In any case; the id stays. The host that adds it again changes nothing."""
     prices = [{"currency": "TFT", "cru": 1.5}]
     farm = {"threebot_id": 5, "name": "Green", "location": LOCATION, "resource_prices": prices, "email": "A@b.org"}

@@ -43,7 +43,7 @@ def found(world, node_id):
     return next(each for each in world.call("nodes_find").nodes if each.node_id == node_id)
 
 
-def test_an_order_that_a_node_does_not_offer_is_refused_with_every_mistake(world):
+def test_a_reservation_that_a_node_does_not_offer_is_refused_with_every_error(world):
     for machine in (world.north, world.south):
         world.call("nodes_offer", caller=node(machine), node_id=machine.node_id, **REAL)
     order = world.every_kind()
@@ -61,7 +61,7 @@ def test_an_order_that_a_node_does_not_offer_is_refused_with_every_mistake(world
     )
 
 
-def test_an_order_that_fits_the_offer_is_taken(world):
+def test_a_reservation_that_fits_the_offer_is_taken(world):
     world.call("nodes_offer", node_id=world.north.node_id, **REAL, public_ip6=True)
     order = world.every_kind()
     order["containers"][0]["flist"] = "docker://docker.io/library/nginx:1.27"
@@ -92,7 +92,7 @@ def test_an_offer_has_known_words_and_something_in_it(world):
     )
 
 
-def test_a_found_node_says_what_it_offers_and_whether_it_gets_orders(world):
+def test_a_found_node_says_what_it_offers_and_whether_it_gets_reservations(world):
     waiting = join(world, None)
     world.call("nodes_offer", node_id=world.north.node_id, **REAL, public_ip6=True)
     one = found(world, world.north.node_id)
@@ -103,7 +103,7 @@ def test_a_found_node_says_what_it_offers_and_whether_it_gets_orders(world):
     assert world.call("nodes_find").nodes[-1].node_id == waiting
 
 
-def test_a_node_that_adds_itself_gets_orders_after_its_farmer_approves_it(world):
+def test_a_node_that_adds_itself_gets_reservations_after_its_farmer_approves_it(world):
     node_id = join(world, None, approved=True)
     message = problems_of(world, volume(world, node_id))["volumes[0].node_id"]
     assert f"{node_id!r} gets no orders until its farmer approves it; workloadmanager node list" in message
@@ -114,7 +114,7 @@ def test_a_node_that_adds_itself_gets_orders_after_its_farmer_approves_it(world)
 
 
 @pytest.mark.parametrize("who", [HOST, OPERATOR, GUEST, "farmer"])
-def test_a_node_that_somebody_responsible_adds_gets_orders_at_once(world, who):
+def test_a_node_that_somebody_responsible_adds_gets_reservations_at_once(world, who):
     node_id = join(world, user(world.frank) if who == "farmer" else who)
     assert world.register(volume(world, node_id)).id
 
@@ -177,7 +177,7 @@ def test_a_node_that_is_removed_and_adds_itself_waits_again(world):
     assert (found(world, node_id).approved, found(world, node_id).kinds) == (False, [])
 
 
-def test_a_directory_of_the_host_can_say_which_orders_its_nodes_take(world):
+def test_a_directory_of_the_host_can_say_which_reservations_its_nodes_take(world):
     """It does not have to, as those of earlier versions."""
     context, ids, takes_none = world.context(), [world.north.node_id], Availability(waits=True)
 

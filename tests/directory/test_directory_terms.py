@@ -51,7 +51,7 @@ def test_what_a_change_of_the_rule_leaves_out_stays(new_world):
     assert rules_of(new_world) == {}
 
 
-def test_a_new_rule_starts_the_orders_that_wait_and_lists_them(new_world):
+def test_a_new_rule_starts_the_reservations_that_wait_and_lists_them(new_world):
     waiting = new_world.bring("pay")
     assert new_world.call("farms_accept", farm_id=1, add=[new_world.bob.tid]).started == []
     assert new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid]).started == [waiting.id]
@@ -236,7 +236,7 @@ def test_a_wrong_currency_is_refused(world, given, path):
     assert (error.kind, error.path) == ("input", path)
 
 
-def test_a_farm_has_a_contact_and_a_place_that_other_changes_keep(new_world):
+def test_a_farm_has_a_contact_and_a_location_that_other_changes_keep(new_world):
     new_world.call("farms_edit", farm_id=1, contact=" Франк,\u00a0+32 9 123\r\n", location={"city": "Ghent"})
     new_world.call("farms_edit", farm_id=1, name="mill-loft", resource_prices=[{"cru": 3}], currency="CHF")
     assert new_world.call("farms_terms", caller=GUEST, farm_id=1).contact == "Франк, +32 9 123"

@@ -19,7 +19,7 @@ def folder(tmp_path):
     return tmp_path / "app"
 
 
-def test_services_share_the_disk_of_a_volume_or_a_folder():
+def test_services_share_a_named_volume_or_that_of_a_folder():
     mounts = "volumes: ['rows:/a:ro', './data/:/b/', {type: volume, source: rows, target: /c}, /cache]"
     text = (
         f"{service_with(mounts)}  job: {{image: a, volumes: ['./x/../data:/d', /cache]}}\nvolumes: {{rows: , spare: }}"
@@ -53,7 +53,7 @@ def test_services_share_the_disk_of_a_volume_or_a_folder():
         ("./my music", "my-music-e53ae1de.folder"),
     ],
 )
-def test_a_folder_without_files_becomes_a_disk_whose_name_stays(source, name):
+def test_a_folder_without_files_becomes_a_volume_whose_name_stays(source, name):
     assert one(f"volumes: ['{source}:/data']").volumes == {"/data": name}
 
 
@@ -80,7 +80,7 @@ def test_a_mount_hides_what_another_has_below_it():
 
 
 @pytest.mark.parametrize("source", ["./data", "./data/app.db"])
-def test_a_copy_that_looks_like_data_is_said_to_be_no_disk(source):
+def test_a_copy_that_looks_like_data_is_said_to_be_no_volume(source):
     (note,) = project_of(service_with(f"volumes: ['{source}:/data']"), {"data/app.db": "rows"}).notes
     assert "not a volume" in note.message
 
@@ -164,7 +164,7 @@ def test_storage_outside_the_project_is_refused(about):
 
 
 @pytest.mark.parametrize(("first", "second"), [("./data", "./data/db"), ("./a/b", "./a.b")])
-def test_two_disks_are_neither_inside_each_other_nor_of_one_name(first, second):
+def test_two_volumes_are_neither_inside_each_other_nor_of_one_name(first, second):
     assert problems_of(service_with(f"volumes: [{first}:/a, {second}/:/b]"))[0].path == "services.web.volumes[1]"
 
 

@@ -306,7 +306,7 @@ def test_the_name_of_a_project_is_one_that_a_reservation_can_have():
     assert problems_of(f"name: 日本\n{service_with('')}")[0].path == "name"
 
 
-def test_a_mistake_that_a_server_finds_gets_its_place_in_the_file():
+def test_an_error_that_a_server_finds_gets_its_place_in_the_file():
     located = project_of(APP).located
     assert located(Problem("no", "data_reservation.containers[1].flist")) == Problem(
         "no", "services.db.image", "compose.yaml", 14

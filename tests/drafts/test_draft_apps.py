@@ -62,7 +62,7 @@ class Swapping(Between):
 
 
 @pytest.mark.slow
-def test_a_node_that_can_change_is_chosen_before_one_with_more_room(grid):
+def test_a_node_that_can_change_is_chosen_before_one_with_more_capacity(grid):
     grid.add_node(OTHER, "south", cores=1, features=["options", "change"])
     order = ordered(grid.manager)
     assert order.dry_run.reservation.data_reservation.containers[0].node_id == OTHER.node_id
@@ -71,7 +71,7 @@ def test_a_node_that_can_change_is_chosen_before_one_with_more_room(grid):
     assert (reply.number, [each.fields for each in reply.plan]) == (2, [["flist"]])
 
 
-def test_an_earlier_server_takes_the_order_without_name_and_digests_and_changes_nothing(grid):
+def test_an_earlier_server_takes_the_reservation_without_name_and_digests_and_changes_nothing(grid):
     earlier = WithoutRevisions(grid.manager)
     order = ordered(earlier)
     assert ('"secrets"' in order.dry_run.reservation.json, order.dry_run.status.name) == (False, "")

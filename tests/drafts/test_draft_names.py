@@ -110,7 +110,7 @@ def test_an_order_file_has_short_and_long_forms(home, written):
         ("a.b.gw.example:80", "[1]", "must have one label"),
     ],
 )
-def test_a_mistake_in_a_name_has_its_line_also_if_the_server_finds_it(home, entry, path, message):
+def test_an_error_in_a_name_has_its_line_also_if_the_server_finds_it(home, entry, path, message):
     (problem,) = home.problems_of(container_with(f"publish:\n- a:80\n- {entry}"))
     assert (problem.line, problem.path, message in problem.message) == (7, f"containers[0].publish{path}", True)
 
@@ -122,7 +122,7 @@ def test_too_many_names_and_names_outside_a_container_are_refused(home):
     assert "belongs to a container" in problem.message
 
 
-def test_other_names_are_another_order(grid):
+def test_other_names_are_another_reservation(grid):
     home = behind_nat(grid)
     numbers = [home.register(container_with(f"publish: {each}:80"), once=True).id for each in ("a", "b", "a")]
     assert numbers == [1, 2, 1]
@@ -158,7 +158,7 @@ def test_a_customer_can_keep_gateways_out(home):
     assert (nodes_of(made), "nobody can reach it" in made.remarks[0]) == ([NODE.node_id], True)
 
 
-def test_a_node_that_is_a_gateway_is_chosen_before_one_with_more_room(grid):
+def test_a_node_that_is_a_gateway_is_chosen_before_one_with_more_capacity(grid):
     add_gateway(grid, kinds=["container", "network"], cores=1)
     assert nodes_of(grid.container("")) == [OTHER.node_id]
     assert grid.register(HEAD + "volumes: [{size: 1}]", dry_run=True).data.volumes[0].node_id == NODE.node_id
@@ -191,7 +191,7 @@ def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_fa
     assert "paused" in home.problems_of(container_with("publish: a.far.example:80"))[0].message
 
 
-def test_a_wish_has_names(home):
+def test_requirements_have_names(home):
     requirements = Requirements(
         containers=[Container(image="docker://docker.io/library/nginx:1", publish=[Publication("Choir", 80)])]
     )
@@ -255,7 +255,7 @@ class Redirecting(Between):
         return reply
 
 
-def test_an_earlier_server_takes_orders_without_names_and_says_so_for_others(home):
+def test_an_earlier_server_takes_reservations_without_names_and_says_so_for_others(home):
     assert len(first(WithoutGateways(home.manager), project_of()).dry_run.status.workloads) == 2
     with pytest.raises(InputError, match="earlier version"):
         first(WithoutGateways(home.manager), project_of(publish=["web:80"]))

@@ -122,7 +122,7 @@ def test_a_string_entrypoint_stays_in_the_model_and_reads_no_variable(shared):
         ("secret_environment: {A: '${B:-}'}", "secret_environment.A", "is empty"),
     ],
 )
-def test_a_wrong_option_is_the_only_mistake_and_has_its_line(shared, written, path, said):
+def test_a_wrong_option_is_the_only_error_and_has_its_line(shared, written, path, said):
     (problem,) = shared.problems_of(container_with(written))
     assert (problem.path, problem.line) == (f"containers[0].{path}", 5)
     assert said in problem.message
@@ -159,7 +159,7 @@ def test_any_value_is_read_or_refused(shared, fields):
         assert shared.register(json.dumps(order), "order.json", dry_run=True).data.containers
 
 
-def test_the_mistakes_of_the_file_and_of_the_server_come_together(shared):
+def test_the_errors_of_the_file_and_of_the_server_come_together(shared):
     text = container_with("name: web\nshm_size: much\ncommand: ${A}\nuser: a b") + "  - {name: WEB, flist: redis}\n"
     found = shared.problems_of(text)
     assert [each.line for each in found] == [6, 7, 8, 9]

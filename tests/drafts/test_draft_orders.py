@@ -107,7 +107,7 @@ def test_the_same_file_is_known_again_even_if_it_filled_its_node(grid):
 
 
 @pytest.mark.parametrize("node", ["", "node_id: north\n"])
-def test_without_once_the_same_file_is_a_second_order_and_says_so(grid, node):
+def test_without_once_the_same_file_is_a_second_reservation_and_says_so(grid, node):
     text = container_with(node + "command: serve ${PASSWORD}")
     assert [(each.id, each.earlier) for each in (grid.register(text, variables=VARIABLES) for _ in range(2))] == [
         (1, 0),
@@ -115,7 +115,7 @@ def test_without_once_the_same_file_is_a_second_order_and_says_so(grid, node):
     ]
 
 
-def test_a_changed_option_is_another_order(grid):
+def test_a_changed_option_is_another_reservation(grid):
     texts = [container_with(f"command: {word} ${{PASSWORD}}") for word in ("a", "b", "a", "b")]
     assert [grid.register(text, variables=VARIABLES, once=True).id for text in texts] == [1, 2, 1, 2]
 

@@ -14,7 +14,7 @@ def few_ports(monkeypatch):
     monkeypatch.setattr(_network, "PORTS", (range(2000, 2008), range(9000, 9001)))
 
 
-def test_a_draft_avoids_the_ports_that_orders_hold_and_that_the_node_reports(grid):
+def test_a_draft_avoids_the_ports_that_reservations_hold_and_that_the_node_reports(grid):
     grid.manager.nodes_publish_wg_ports(node_id=NODE.node_id, ports=[2000, 2001])
     made = [grid.register(container_with("capacity: {cpu: 0.1, memory: 100 MiB}")) for _ in range(7)]
     ports = [each.data.networks[0].network_resources[0].wireguard_listen_port for each in made]

@@ -11,7 +11,7 @@ UNITS = sorted((Path(__file__).resolve().parents[2] / "examples").glob("*.servic
 
 @pytest.mark.skipif(not which("systemd-analyze"), reason="systemd-analyze is not installed (systemd in Debian)")
 @pytest.mark.parametrize("unit", UNITS, ids=[unit.stem for unit in UNITS])
-def test_systemd_finds_no_mistake_in_a_unit(unit, tmp_path):
+def test_systemd_finds_no_error_in_a_unit(unit, tmp_path):
     text = unit.read_text(encoding="utf-8").replace("/opt/workloadmanager/bin/workloadmanager", "/bin/true")
     (tmp_path / unit.name).write_text(text, encoding="utf-8")
     done = subprocess.run(

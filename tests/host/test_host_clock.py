@@ -110,7 +110,7 @@ def test_commands_name_a_jump_and_confirm_the_clock(grid, capsys):
 
 
 @pytest.mark.slow
-def test_an_order_that_ran_before_the_manager_kept_the_time_ends_at_old_nodes_by_their_clocks(tmp_path):
+def test_a_reservation_that_ran_before_the_manager_kept_the_time_ends_at_old_nodes_by_their_clocks(tmp_path):
     """They got its end from version 0.1.0, so who extends it is warned. Other orders run on."""
     with World(path=str(tmp_path / "store"), clock=Clock(int(time.time()) - 60)) as world:
         old, new = (world.bring("deploy") for _ in range(2))

@@ -120,7 +120,7 @@ def test_calls_can_be_named_one_by_one(root):
     ],
     ids=str,
 )  # fmt: skip
-def test_a_single_mistake_has_its_message_path_and_line(root, good, bad, path, line, message):
+def test_a_single_error_has_its_message_path_and_line(root, good, bad, path, line, message):
     """One change to the good sample, one error in the report, and a short one."""
     assert good in SAMPLE
     with pytest.raises(SchemaError) as refusal:
@@ -131,7 +131,7 @@ def test_a_single_mistake_has_its_message_path_and_line(root, good, bad, path, l
     assert len(found.message) < 500
 
 
-def test_all_mistakes_are_reported_at_once(root):
+def test_all_errors_are_reported_at_once(root):
     text = SAMPLE.replace('"visits"', '"Visits"').replace('"1.2.0"', '"one"').replace("[settings]", "[setings]")
     with pytest.raises(SchemaError) as refusal:
         parse(text, root)

@@ -62,7 +62,7 @@ def test_an_actor_that_dies_or_is_stopped_from_outside_is_started_again(supervis
         first.ask("well?", timeout=TIMEOUT)
 
 
-def test_an_actor_that_does_not_start_again_is_tried_again_after_twice_the_pause(supervisor, logged):
+def test_an_actor_that_does_not_start_again_is_retried_after_twice_the_pause(supervisor, logged):
     """Until it does."""
     starts = []
 

@@ -85,7 +85,7 @@ def test_nobody_has_to_ask_for_a_deadline_to_pass():
         assert invalid(world) == [1]
 
 
-def test_a_store_that_does_not_answer_is_tried_again_later(new_world, caplog):
+def test_a_store_that_does_not_answer_is_retried_later(new_world, caplog):
     """The sweep does not die of it, and says so once."""
     (actor_ref,) = pykka.ActorRegistry.get_by_class(Sweep)
     new_world.manager.store.close()

@@ -126,7 +126,7 @@ def test_a_second_agent_with_the_same_folder_is_refused(node):
     assert "another agent" in node.log.read_text()
 
 
-def test_the_disk_of_an_id_that_repeats_stays_with_its_customer(here, node):
+def test_the_volume_of_an_id_that_repeats_stays_with_its_customer(here, node):
     """A restored backup of the server does not know the newest orders, and gives their ids again."""
     with here.manager_away() as store:
         shutil.copytree(store, here.folder / "backup")
@@ -148,7 +148,7 @@ def test_the_disk_of_an_id_that_repeats_stays_with_its_customer(here, node):
     shutil.rmtree(disk.parent)
 
 
-def test_a_disk_that_does_not_fit_is_an_error_that_says_so(here, node, order):
+def test_a_volume_that_does_not_fit_is_an_error_that_says_so(here, node, order):
     """Its file does not stay, so what fits is deployed."""
     node.kill_agent()
     path = node.folder / "workloads"

@@ -53,7 +53,7 @@ def test_an_entry_point_that_does_not_exist_is_an_error(here, order):
     assert "No such file or directory" in here.messages(reservation)["1"]
 
 
-def test_a_container_whose_disk_is_deleted_stops_with_an_error(here, order):
+def test_a_container_whose_volume_is_deleted_stops_with_an_error(here, order):
     """The disk is of another order of the same customer."""
     (node,) = here.nodes
     disk = here.wait(order(volumes=[{"node_id": node.node_id, "size": 1}]))

@@ -58,7 +58,7 @@ def test_a_container_is_pending_until_it_is_healthy_and_fails_while_it_is_not(he
     here.wait(reservation)
 
 
-def test_the_health_check_of_the_image_counts_unless_the_order_changes_it(here, order, container):
+def test_the_health_check_of_the_image_counts_unless_the_reservation_changes_it(here, order, container):
     check = {"Test": ["CMD", "sh", "-c", "echo not today; exit 1"], "Interval": 10**9, "Retries": 1}
     image = here.registry.push("example/ill:1", busybox(Healthcheck=check))
     changes = [{}, {"healthcheck": {"test": ["NONE"]}}, {"healthcheck": {"test": ["CMD", "true"]}}]

@@ -64,7 +64,7 @@ def test_a_slow_image_holds_up_only_its_own_container(here, faulty, start):
     assert here.status(stays) == {"1": "ok"}
 
 
-def test_an_image_whose_order_is_deleted_while_it_is_pulled_does_not_stay(here, faulty, start):
+def test_an_image_whose_reservation_is_deleted_while_it_is_pulled_does_not_stay(here, faulty, start):
     faulty.is_open.clear()
     faulty.asked.clear()
     reservation = start(faulty.image)
@@ -75,7 +75,7 @@ def test_an_image_whose_order_is_deleted_while_it_is_pulled_does_not_stay(here, 
     until(lambda: not here.nodes[0].disks(), "the removal of the images")
 
 
-def test_a_broken_download_is_tried_again_and_a_missing_image_is_an_error_with_its_name(here, faulty, start):
+def test_a_broken_download_is_retried_and_a_missing_image_is_an_error_with_its_name(here, faulty, start):
     faulty.broken = 100
     missing = faulty.image.replace("site", "sight")
     reservation = here.wait(start(faulty.image, missing, "docker://localhost/nothing:1"), "error")
@@ -95,7 +95,7 @@ def test_a_name_that_no_registry_has_and_an_image_for_another_processor_say_so(h
     }
 
 
-def test_a_moved_tag_reaches_new_orders_and_never_those_that_run(here, start):
+def test_a_moved_tag_reaches_new_reservations_and_never_those_that_run(here, start):
     image = here.registry.push("example/site:latest", old := site("old"))
     first = here.wait(start(image))
     here.registry.push("example/site:latest", new := site("new"))
@@ -145,7 +145,7 @@ def test_a_private_image_serves_only_those_who_have_its_login(here, private, lau
     assert LOGIN["password"] not in node.log.read_text()
 
 
-def test_an_image_that_the_farmer_builds_anew_reaches_new_orders(here, start):
+def test_an_image_that_the_farmer_builds_again_reaches_new_reservations(here, start):
     (node,) = here.nodes
     for version in ("one", "two"):
         here.wait(start(node.build("shop:1", site(version), here.registry)))
@@ -161,7 +161,7 @@ def test_the_podman_of_the_farmer_neither_shows_nor_harms_containers_of_customer
     assert until(lambda: page(here), "the second start") == "open"
 
 
-def test_no_order_makes_the_node_call_a_service_of_its_own_machine_or_network(here, start):
+def test_no_reservation_makes_the_node_call_a_service_of_its_own_machine_or_network(here, start):
     """By its address, the server refuses it; by a name, the node does."""
     (node,) = here.nodes
     with node.network(), socket.create_server(("", 0)) as service:
@@ -194,7 +194,7 @@ def test_an_image_with_more_files_than_a_root_has_inodes_starts(here, start):
     assert here.inside(reservation, 1, "ls /lib/69 | wc -l") == "1000"
 
 
-def test_an_image_that_is_larger_than_the_room_for_images_fails_and_others_do_not(grid):
+def test_an_image_that_is_larger_than_the_space_for_images_fails_and_others_do_not(grid):
     here = grid(1, "--image-space", "1GiB")
     (node,) = here.nodes
     image = busybox({"/first.bin": entry(bytes(2**27))}).but({"/model.bin": entry(bytes(2**30))})

@@ -9,7 +9,7 @@ pytestmark = pytest.mark.slow
 DAY = 86400
 
 
-def test_an_order_is_looked_after_until_its_end(grid):
+def test_a_reservation_is_looked_after_until_its_end(grid):
     """Ordered with its price, paid, a failed container tried again, warned, extended, over, gone."""
     here = grid()
     world, (node,) = here.world, here.nodes

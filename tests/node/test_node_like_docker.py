@@ -103,7 +103,7 @@ def test_the_data_of_a_volume_of_the_image_stays_in_the_root_and_the_status_warn
     assert here.nodes[0].podman("volume", "ls", "--quiet") == ""
 
 
-def test_the_status_says_that_two_orders_write_to_one_volume_and_misses_no_terminal(here, order, container):
+def test_the_status_says_that_two_reservations_write_to_one_volume_and_misses_no_terminal(here, order, container):
     first = order(volumes=[{"node_id": here.nodes[0].node_id, "size": 1}], containers=[container(volumes=DATA)])
     mounts = [{"volume_id": f"{first.id}-1", "mountpoint": "/data"}]
     second = order(containers=[container(volumes=mounts, interactive=True)])

@@ -19,7 +19,7 @@ def follow(host, url, *options):
     return host.start(*argv, stdout=subprocess.PIPE, text=True)
 
 
-def test_a_customer_reads_and_follows_the_output_of_containers(grid):
+def test_a_customer_reads_and_follows_the_logs_of_containers(grid):
     here = grid()
     (node,) = here.nodes
     gate = "until [ -e go ]; do sleep 0.1; done"

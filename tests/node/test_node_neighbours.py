@@ -102,7 +102,7 @@ def test_containers_do_not_reach_the_machine_while_another_program_has_flushed_i
     assert node.get("ipv4/ip_forward") == "0"
 
 
-def test_the_room_of_a_volume_stays_taken_after_fstrim(here, order):
+def test_the_space_of_a_volume_stays_taken_after_fstrim(here, order):
     (node,) = here.nodes
     volume = here.wait(order(volumes=[{"node_id": node.node_id, "size": 1}]))
     (file,) = node.folder.glob(f"workloads/{volume.id}-1.*/disk.img")

@@ -57,7 +57,7 @@ def test_two_customers_can_use_the_same_addresses_and_names(grid):
     assert here.traces() == []
 
 
-def test_a_network_connects_nodes_and_orders_and_what_uses_it_says_when_it_is_gone(grid):
+def test_a_network_connects_nodes_and_reservations_and_what_uses_it_says_when_it_is_gone(grid):
     here = grid()
     north, south = here.nodes[0], here.add_node(network=FAR).start_agent()
     network = here.wait(here.order(networks=[here.network(north, south)]))
@@ -76,7 +76,7 @@ def test_a_network_connects_nodes_and_orders_and_what_uses_it_says_when_it_is_go
     assert here.traces() == []
 
 
-def test_a_later_order_changes_a_network_and_keeps_it(grid):
+def test_a_later_reservation_changes_a_network_and_keeps_it(grid):
     """The first order is for one node, the second one adds another node."""
     here = grid(2)
     north, south = here.nodes

@@ -8,7 +8,7 @@ from support.images import busybox
 pytestmark = pytest.mark.slow
 
 
-def test_an_order_over_two_nodes_answers_to_its_customer(grid):
+def test_a_reservation_over_two_nodes_answers_to_its_customer(grid):
     """Disk, network and containers; the customer's own computer reads a page and the output through WireGuard."""
     here = grid(2)
     north, south = here.nodes

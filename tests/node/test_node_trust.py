@@ -182,7 +182,7 @@ def test_after_a_restart_it_verifies_without_the_server(server, start, app, tmp_
     assert stat.S_IMODE((tmp_path / "trust").stat().st_mode) == 0o600
 
 
-def test_a_server_that_is_away_or_has_just_changed_the_order_is_asked_again(server, trust, app):
+def test_a_server_that_is_away_or_has_just_changed_the_reservation_is_asked_again(server, trust, app):
     workload = server.polled(app.id, 4)
     app.change(image(app, "web:2"))
     with pytest.raises(Unavailable):
@@ -236,7 +236,7 @@ def test_a_workload_without_a_plain_customer_or_revision_is_refused(server, trus
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("app")
-def test_an_order_of_somebody_else_does_not_pass_as_the_customers(new_world, server, trust):
+def test_a_reservation_of_somebody_else_does_not_pass_as_the_customers(new_world, server, trust):
     verify_all(trust, server)
     stolen = with_fields(server.polled(order_of(new_world, new_world.mallory).id, 1), user=str(new_world.alice.tid))
     assert f"node trust {new_world.alice.tid}" in refusal(
@@ -260,7 +260,7 @@ def test_the_volume_of_another_customer_cannot_be_mounted(new_world, server, tru
 
 @pytest.mark.parametrize("spelling", first_is_quick(str.lower, str.upper))
 @pytest.mark.usefixtures("app")
-def test_the_sealed_secret_of_another_customer_is_refused_also_after_her_order_is_deleted(
+def test_the_sealed_secret_of_another_customer_is_refused_also_after_her_reservation_is_deleted(
     new_world, server, trust, secret, spelling
 ):
     for each in verify_all(trust, server):
@@ -412,7 +412,9 @@ def test_the_key_that_signed_the_first_workload_is_pinned_and_not_the_phonebooks
 
 @pytest.mark.slow
 @pytest.mark.parametrize("before", first_is_quick("upgrade", "older server"))
-def test_what_ran_unverified_pins_its_own_key_before_a_new_order_can(new_world, server, trust, app, secret, before):
+def test_what_ran_unverified_pins_its_own_key_before_a_new_reservation_can(
+    new_world, server, trust, app, secret, before
+):
     running = server.workloads_list().workloads
     if before == "upgrade":
         trust.adopt(map(to_dict, running))

@@ -41,7 +41,7 @@ def here(grid, released):
     return found
 
 
-def test_the_released_node_runs_orders_of_the_new_server_and_gets_none_that_it_cannot_do(here):
+def test_the_released_node_runs_reservations_of_the_new_server_and_gets_none_that_it_cannot_do(here):
     (node,) = here.nodes
     shop = here.container(node, flist=here.registry.push("example/shop:1", busybox({"/srv/index.html": "open"})))
     with pytest.raises(InputError, match="options"):

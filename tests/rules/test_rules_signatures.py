@@ -82,7 +82,7 @@ def test_the_golden_signatures_stay_what_they_are(form):
         ("decline", "decline 12 7 3"),
     ],
 )
-def test_what_is_signed_about_a_later_end_names_the_request(purpose, purpose_text):
+def test_what_is_signed_about_an_extension_names_the_request(purpose, purpose_text):
     request = {"number": 3, "until": 1_803_600_000}
     message = signed_bytes("bound", json=JSON, purpose=Purpose(purpose), reservation_id=12, tid=7, **request)
     assert message == f"tfgrid.workloads/2 {purpose_text}\n{JSON}".encode()

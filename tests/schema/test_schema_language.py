@@ -130,7 +130,7 @@ def test_a_tab_is_part_of_the_identity():
         ("['some.url.1']\n'a' = \"(Q)\"", 2, "some.url.1.a", "there is no type (q)"),
     ]
 )  # fmt: skip
-def test_a_mistake_has_its_line(text, line, path, message):
+def test_an_error_has_its_line(text, line, path, message):
     ((found_line, found_path, found_message),) = problems_of(text)
     assert (found_line, found_path) == (line, path)
     assert found_message.startswith(message)

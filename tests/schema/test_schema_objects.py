@@ -29,7 +29,7 @@ def problems_of(schema, value, **options):
     return {problem.path: problem.message for problem in caught.value.errors}
 
 
-def test_every_mistake_is_reported_at_once_with_its_path(reservation):
+def test_every_error_is_reported_at_once_with_its_path(reservation):
     value = {
         "next_acton": 1,
         "customer_tid": "me",
@@ -139,7 +139,7 @@ def test_a_document_may_carry_its_number(reservation):
     assert '"id"' not in reservation.to_json(made)
 
 
-def test_so_many_mistakes_are_cut_short(reservation):
+def test_so_many_errors_are_cut_short(reservation):
     found = problems_of(reservation, {f"junk{number}": number for number in range(50_000)})
     assert len(found) == 51
     assert found[""] == "there are more mistakes; these are the first 50"
@@ -357,7 +357,7 @@ def test_a_representation_shows_no_secret(safe, fields, shown):
         ({"inner": [{"password": [1234]}, {"name": 1234}]}, {"inner[0].password": "must be a text"}),
     ],
 )
-def test_a_mistake_in_a_secret_does_not_quote_it(safe, fields, expected):
+def test_an_error_in_a_secret_does_not_quote_it(safe, fields, expected):
     with pytest.raises(InputError) as caught:
         safe.convert(fields)
     found = {problem.path: problem.message for problem in caught.value.errors}

@@ -107,7 +107,7 @@ def test_a_folder_is_read_with_the_folders_in_it(tmp_path):
     ]
 
 
-def test_all_mistakes_of_a_folder_are_reported_at_once(tmp_path):
+def test_all_errors_of_a_folder_are_reported_at_once(tmp_path):
     write(tmp_path, a='["test.a.one"]\nx = "(Q)"', b="@url = test.b.one\n\nid = (I)", c="x = ", d='["test.d.one"]')
     (tmp_path / "e.toml").write_bytes(b"\xef\xbb\xbf#\n\xff")
     registry = Registry()
@@ -198,7 +198,7 @@ def test_a_block_may_be_a_reference(block):
         ("some.url.1", 6, "'some.url.1' is not a property"),
     ],
 )
-def test_a_mistake_in_a_block_has_the_line_of_its_source(block, line, message):
+def test_an_error_in_a_block_has_the_line_of_its_source(block, line, message):
     registry = Registry()
     with pytest.raises(SchemaError) as caught:
         registry.add_block(block, url="actors.a.b.get.in", source="reservation_get", line=5)

@@ -142,7 +142,7 @@ def test_a_value_that_does_not_fit_is_refused_in_plain_words(refused, kind, valu
         ("json", '[{"a": NaN}]', "field[0].a", "must be a JSON value, not nan"),
     ]
 )  # fmt: skip
-def test_a_mistake_inside_a_value_has_its_own_path(schema_from, kind, value, path, message):
+def test_an_error_inside_a_value_has_its_own_path(schema_from, kind, value, path, message):
     with pytest.raises(InputError) as caught:
         schema_from(f"field = ({kind})").convert({"field": value})
     assert caught.value.errors[0].path == path

@@ -120,7 +120,7 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("argv", "message"), REFUSED, ids=[str(argv)[:50] for argv, _ in REFUSED])
-def test_a_mistake_is_one_sentence_and_changes_nothing(talk, argv, message):
+def test_an_error_is_one_sentence_and_changes_nothing(talk, argv, message):
     facts = talk.refused(*argv)
     assert facts["message"].startswith(message)
     assert facts["message"].isprintable()
@@ -326,7 +326,7 @@ def test_each_kind_of_error_is_one_line_that_nodes_and_programs_read():
     assert line(NotFound("there is none"), "farms_get")["context"] == "farms_get"
 
 
-def test_thousands_of_mistakes_make_a_short_reply():
+def test_thousands_of_errors_make_a_short_reply():
     facts = line(InputError.of(Problem("is unknown", path=f"field{number}") for number in range(5000)))
     assert len(facts["errors"]) == 101
     assert facts["errors"][-1] == {"message": "these are the first 100 of 5,000 mistakes"}

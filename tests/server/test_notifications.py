@@ -120,7 +120,7 @@ def test_a_customer_is_told_what_fails_and_what_ends_soon(grid, mail):
     assert notified == {f"Order {running.id}: Extend it, or copy your data", f"Order {running.id}: Look at what failed"}
 
 
-def test_a_customer_is_told_of_a_later_end_only_if_it_is_declined(grid, mail):
+def test_a_customer_is_told_of_an_extension_only_if_it_is_declined(grid, mail):
     notifier, running = grid.notifier(mail=mail.url), grid.bring("deploy")
     grid.subscribe(grid.alice, about=["fails"])
     for days, answer in enumerate(("decline", "extend-paid", "decline"), 1):
@@ -202,7 +202,7 @@ def test_an_address_that_is_corrected_is_tried_at_once(grid, mail):
     assert mail.next()[:2] == (["bob@example.org"], f"Order {order.id}: {AGREE}")
 
 
-def test_an_order_that_fails_while_messages_wait_is_told_later(grid, mail):
+def test_a_reservation_that_fails_while_messages_wait_is_told_later(grid, mail):
     """Also if it began while the mail server was away."""
     notifier = grid.notifier(mail=mail.url)
     grid.subscribe(grid.alice, about=["fails"])
@@ -221,7 +221,7 @@ def test_an_order_that_fails_while_messages_wait_is_told_later(grid, mail):
     assert mail.next()[1] == f"Order {running.id}: Look at what failed"
 
 
-def test_the_log_has_no_secret_of_a_url_with_a_mistake(caplog):
+def test_the_log_has_no_secret_of_an_invalid_url(caplog):
     with pytest.raises(InputError, match="apprise does not take this URL"):
         Http(url=GRID, notify={"telegram": "tgram://hunter2/{address}"})
     assert "hunter2" not in caplog.text
@@ -337,7 +337,7 @@ def test_only_the_user_and_the_operator_see_what_somebody_wants(shared):
             assert shared.refused(call, caller=caller, **bob).kind == "permission"
 
 
-def test_a_mistake_in_what_somebody_wants_is_refused(shared):
+def test_invalid_requirements_are_refused(shared):
     refused = partial(shared.refused, "users_set_notifications")
     assert refused(tid=shared.bob.tid, service="post").message == 'this server has no service "post"; it has mail, hook'
     assert refused(tid=shared.bob.tid, service="mail", about=["end"]).path == "about"

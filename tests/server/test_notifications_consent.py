@@ -132,7 +132,7 @@ def test_a_lost_link_is_sent_again_on_request_and_a_failure_uses_nothing_up(grid
 
 
 @pytest.mark.slow
-def test_an_address_that_has_not_agreed_hears_only_that_somebody_ended_an_order(grid, mail, notifier):
+def test_an_address_that_has_not_agreed_hears_only_that_somebody_ended_a_reservation(grid, mail, notifier):
     """Within its limit, with the link, and without words that a user wrote."""
     choose(grid, grid.alice)
     orders = [grid.bring("pay") for _ in range(4)]

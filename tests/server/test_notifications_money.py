@@ -68,7 +68,7 @@ def test_a_request_that_replaces_another_is_told_with_its_own_amount(grid, runni
 
 
 @pytest.mark.slow
-def test_no_message_about_a_free_order_speaks_of_paying(grid, notify):
+def test_no_message_about_a_free_reservation_speaks_of_paying(grid, notify):
     set_prices(grid, hru=0)
     for person in (grid.alice, grid.frank):
         grid.subscribe(person)
@@ -88,7 +88,7 @@ def test_no_message_about_a_free_order_speaks_of_paying(grid, notify):
     assert not [text for text in texts if "pay" in text.lower() or "paid" in text.lower()]
 
 
-def test_an_order_on_credit_runs_and_has_its_payment(grid, notify):
+def test_a_reservation_on_credit_runs_and_has_its_payment(grid, notify):
     grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
     grid.subscribe(grid.alice)
     order = grid.bring("sign", disks(grid, {grid.north: 100}))
@@ -128,7 +128,7 @@ def test_a_customer_hears_that_a_node_is_lost(grid, running, notify):  # noqa: A
     assert text.startswith("Order 1: One of its machines is lost, with the data on it\nThe farmer owes you 6.00 EUR")
 
 
-def test_a_customer_hears_why_an_order_was_declined_and_how_to_get_money_back(grid, notify):
+def test_a_customer_hears_why_a_reservation_was_declined_and_how_to_get_money_back(grid, notify):
     """Also if it came and went between two looks."""
     grid.subscribe(grid.alice)
     grid.answer("decline", grid.bring("pay"), grid.frank, reason="we are closing")

@@ -91,7 +91,7 @@ def test_a_revision_that_replaces_another_is_told_with_the_data_that_it_deletes(
 
 
 @pytest.mark.slow
-def test_customer_and_farmer_get_the_payment_of_the_added_room_alone(grid, running, notify):
+def test_customer_and_farmer_get_the_payment_of_the_added_capacity_alone(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
     texts = notify()
@@ -104,7 +104,7 @@ def test_customer_and_farmer_get_the_payment_of_the_added_room_alone(grid, runni
     assert titles(notify()) == ["Order 1: Version 3 runs"]
 
 
-def test_no_message_about_free_room_speaks_of_paying(grid, running, notify):
+def test_no_message_about_free_capacity_speaks_of_paying(grid, running, notify):
     set_prices(grid, hru=0)
     app = running()
     app.change(app.edited(2, size=30))
@@ -116,7 +116,7 @@ def test_no_message_about_free_room_speaks_of_paying(grid, running, notify):
 
 
 @pytest.mark.slow
-def test_a_declined_revision_is_not_taken_for_a_declined_later_end(grid, running, notify):
+def test_a_declined_revision_is_not_taken_for_a_declined_extension(grid, running, notify):
     app = running()
     app.change(app.edited(2, size=30))
     app.answer("decline", grid.frank, reason="no disks left")
@@ -139,7 +139,7 @@ def test_money_for_a_replaced_revision_is_returned_with_its_own_reference(grid, 
 
 
 @pytest.mark.slow
-def test_room_on_credit_is_told_with_its_payment_also_after_the_next_revision(grid, running, notify):
+def test_capacity_on_credit_is_told_with_its_payment_also_after_the_next_revision(grid, running, notify):
     app = running()
     grid.call("farms_accept", farm_id=1, add=[grid.alice.tid])
     app.change(app.edited(2, size=30))

@@ -98,7 +98,7 @@ def test_every_key_is_read(write, tmp_path):
     assert Configuration().listen == (ADDRESS,) == ("tcp://127.0.0.1:8901",)
 
 
-def test_a_value_of_the_wrong_type_is_a_mistake_and_not_read(write):
+def test_a_value_of_the_wrong_type_is_an_error_and_not_read(write):
     """Programs that read a file can rely on the types."""
     text = "store = 1\n[serve]\ninsecure = 'no'\nlisten = 'tcp://[::1]:0'\nlog_level = 5\nsecrets = 5\n"
     configuration, problems = read_configuration(write("serve.toml", text))
@@ -188,7 +188,7 @@ BAD_INPUTS = {
 
 
 @pytest.mark.parametrize("text", BAD_INPUTS, ids=[text.replace("\n", " ")[-60:] for text in BAD_INPUTS])
-def test_a_mistake_is_said_with_file_line_and_path(write, text):
+def test_an_error_is_reported_with_file_line_and_path(write, text):
     (problem,) = problems_of(lambda: check(*read_configuration(write("serve.toml", text))))
     assert BAD_INPUTS[text] in problem
 
@@ -199,7 +199,7 @@ def test_an_empty_path_is_no_configuration():
         read_configuration("")
 
 
-def test_all_mistakes_are_said_at_once(write):
+def test_all_errors_are_reported_at_once(write):
     """Those that are known already, of a file and of the command line, by the names that they have there."""
     text = 'stor = "x"\n[serve]\ninsecure = 1\n[limits]\nidle = 1\n'
     configuration, problems = read_configuration(write("serve.toml", text))
@@ -211,7 +211,7 @@ def test_all_mistakes_are_said_at_once(write):
     )
 
 
-def test_a_program_is_told_all_mistakes_at_once():
+def test_a_program_is_told_all_errors_at_once():
     wrong = Configuration(store=":memory:", limits={"idle": 1, "maximum_page": 0}, hosts="a b", legacy=1)
     assert [problem.split(": ")[0] for problem in problems_of(check, wrong)] == [
         "limits.idle",
@@ -279,7 +279,7 @@ WRONG_SECRETS = {
 
 
 @pytest.mark.parametrize("text", WRONG_SECRETS, ids=range(len(WRONG_SECRETS)))
-def test_a_mistake_in_a_secret_is_said_without_it(write, text):
+def test_an_error_in_a_secret_is_reported_without_it(write, text):
     """Also where the secret stands in the place of something else."""
     assert any(WRONG_SECRETS[text] in problem for problem in problems_of(read_secrets, write("secrets.toml", text)))
 
@@ -324,7 +324,7 @@ def test_what_is_no_file_is_refused(tmp_path):
 # What only a start can tell, and what is on the pages for operators
 
 
-def test_a_port_that_something_else_has_is_no_mistake(tmp_path):
+def test_a_port_that_something_else_has_is_no_error(tmp_path):
     """It may be the service itself, whose next configuration is looked at; a socket of it is none either."""
     with socket.create_server(("127.0.0.1", 0)) as other, socket.socket(socket.AF_UNIX) as unix:
         unix.bind(f"{tmp_path}/s")

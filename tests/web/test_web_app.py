@@ -206,7 +206,7 @@ def test_nobody_is_offered_a_change_that_no_machine_takes(new_world, read):
 
 
 @pytest.mark.slow
-def test_a_web_address_that_does_not_answer_has_its_record_and_is_not_to_be_tried_again(new_world, read):
+def test_a_web_address_that_does_not_answer_has_its_record_and_is_not_to_be_retried(new_world, read):
     offer_gateway(new_world, new_world.south)
     app = Website(new_world, site(new_world))
     app.change(app.publishing(site(new_world), site(new_world, "www.choir.example")))

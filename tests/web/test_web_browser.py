@@ -239,7 +239,7 @@ def test_a_farmer_signs_with_a_key_that_never_leaves_the_browser(world, visit):
     expect(page.get_by_role("link", name="Sign as frank.3bot")).to_be_visible()
 
 
-def test_an_order_is_extended_from_the_request_to_the_payment(world, visit):
+def test_a_reservation_is_extended_from_the_request_to_the_payment(world, visit):
     """The customer asks, somebody agrees, one farmer confirms the payment, and the other declines."""
     nodes = (world.north, world.south)
     volumes = [{"workload_id": number, "node_id": each.node_id, "size": 1} for number, each in enumerate(nodes, 1)]
@@ -269,7 +269,7 @@ def test_an_order_is_extended_from_the_request_to_the_payment(world, visit):
     assert case.terms.ends == {world.frank.tid: NOW + 3 * 86400}
 
 
-def test_an_order_is_made_signed_and_found_on_its_page(world, visit):
+def test_a_reservation_is_made_signed_and_found_on_its_page(world, visit):
     """By keyboard, with two containers. A double click orders once, and the way back leads to the form."""
     before = len(world.manager.reservation_list().reservations)
     page = visit("/order", width=390)

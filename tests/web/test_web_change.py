@@ -186,7 +186,7 @@ def test_a_sealed_command_stays_and_a_sealed_login_goes_to_no_other_registry(app
 
 
 @pytest.mark.usefixtures("app")
-def test_each_mistake_is_told_at_its_field(submit):
+def test_each_error_is_reported_at_its_field(submit):
     typed = {"image-4": "NGINX", "cpu-4": "0", "memory-4": "much", "command-4": "a | b", "variables-4": "MODE"}
     typed |= {"secrets-4": "NEW=", "secrets-3": "A=b", "variables-3": "A=c", "size-2": "9"}
     assert sorted(wrong(submit(CHANGE, typed))) == sorted(typed.keys() - {"variables-3"})
@@ -233,7 +233,7 @@ def test_only_its_customer_changes_an_app_and_only_while_it_runs(new_world, app,
 
 
 @pytest.mark.slow
-def test_rolling_back_offers_the_last_version_that_ran_and_keeps_disks(new_world, app, submit):
+def test_rolling_back_offers_the_last_version_that_ran_and_keeps_volumes(new_world, app, submit):
     assert "no earlier version" in submit(ROLLBACK)
     for tag, state in (("2", "ok"), ("3", "error"), ("4", "ok")):
         app.change(app.edited(4, flist=f"docker://registry.example/web:{tag}"))

@@ -200,7 +200,7 @@ def test_a_farmer_trusts_a_customer_by_name_and_takes_it_back(new_world, send):
 
 
 @pytest.mark.slow
-def test_free_orders_start_by_themselves_within_limits_as_people_type_them(new_world, read, send):
+def test_free_reservations_start_by_themselves_within_limits_as_people_type_them(new_world, read, send):
     new_world.call("farms_edit", farm_id=1, resource_prices=[{"currency": "EUR"}])
     assert wrong(send("/farms/1/accept", millicores="many", disk="9" * 12, seconds="soon")) == [
         "millicores",

@@ -71,7 +71,7 @@ def main_of(page):
 
 
 @pytest.mark.slow
-def test_the_page_of_an_order_has_each_payment_with_the_present_account_where_it_is_due(new_world, read):
+def test_the_page_of_a_reservation_has_each_payment_with_the_present_account_where_it_is_due(new_world, read):
     made = paid(new_world)
     new_world.answer("extend", made, new_world.alice, until=NOW + 40 * DAY)
     new_world.call("farms_edit", farm_id=1, wallet_addresses=["NL91 ABNA"])
@@ -103,7 +103,7 @@ def test_what_is_free_is_never_to_be_paid(new_world, read, form, why):
 
 
 @pytest.mark.slow
-def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(new_world, read, form):
+def test_the_reservation_of_a_trusted_customer_does_not_wait_for_its_payment(new_world, read, form):
     set_price(new_world, 3)
     new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
     review = form("review")
@@ -126,7 +126,7 @@ def test_the_order_of_a_trusted_customer_does_not_wait_for_its_payment(new_world
 
 
 @pytest.mark.slow
-def test_a_free_order_that_a_rule_will_accept_waits_only_for_its_co_signers(new_world, read, form):
+def test_a_free_reservation_that_a_rule_will_accept_waits_only_for_its_co_signers(new_world, read, form):
     """The farm has no prices, so that only its rule makes the order free."""
     new_world.call("farms_accept", farm_id=1, everybody=True)
     assert re.search(r"north farm SSD [^:]*?\. free", str(form("")))
@@ -194,7 +194,7 @@ def test_a_refund_is_shown_with_its_reason_until_it_is_returned(new_world, read,
 
 
 @pytest.mark.slow
-def test_an_order_on_an_offline_node_does_not_look_fine_to_its_customer(new_world, read):
+def test_a_reservation_on_an_offline_node_does_not_look_fine_to_its_customer(new_world, read):
     new_world.polled(new_world.north, paid(new_world))
     assert "Running" in read("/reservations/1")
     new_world.clock.now += 20 * DAY

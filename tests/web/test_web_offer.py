@@ -113,7 +113,7 @@ def test_prices_are_read_as_people_type_them_in_any_currency(new_world, send, ty
         {"account": ""},
     ],
 )
-def test_each_mistake_is_told_at_its_field_and_nothing_is_stored(new_world, send, typed):
+def test_each_error_is_reported_at_its_field_and_nothing_is_stored(new_world, send, typed):
     before, page = new_world.content(), send(**typed)
     assert (wrong(page), new_world.content()) == (list(typed), before)
     assert "workloadmanager " not in page

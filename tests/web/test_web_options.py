@@ -48,7 +48,7 @@ def test_an_entrypoint_is_shown_without_options_too(new_world, get_new_page):
 
 
 @pytest.mark.slow
-def test_the_page_of_an_order_shows_options_to_parties_and_names_to_everybody(new_world, get_new_page, data):
+def test_the_page_of_a_reservation_shows_options_to_parties_and_names_to_everybody(new_world, get_new_page, data):
     made = new_world.register(data)
     page = get_new_page(f"/reservations/{made.id}")
     assert [each for each in SHOWN if each not in page] == []
@@ -112,7 +112,7 @@ def test_a_second_writer_is_named_before_anybody_signs(new_world, get_new_page, 
     )
 
 
-def test_the_form_offers_only_places_with_room_for_the_roots(new_world, new_server):
+def test_the_form_offers_only_places_with_space_for_the_roots(new_world, new_server):
     for machine, disk in ((new_world.north, 11), (new_world.south, 12)):
         offer(new_world, machine, root_size=2)
         new_world.call(

@@ -110,7 +110,7 @@ def test_the_cheapest_place_is_chosen_and_its_price_is_signed(priced, send, new_
 
 
 @pytest.mark.slow
-def test_an_order_has_several_containers_disks_databases_and_signers(priced, send, new_server):
+def test_a_reservation_has_several_containers_volumes_databases_and_signers(priced, send, new_server):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "variables": ["A=1\nB=2", ""]}
     made = kept(
         priced,
@@ -142,7 +142,7 @@ def test_an_order_has_several_containers_disks_databases_and_signers(priced, sen
 
 @pytest.mark.slow
 @pytest.mark.parametrize("signs", [[], ["both"], ["delete"]])
-def test_a_customer_who_adds_a_co_signer_can_still_delete_her_order(priced, send, new_server, signs):
+def test_a_customer_who_adds_a_co_signer_can_still_delete_her_reservation(priced, send, new_server, signs):
     made = kept(priced, send, new_server, signer="bob.3bot", signs=signs)
     priced.sign(made, "delete", priced.alice)
     assert priced.state(made) == "deleted"
@@ -179,7 +179,7 @@ def test_who_leaves_the_deletion_to_others_reads_that_before_signing(send):
         ("signer", "nobody", "nobody"),
     ],
 )
-def test_a_mistake_is_told_at_its_field_and_everything_typed_stays(unchanged, ask, field, typed, why):
+def test_an_error_is_reported_at_its_field_and_everything_typed_stays(unchanged, ask, field, typed, why):
     page = ask("POST", "/order", data={**FORM, "do": "review", field: typed, "name": "Choir"})
     assert page.status_code == 200
     index = "" if field in ("time", "customer") else "-1"
@@ -232,7 +232,7 @@ def test_a_place_without_hard_disks_is_offered_though_they_are_overbooked(priced
 
 
 @pytest.mark.slow
-def test_a_node_without_ssd_gets_disks_and_databases_on_its_hard_disk(priced, send, new_server):
+def test_a_node_without_ssd_gets_volumes_and_zdbs_on_its_hard_disk(priced, send, new_server):
     """Real nodes have only one kind of disk, and many virtual machines report that theirs is a hard disk."""
     for farm_id, machine in enumerate((priced.north, priced.south), 1):
         priced.call("nodes_update_total_capacity", node_id=machine.node_id, resource={"cru": 4, "mru": 8, "hru": 50})
@@ -313,7 +313,9 @@ def test_a_browser_that_has_a_key_for_the_tunnel_keeps_its_private_half(priced, 
 
 
 @pytest.mark.slow
-def test_an_earlier_order_fills_in_the_form_and_its_secrets_can_be_replaced(priced, send, new_server, get_new_page):
+def test_an_earlier_reservation_fills_in_the_form_and_its_secrets_can_be_replaced(
+    priced, send, new_server, get_new_page
+):
     changes = {"cpu": ["1", "2"], "disk": ["0", "5"], "secrets": ["", "ADMIN=hunter2"], "memory": ["0.5", "1"]}
     more = {"size": ["20", "30"], "path": ["/logs", ""], "user": ["2", "0"], "room": "7", "farm": "2"}
     people = {"signer": ["bob.3bot", "carol.3bot"], "signs": ["both", "provision"]}
@@ -360,7 +362,7 @@ def sent_by(page):
 
 @pytest.mark.parametrize("cores", [["2"], ["12", "12"]], ids=["one node is enough", "two nodes are needed"])
 @pytest.mark.slow
-def test_a_cheap_place_that_is_silent_for_a_day_is_not_chosen(priced, send, monkeypatch, cores):
+def test_a_cheap_place_that_is_offline_for_a_day_is_not_chosen(priced, send, monkeypatch, cores):
     for farm_id, machine in ((1, priced.north), (2, priced.south)):
         total = priced.call("nodes_get", node_id=machine.node_id).total_resources
         priced.call(

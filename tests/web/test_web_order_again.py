@@ -79,7 +79,7 @@ def test_the_entrypoint_the_options_and_two_of_three_are_kept(grid, get_new_page
 
 
 @pytest.mark.slow
-def test_what_is_sealed_is_kept_on_the_same_node_though_another_has_more_room(grid, again):
+def test_what_is_sealed_is_kept_on_the_same_node_though_another_has_more_capacity(grid, again):
     box = seal(grid.south.key.public_key, "hunter2")
     data = order(grid, [{"workload_id": DB, **DATABASE, **SEALED}], secret_environment={"ADMIN": box})
     for each in (*data["containers"], *data["volumes"]):
@@ -134,7 +134,7 @@ def test_options_can_be_left_out_and_cores_changed(grid, review, again):
 
 
 @pytest.mark.slow
-def test_a_disk_that_two_containers_share_is_shared_again(grid, again):
+def test_a_volume_that_two_containers_share_is_shared_again(grid, again):
     data = order(grid)
     data["containers"][1]["volumes"] = [{"volume_id": f"-{VOLUME}", "mountpoint": "/shared"}]
     made, _ = again(grid.register(data))

@@ -118,7 +118,7 @@ def test_the_price_of_a_place_has_that_of_the_web_address_and_is_what_is_signed(
 
 
 @pytest.mark.slow
-def test_the_app_its_services_and_its_disks_have_names(order):
+def test_the_app_its_services_and_its_volumes_have_names(order):
     made, text = order(PUBLIC, image=[IMAGE["image"], "redis:7"], size="3", path="/var/log", user="2")
     assert (text["name"], made.data_reservation.description) == ("guest-book", "Guest book")
     assert [each.name for each in options_of(made.json)] == ["web", "redis", "data", "data-2", "log"]
@@ -215,7 +215,7 @@ def test_a_pasted_file_shows_its_notes_its_variables_and_its_price(send):
 
 
 @pytest.mark.slow
-def test_up_finds_the_app_of_a_pasted_file_and_keeps_its_disks_and_its_password(grid, order):
+def test_up_finds_the_app_of_a_pasted_file_and_keeps_its_volumes_and_its_password(grid, order):
     made, text = order(FILE, web="choir", farm="1", **{"size.songs": "7", "variable.TAG": "2.4"})
     web, db = made.data_reservation.containers
     assert unseal(grid.north.key, db.secret_environment["POSTGRES_PASSWORD"]) == PASSWORD
@@ -255,7 +255,7 @@ def test_what_cannot_be_pasted_is_refused_with_its_line(unchanged, ask, lines, w
 
 
 @pytest.mark.slow
-def test_a_folder_becomes_a_disk_with_a_note_and_the_server_reads_nothing_of_its_own(
+def test_a_folder_becomes_a_volume_with_a_note_and_the_server_reads_nothing_of_its_own(
     order, send, tmp_path, monkeypatch
 ):
     (tmp_path / "html").mkdir()
@@ -274,7 +274,7 @@ def test_a_folder_becomes_a_disk_with_a_note_and_the_server_reads_nothing_of_its
 @pytest.mark.parametrize(
     ("fields", "name"), [(FILE, "POSTGRES_PASSWORD"), ({**IMAGE, "secrets": f"ADMIN={PASSWORD}"}, "ADMIN")]
 )
-def test_a_password_is_on_no_page_and_outlasts_a_mistake_and_the_review(grid, send, order, caplog, fields, name):
+def test_a_password_is_on_no_page_and_outlasts_an_error_and_the_review(grid, send, order, caplog, fields, name):
     caplog.set_level(logging.DEBUG)
     pages = [send(fields, time="soon", farm="1")]
     pages.append(send(sent_by(pages[-1]), time="30"))

@@ -114,7 +114,7 @@ def test_every_link_of_every_page_leads_somewhere(new_world, get_new_page, new_s
 
 
 @pytest.mark.slow
-def test_a_silent_node_has_a_note_for_its_farmer(new_world, get_new_page):
+def test_an_offline_node_has_a_note_for_its_farmer(new_world, get_new_page):
     """It says how many workloads wait, in a whole sentence, or nothing of them."""
     new_world.call("nodes_update_total_capacity", node_id=new_world.north.node_id, resource={"hru": 100})
     new_world.clock.now += 3600
@@ -201,7 +201,7 @@ def test_what_still_has_to_be_removed_is_not_said_to_lack_a_report(new_world, ge
 
 
 @pytest.mark.slow
-def test_nobody_says_that_all_runs_while_a_node_is_silent(new_world, get_new_page):
+def test_nobody_says_that_all_runs_while_a_node_is_offline(new_world, get_new_page):
     """What the node said before may no longer be true."""
     made = new_world.bring("deploy", new_world.order(expiration_reservation=NOW + 86400))
     new_world.call("nodes_update_total_capacity", node_id=new_world.north.node_id, resource={"hru": 100})
@@ -252,7 +252,7 @@ def test_who_ordered_reads_how_to_reach_what_runs(new_world, get_new_page):
 
 
 @pytest.mark.slow
-def test_only_the_page_of_its_customer_may_load_from_the_network_of_an_order(new_world, new_server):
+def test_only_the_page_of_its_customer_may_load_from_the_network_of_a_reservation(new_world, new_server):
     """From the beginning, as the page stays open until the order runs."""
     theirs, other = (
         new_world.register(new_world.every_kind(), customer_tid=each.tid)
@@ -268,7 +268,7 @@ def test_only_the_page_of_its_customer_may_load_from_the_network_of_an_order(new
 
 
 @pytest.mark.slow
-def test_a_container_in_the_network_of_another_order_has_its_output(new_world, new_server):
+def test_a_container_in_the_network_of_another_reservation_has_its_logs(new_world, new_server):
     first = new_world.every_kind()
     new_world.bring("deploy", first)
     container = first["containers"][0] | {"workload_id": 1, "volumes": []}
@@ -297,7 +297,7 @@ def test_of_many_services_the_page_loads_the_log_of_the_chosen_one(new_world, ne
 
 
 @pytest.mark.slow
-def test_output_in_a_network_of_ipv6_has_only_a_link(new_world, new_server):
+def test_logs_in_a_network_of_ipv6_have_only_a_link(new_world, new_server):
     order = new_world.every_kind()
     order |= {"kubernetes": []}
     (network,), (container,) = order["networks"], order["containers"]

@@ -25,7 +25,7 @@ def test_a_co_signer_for_whom_nothing_waits_sees_what_they_sign(new_world, get_n
 
 
 @pytest.mark.slow
-def test_each_step_of_an_order_waits_for_its_people_with_price_and_deadline(priced, get_new_page):
+def test_each_step_of_a_reservation_waits_for_its_people_with_price_and_deadline(priced, get_new_page):
     request = {"signers": [priced.bob.tid], "quorum_min": 1}
     made = priced.register(priced.order(description="Photo archive", signing_request_provision=request, **DAYS))
     sign = f"/reservations/{made.id}/sign?purpose="
@@ -87,7 +87,7 @@ def test_the_most_urgent_things_come_first_and_the_rest_is_counted(new_world, ge
     assert text.index("Order 3 ") < text.index("Order 4 ") < text.index("Order 22 ") < text.index("less urgent")
 
 
-def test_a_person_has_orders_and_nodes(new_world, get_new_page):
+def test_a_person_has_reservations_and_nodes(new_world, get_new_page):
     """What waits for a signature of theirs is not listed twice."""
     made = new_world.bring("deploy", new_world.order(description="Choir", **DAYS))
     new_world.report(f"{made.id}-1", new_world.north)
@@ -116,7 +116,7 @@ def test_a_node_that_waits_for_approval_waits_for_its_farmer(new_world, get_new_
     assert f"/nodes/{new_world.south.node_id}" in set(page.links) & set(now.links)
 
 
-def test_an_offline_node_with_running_orders_waits_for_its_farmer(new_world, get_new_page):
+def test_an_offline_node_with_running_reservations_waits_for_its_farmer(new_world, get_new_page):
     made = new_world.bring("deploy", new_world.order(expiration_reservation=new_world.clock.now + 30 * 86400))
     new_world.polled(new_world.north, made)
     new_world.report(f"{made.id}-1", new_world.north)

@@ -162,7 +162,7 @@ def test_everybody_finds_the_tasks_of_a_revision(new_world, shared, read):
 
 
 @pytest.mark.slow
-def test_a_farmer_reads_the_added_room_alone_and_can_decline_it(new_world, app, read):
+def test_a_farmer_reads_the_added_capacity_alone_and_can_decline_it(new_world, app, read):
     app.change(app.edited(2, size=30))
     page = read(link(read("/", "frank"), "/sign?"), "frank")
     assert "Room 20 GiB of hard disk added" in page
@@ -192,7 +192,7 @@ def test_the_link_to_a_replaced_revision_says_so(new_world, shared, read):
     assert "frank.3bot confirmed the payment of version 2" in read(PAGE)
 
 
-def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(new_world, read):
+def test_the_reservation_and_its_added_capacity_are_confirmed_apart_if_both_are_on_credit(new_world, read):
     set_prices(new_world)
     new_world.call("farms_accept", farm_id=1, add=[new_world.alice.tid])
     app = App(new_world)
@@ -209,7 +209,7 @@ def test_the_order_and_its_added_room_are_confirmed_apart_if_both_are_on_credit(
 
 
 @pytest.mark.slow
-def test_free_room_does_not_make_a_paid_order_look_free(new_world, app, read):
+def test_free_capacity_does_not_make_a_paid_reservation_look_free(new_world, app, read):
     new_world.call("nodes_set_free_to_use", node_id=new_world.north.node_id, free_to_use=True)
     app.change(app.edited(2, size=30))
     assert "Give this more room, for free?" in read(f"{PAGE}/sign", "frank")
@@ -218,7 +218,7 @@ def test_free_room_does_not_make_a_paid_order_look_free(new_world, app, read):
 
 
 @pytest.mark.slow
-def test_a_later_end_and_a_revision_wait_side_by_side(new_world, shared, read):
+def test_an_extension_and_a_revision_wait_side_by_side(new_world, shared, read):
     shared.change(shared.edited(2, size=30))
     assert "This withdraws version 2" in read(f"{PAGE}/extend?days=30")
     new_world.answer("extend", shared.reservation, new_world.alice, until=new_world.clock.now + 60 * DAY)
@@ -264,7 +264,7 @@ def test_all_pages_have_what_the_revision_that_counts_says(app, read):
 
 
 @pytest.mark.slow
-def test_nothing_waits_in_an_order_that_is_deleted(new_world, app, read):
+def test_nothing_waits_in_a_reservation_that_is_deleted(new_world, app, read):
     app.change(app.edited(2, size=30))
     new_world.sign(app.reservation, "delete", new_world.alice)
     for _ in range(2):
@@ -288,7 +288,7 @@ def test_the_page_links_to_a_name_and_its_gateways_farmer_reads_the_name_that_sh
 
 
 @pytest.mark.slow
-def test_co_signers_read_the_names_of_an_order_and_those_that_a_revision_changes(new_world, read):
+def test_co_signers_read_the_names_of_a_reservation_and_those_that_a_revision_changes(new_world, read):
     offer_gateway(new_world, new_world.south)
     signers = {"signers": [new_world.bob.tid, new_world.carol.tid], "quorum_min": 2}
     app = Website(new_world, site(new_world), signing_request_provision=signers)

@@ -70,7 +70,7 @@ def test_an_end_that_cannot_be_is_refused_beside_the_form(get_page, unchanged, a
 
 
 @pytest.mark.slow
-def test_a_later_end_is_shown_with_those_for_whom_it_waits(new_world, get_new_page, running, path):
+def test_an_extension_is_shown_with_those_for_whom_it_waits(new_world, get_new_page, running, path):
     new_world.answer("extend", running, new_world.alice, until=NOW + 30 * DAY)
     page = get_new_page(path)
     assert "until 25 Jan : 10 more days." in page
@@ -123,7 +123,7 @@ def test_money_that_comes_too_late_is_not_said_to_count(new_world, get_new_page)
 
 
 @pytest.mark.slow
-def test_a_failed_disk_is_tried_again_after_a_word_about_its_data(new_world, get_new_page, new_server, running, path):
+def test_a_failed_volume_is_retried_after_a_word_about_its_data(new_world, get_new_page, new_server, running, path):
     new_world.report(f"{running.id}-1", new_world.north, "error", message="disk full")
     retry = f"{path}/retry?workload=1"
     assert retry in get_new_page(path).links
@@ -139,7 +139,7 @@ def test_a_failed_disk_is_tried_again_after_a_word_about_its_data(new_world, get
     assert "the operator retried a failed part" in get_new_page(path)
 
 
-def test_a_container_is_tried_again_without_questions(new_world, get_new_page, new_server):
+def test_a_container_is_retried_without_questions(new_world, get_new_page, new_server):
     made = new_world.bring("deploy", new_world.every_kind(expiration_reservation=NOW + 10 * DAY))
     new_world.report(f"{made.id}-2", new_world.north, "error", message="no such image")
     retry = f"/reservations/{made.id}/retry?workload=2"
@@ -224,7 +224,7 @@ def test_who_pays_and_who_was_paid_read_the_price(new_world, get_new_page):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("purpose", ["delete", "extend"])
-def test_who_ends_or_extends_an_order_reads_who_uses_its_network(new_world, get_new_page, purpose):
+def test_who_ends_or_extends_a_reservation_reads_who_uses_its_network(new_world, get_new_page, purpose):
     lender = new_world.bring("deploy", new_world.every_kind())
     name = lender.data_reservation.networks[0].name
     machine = {
@@ -253,7 +253,7 @@ def test_after_the_part_of_one_farmer_has_ended_the_page_says_what_still_runs(ne
 
 
 @pytest.mark.slow
-def test_a_deleted_order_may_have_data_left_on_a_node_that_was_given_up(new_world, get_new_page, running, path):
+def test_a_deleted_reservation_may_have_data_left_on_a_node_that_was_given_up(new_world, get_new_page, running, path):
     new_world.call("nodes_remove", node_id=new_world.south.node_id, lost=True)
     assert "Waits for" not in get_new_page(path)
     new_world.sign(running, "delete", new_world.bob, new_world.carol)

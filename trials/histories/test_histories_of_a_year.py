@@ -12,7 +12,7 @@ SPARE = 2
 """How many more years can pass until every kind of event has happened."""
 
 
-def test_orders_are_looked_after_until_their_end(amount, first_seed, tmp_path):
+def test_reservations_are_looked_after_until_their_end(amount, first_seed, tmp_path):
     """What is signed and paid for runs, what is over goes, no disk is lost, and the money adds up to the cent."""
     met, years = Counter(), 1 + amount["steps"] // A_YEAR
     for passed in count(1):

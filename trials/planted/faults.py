@@ -8,7 +8,7 @@ __all__ = ["FAULTS", "Fault"]
 
 IN_ORDER = "test_whatever_is_called_comes_to_what_the_rules_say"
 AT_ONCE = "test_an_order_explains_what_callers_of_one_process_see"
-A_YEAR = "test_orders_are_looked_after_until_their_end"
+A_YEAR = "test_reservations_are_looked_after_until_their_end"
 
 
 class Fault(NamedTuple):
@@ -100,7 +100,7 @@ FAULTS = {
             "actors/claims/_capacity.py",
             "_add(transaction, more)",
             "_add(transaction, {})",
-            "test_a_deletion_frees_room_that_was_counted",
+            "test_a_deletion_frees_capacity_that_was_counted",
         ),
         "a reported workload stays in the queue of its node": Fault(
             "rules/lifecycle/_states.py",
@@ -145,7 +145,7 @@ FAULTS = {
             "rules/lifecycle/_accept_rules.py",
             "for other in others():",
             "for other in ():",
-            "test_the_limits_count_all_free_orders_of_one_customer",
+            "test_the_limits_count_all_free_reservations_of_one_customer",
         ),
         "a rule for everybody starts orders beyond its limits": Fault(
             "rules/lifecycle/_accept_rules.py", "not limit or each <= limit", "True", A_YEAR
@@ -154,7 +154,7 @@ FAULTS = {
             "rules/reservation/_case.py",
             "not (self.terms.is_released and self.state < NextAction.deploy)",
             "True",
-            "test_an_unpaid_order_holds_its_room_for_seven_days",
+            "test_an_unpaid_reservation_holds_its_capacity_for_seven_days",
         ),
         "a revision counts without those who decide on deletion": Fault(
             "rules/reservation/_quorum.py",

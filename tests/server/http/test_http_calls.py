@@ -119,7 +119,7 @@ def test_a_poll_says_on_request_until_when_each_workload_is_paid(ask, world):
     assert "ends" not in ask("GET", path).json()["items"][-1]
 
 
-def test_every_mistake_in_a_query_is_named(ask):
+def test_every_error_in_a_query_is_named(ask):
     refused = ask(
         "GET", f"{API}/reservations?stat=pay&limit=0&node=x&node=y&state=payy&registered_after=soon&customer=-1"
     )
@@ -136,7 +136,7 @@ def test_a_page_is_no_longer_than_the_most_however_it_is_written(ask, limit):
     assert problem == {"detail": "must be a number from 1 to 1000", "path": "limit", "parameter": "limit"}
 
 
-def test_a_pointer_leads_into_json_if_the_order_was_sent_there(ask, world):
+def test_a_pointer_leads_into_json_if_the_reservation_was_sent_there(ask, world):
     """To the field itself, unless it was sent as a text."""
     order = world.order(volumes=[{"workload_id": 1, "node_id": world.north.node_id, "size": 0}])
     for sent, pointer in ((order, "/json/volumes/0/size"), (json.dumps(order), "/json")):
@@ -161,7 +161,7 @@ def test_each_type_of_problem_has_one_title(ask):
     }
 
 
-def test_pointers_lead_to_the_mistakes_in_what_was_sent(ask, world):
+def test_pointers_lead_to_the_errors_in_what_was_sent(ask, world):
     data = world.order(descripton="a shop", expiration_reservation="never")
     data["volumes"][0]["size"] = "large"
     body = {"customer_tid": world.alice.tid, "data_reservation": data}

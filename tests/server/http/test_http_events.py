@@ -141,7 +141,7 @@ def test_who_comes_back_to_another_server_reads_everything_again(http):
         assert Stream(response).next() == ("refresh", {})
 
 
-def test_mistakes_in_a_query_are_told_together(http):
+def test_errors_in_a_query_are_reported_together(http):
     reply = http.get("/events?reservatoin=1&reservation=x&node=a&node=b")
     assert reply.status_code == 400
     details = {each["parameter"]: each["detail"] for each in reply.json()["errors"]}

@@ -47,6 +47,6 @@ def test_nothing_that_is_sent_is_a_fault(ask, endpoint, parts, query, body):
 @pytest.mark.parametrize(
     "body", [b"\xff", b"[" * 100_000, b'{"a": 1, "a": 2', b'"text"', b"null", b"1" * 5000, b'{"customer_tid": 1e999}']
 )
-def test_a_body_that_is_no_order_is_refused(ask, body):
+def test_a_body_that_is_no_reservation_is_refused(ask, body):
     reply = ask("POST", f"{BASE}/reservations", content=body, headers={"content-type": "application/json"})
     assert (reply.status_code, reply.json()["kind"]) == (400, "input")

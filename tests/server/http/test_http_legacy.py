@@ -231,7 +231,7 @@ def test_memory_with_a_fraction_is_taken(legacy, world):
         ("PUT", "/users/1", '{"name": "\\ud800"}', 400, ""),
     ],
 )
-def test_a_mistake_has_its_reason(*, legacy, method, path, body, status, fragment):
+def test_an_error_has_its_reason(*, legacy, method, path, body, status, fragment):
     reply = legacy(method, path, content=body.encode())
     assert reply.status_code == status, reply.text
     assert fragment in reply.text
