@@ -2,6 +2,9 @@
 
 Each documented call is an actor in a module without an underscore; `CALLS` lists them. ``docs/calls.md``
 describes the calls for users, ``docs/embedding.md`` how a host runs and asks them.
+
+Start with `reading_calls`, the simplest, then `reservation_register`. The calls share three folders: ``runtime`` has
+their base class, ``transactions`` reads and changes reservations, and ``claims`` knows who holds what.
 """
 
 import sys

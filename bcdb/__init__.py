@@ -1,4 +1,8 @@
-"""The document store, in memory, on disk (LMDB) or in a database (PostgreSQL): ``docs/store.md``."""
+"""The document store, in memory, on disk (LMDB) or in a database (PostgreSQL): ``docs/store.md``.
+
+Start with `_store`, the contract of all backends. `_lmdb` and ``postgres`` implement it, both on top of ``tables``. The
+other modules open, back up and maintain stores.
+"""
 
 from importlib import import_module
 from typing import TYPE_CHECKING

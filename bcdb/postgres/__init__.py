@@ -1,4 +1,7 @@
-"""The store on PostgreSQL, which many servers can share (``docs/postgres.md``)."""
+"""The store on PostgreSQL, which many servers can share (``docs/postgres.md``).
+
+Start with `_store`. `_layout` has the tables, and `_transaction` commits each change exactly once.
+"""
 
 from ._connections import Connections
 from ._layout import LAYOUT, prepare

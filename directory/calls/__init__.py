@@ -1,3 +1,7 @@
-"""The calls about users, farms and nodes."""
+"""The actors of the calls about users, farms and nodes (``docs/directory.md``).
+
+They check the caller's rights, and leave storage to the phonebook and the directory in the folder above. Start with
+`_base`, then `_users`.
+"""
 
 __all__: list[str] = []

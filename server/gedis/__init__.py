@@ -1,4 +1,7 @@
-"""The calls over the Redis protocol. ``docs/gedis.md`` describes it for users."""
+"""The calls over the Redis protocol. ``docs/gedis.md`` describes it for users.
+
+Start with `_connection`, which reads commands and answers them in order. `_commands` dispatches them.
+"""
 
 from ._connection import Connection, Connections
 from ._own_calls import string_arguments
