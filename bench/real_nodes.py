@@ -20,9 +20,10 @@ from typing import Any
 
 from rows import Row, beside_podman, percent, within_budget
 from support import applications
-from support.hosts import FAR, Host, Internet, Missing, until
+from support.hosts import FAR, Host, Internet, Missing
 from support.nodes import RealNode, missing, new_keys
 from support.registries import Registry
+from support.waiting import until
 from world import World
 
 import workloadmanager

@@ -29,6 +29,12 @@ def disks(world: World, *sizes: int, kind: str = "HDD") -> dict[str, Any]:
     return world.order(volumes=volumes)
 
 
+def reserved_hdd(world: World) -> int:
+    """The GiB of hard disk that reservations hold on the node ``north``."""
+    nodes = world.call("nodes_find").nodes
+    return next(node.reserved.hdd for node in nodes if node.node_id == world.north.node_id)
+
+
 def refused(world: World, data: dict[str, Any]) -> dict[str, str]:
     """The messages of a refusal by their paths."""
     with pytest.raises(InputError) as caught:
@@ -92,13 +98,15 @@ def test_what_does_not_fit_beside_others_is_refused_with_what_is_free_and_the_ne
 def test_a_reservation_that_is_over_keeps_no_capacity(world: World, state: str) -> None:
     world.bring(state, disks(world, 100))
     world.call("reservation_list")
+    assert reserved_hdd(world) == 0
     world.register(disks(world, 100))
 
 
 def test_a_deletion_frees_capacity_that_was_counted(world: World) -> None:
     one = world.register(disks(world, 100))
-    world.call("nodes_find")
+    assert reserved_hdd(world) == 100
     world.call("sign_delete", caller=OPERATOR, reservation_id=one.id)
+    assert reserved_hdd(world) == 0
     world.register(disks(world, 100))
 
 
@@ -106,7 +114,7 @@ def test_a_workload_that_failed_keeps_its_capacity_as_it_can_be_retried(world: W
     one = world.bring("deploy", disks(world, 60, 40))
     world.call("nodes_find")  # it is in the sums from now on
     world.report(f"{one.id}-1", world.north, "error")
-    refused(world, disks(world, 1))
+    assert list(refused(world, disks(world, 1))) == ["data_reservation.volumes[0].size"]
 
 
 def test_an_archive_has_no_outdated_sums_for_earlier_versions_to_read(new_world: World) -> None:
@@ -132,4 +140,5 @@ def test_overbooking_is_allowed_by_default() -> None:
     world.call("nodes_update_total_capacity", node_id=world.north.node_id, resource=amount)
     world.register(disks(world, 100))
     world.register(disks(world, 100))
+    assert reserved_hdd(world) == 200
     world.manager.stop()

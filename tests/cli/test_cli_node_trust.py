@@ -57,7 +57,7 @@ def test_it_shows_both_keys_and_asks(is_refused, monkeypatch, capsys, answer, st
 @pytest.mark.slow
 def test_without_a_terminal_the_key_has_to_be_named(is_refused, cli):
     assert "--public-key" in cli("node", "trust", "1", "--folder", ".", stdin="y\n").err
-    assert cli("node", "trust", "1", "--folder", ".", "--public-key", "abc", "--json").status != 0
+    assert cli("node", "trust", "1", "--folder", ".", "--public-key", "abc", "--json").error["path"] == "--public-key"
     other = cli("node", "trust", "1", "--folder", ".", "--public-key", key_of("another").public_key)
     assert "the server has offered another" in other.out
     assert is_refused()

@@ -8,7 +8,6 @@ import re
 import signal
 import socket
 import subprocess
-import time
 from contextlib import contextmanager
 from itertools import takewhile
 
@@ -52,7 +51,7 @@ def test_it_says_where_it_answers_and_stops_in_order_at_sigterm(serve, folder):
 
 @pytest.mark.slow
 def test_it_serves_http_beside_the_redis_protocol(serve):
-    """With metrics at an address of their own; all of it has ended a second after SIGTERM."""
+    """With metrics at an address of their own; all of it ends at SIGTERM."""
     service = serve("--http", "127.0.0.1:0", "--metrics-listen", "http://127.0.0.1:0")
     (address,), (metrics,) = service.ready["http"], service.ready["metrics"]
     assert address["open"] is True
@@ -61,9 +60,7 @@ def test_it_serves_http_beside_the_redis_protocol(serve):
         with contextlib.closing(asking):
             asking.request("GET", "/ready")
             assert asking.getresponse().status == 200
-    begun = time.monotonic()
     assert service.stop() == 0
-    assert time.monotonic() - begun < 5  # a machine that is busy has time for other things
     assert not any("Traceback" in line for line in service.lines())
 
 

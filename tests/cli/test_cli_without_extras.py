@@ -32,4 +32,4 @@ def test_what_needs_an_extra_names_it(tmp_path, arguments, extra):
     done = run(*(argument.format(folder=tmp_path) for argument in arguments))
     assert f"which is not installed: pip install 'workloadmanager[{extra}]'" in done.stderr
     assert "fault" not in done.stderr
-    assert done.returncode != 0
+    assert done.returncode == 1

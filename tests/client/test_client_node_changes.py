@@ -2,13 +2,15 @@
 
 import json
 import threading
-import time
 
 import pytest
 from support.revisions import App, container
+from support.waiting import until
 
 from workloadmanager.client import InProgress, NodeAgent
 from workloadmanager.errors import PermissionDenied, Unavailable
+
+SOON = 10  # seconds; far below the agent's interval of a minute
 
 
 class Host:
@@ -284,24 +286,17 @@ def test_an_agent_without_a_function_for_changes_leaves_them_alone(app, host):
     assert (host.did, outcome(app)) == ([], "starting")
 
 
-def until(condition):
-    deadline = time.monotonic() + 10
-    while not condition():
-        assert time.monotonic() < deadline
-        threading.Event().wait(0.005)
-
-
 def test_a_waiting_poll_ends_at_work_at_news_and_at_a_stop(app, host):
     stop, news = threading.Event(), threading.Event()
     with host.agent(interval=60, news=news) as agent:
         thread = threading.Thread(target=agent.run, args=(stop,), daemon=True)
         thread.start()
-        until(lambda: host.polls[-1].get("wait") == 55)
+        until(lambda: host.polls[-1].get("wait") == 55, timeout=SOON)
         app.change(app.edited(4, **image("web:2")))
-        until(lambda: outcome(app) == "ok")
+        until(lambda: outcome(app) == "ok", timeout=SOON)
         host.runs.clear()
         news.set()
-        until(lambda: len(host.runs) == 4)
+        until(lambda: len(host.runs) == 4, timeout=SOON)
         stop.set()
         thread.join(10)
         assert not thread.is_alive()
@@ -314,7 +309,7 @@ def test_rounds_make_no_poll_while_one_waits(host):
         host.polls.clear()
         thread = threading.Thread(target=agent.run, args=(stop,), daemon=True)
         thread.start()
-        until(lambda: len(rounds) >= 3 * len(host.runs))
+        until(lambda: len(rounds) >= 3 * len(host.runs), timeout=SOON)
         stop.set()
         thread.join(10)
     assert [each.get("wait") for each in host.polls] == [None, 11 * 1.1]

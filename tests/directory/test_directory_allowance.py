@@ -56,7 +56,10 @@ def test_the_operator_and_this_process_have_no_limits(new_world, caller):
         new_world.call("farms_register", caller=caller, farm=farm(new_world, name * 2))
         new_world.call("nodes_add", **adding(name, caller))
     new_world.call("nodes_add", **adding("e"))
-    new_world.call("nodes_approve", caller=caller, node_id="e")
+    assert new_world.call("nodes_approve", caller=caller, node_id="e").approved
+    directory = new_world.manager.directory
+    assert [farm.threebot_id for farm in directory.list_farms()].count(new_world.grace.tid) == 5
+    assert len(directory.list_nodes(2)) == 6
 
 
 @pytest.mark.parametrize("caller", [None, GUEST], ids=["logged in", "guests"])

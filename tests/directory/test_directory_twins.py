@@ -140,7 +140,7 @@ def test_wide_letters_find_a_name_but_a_twin_finds_nobody(new_world):
 
 def test_ordinary_neighbours_can_all_join(new_world):
     for name in ("node1", "node2", "user 10", "user 11", "Jos\xe9", "Jose", "ali", "all", "\u0418\u0440\u0430", "Ira"):
-        new_world.call("users_register", **joining(name))
+        assert new_world.call("users_register", **joining(name)).name == name
 
 
 def test_programs_can_give_names_in_series_that_look_alike_in_ascii(new_world):
@@ -150,6 +150,8 @@ def test_programs_can_give_names_in_series_that_look_alike_in_ascii(new_world):
         "farms_register", caller=user(new_world.frank), farm={"name": "rack-|", "threebot_id": new_world.frank.tid}
     )
     new_world.call("nodes_edit", caller=user(new_world.frank), node_id="node-1", name="rack-|")
+    assert new_world.manager.directory.find_farm("rack-|").name == "rack-|"
+    assert new_world.manager.directory.names_of(["node-1"]) == {"node-1": "rack-|"}
 
 
 @pytest.mark.parametrize("twin", sampled(1, ["rnary lee", "mary Iee", "mary 1ee", "mary  lee"]))
@@ -172,6 +174,9 @@ def test_a_name_that_is_given_up_frees_its_twins_and_its_owner_can_take_one(new_
     new_world.call("nodes_remove", node_id=key_of("alice").node_id)
     new_world.call("farms_edit", farm_id=1, name=CYRILLIC_ALICE)
     new_world.call("nodes_edit", node_id="node-1", name=CYRILLIC_ALICE)
+    assert new_world.manager.phonebook.find(CYRILLIC_ALICE).name == CYRILLIC_ALICE
+    assert new_world.manager.directory.get_farm(1).name == CYRILLIC_ALICE
+    assert new_world.manager.directory.names_of(["node-1"]) == {"node-1": CYRILLIC_ALICE}
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.node_grids import application
-from support.real_node import until
+from support.waiting import until
 
 pytestmark = pytest.mark.slow
 

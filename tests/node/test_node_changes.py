@@ -4,7 +4,8 @@ import pytest
 from support.images import busybox
 from support.node_grids import application
 from support.nodes import new_keys
-from support.real_node import Revisions, shell, until
+from support.real_node import Revisions, shell
+from support.waiting import until
 
 from workloadmanager.signing import seal
 

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 from support.node_faults import Programs
-from support.real_node import until
+from support.waiting import until
 
 from workloadmanager.signing import seal
 

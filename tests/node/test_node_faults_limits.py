@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from support.real_node import until
+from support.waiting import until
 
 pytestmark = pytest.mark.slow
 

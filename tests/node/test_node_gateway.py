@@ -10,9 +10,9 @@ from itertools import count, groupby
 from shutil import copytree, rmtree
 
 import pytest
-from support.hosts import TIMEOUT
 from support.node_grids import public_around
-from support.real_node import Revisions, shell, until
+from support.real_node import Revisions, shell
+from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.slow
 

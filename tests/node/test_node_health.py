@@ -3,7 +3,7 @@
 import pytest
 from support.images import busybox
 from support.node_faults import Programs
-from support.real_node import until
+from support.waiting import until
 
 pytestmark = pytest.mark.slow
 

@@ -8,8 +8,9 @@ from dataclasses import replace
 import pytest
 from support.hosts import NEAR
 from support.images import ARCHITECTURE, busybox, entry
-from support.real_node import IMAGE, sealed, until
+from support.real_node import IMAGE, sealed
 from support.registries import LOGIN, NEIGHBOUR, FaultyRegistry, Registry
+from support.waiting import until
 
 from workloadmanager.errors import InputError
 

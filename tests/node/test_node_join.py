@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from support.closed_grid import URL, closed_grid
-from support.real_node import until
+from support.waiting import until
 
 from workloadmanager.signing import Key
 

@@ -2,7 +2,7 @@
 
 import pytest
 from support.images import busybox
-from support.real_node import until
+from support.waiting import until
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ import pytest
 from support.hosts import FAR
 from support.images import busybox, entry, folder
 from support.node_grids import application
-from support.real_node import until
+from support.waiting import until
 
 from workloadmanager.signing import seal
 

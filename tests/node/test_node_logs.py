@@ -4,7 +4,7 @@ import re
 import subprocess
 
 import pytest
-from support.real_node import until
+from support.waiting import until
 
 pytestmark = pytest.mark.slow
 

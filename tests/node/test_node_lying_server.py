@@ -5,7 +5,8 @@ import json
 import pytest
 from support.images import busybox
 from support.nodes import COMMAND
-from support.real_node import shell, until
+from support.real_node import shell
+from support.waiting import until
 from support.world import Person, key_of
 
 from workloadmanager.actors import changing_calls

@@ -3,7 +3,8 @@
 import pytest
 from support.hosts import FAR
 from support.images import busybox
-from support.real_node import IMAGE, until
+from support.real_node import IMAGE
+from support.waiting import until
 
 from workloadmanager.errors import WorkloadManagerError
 

@@ -9,7 +9,7 @@ import pytest
 from support.hosts import FAR, NEAR
 from support.node_faults import Programs
 from support.nodes import new_keys
-from support.real_node import until
+from support.waiting import until
 
 from workloadmanager.errors import InputError
 

@@ -4,7 +4,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from support.hosts import FAR, NEAR, until
+from support.hosts import FAR, NEAR
+from support.waiting import until
 
 from workloadmanager.node.system._process import enter_netns
 

@@ -17,9 +17,8 @@ import termios
 from contextlib import ExitStack
 
 import pytest
-from support.hosts import TIMEOUT
 from support.nodes import COMMAND, new_keys
-from support.real_node import until
+from support.waiting import TIMEOUT, until
 from support.world import key_of
 
 from workloadmanager.client import SshConnection, ssh_protocol

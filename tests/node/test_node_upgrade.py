@@ -7,7 +7,8 @@ import pytest
 from support.images import busybox
 from support.node_grids import application
 from support.nodes import COMMAND
-from support.real_node import Revisions, sealed, until
+from support.real_node import Revisions, sealed
+from support.waiting import until
 
 from workloadmanager.errors import InputError
 from workloadmanager.signing import seal

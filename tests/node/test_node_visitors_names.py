@@ -12,7 +12,7 @@ import pytest
 from playwright.sync_api import expect
 from support.images import busybox
 from support.node_grids import application, lacks, public_around
-from support.real_node import until
+from support.waiting import until
 
 pytestmark = pytest.mark.slow
 

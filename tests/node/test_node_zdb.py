@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from support.images import Image, entry, layer
-from support.real_node import until
+from support.waiting import until
 
 from workloadmanager.signing import seal
 

@@ -13,6 +13,7 @@ from contextlib import closing, contextmanager
 
 import pytest
 from support.revisions import App
+from support.waiting import until
 from support.world import NOW, World, node
 
 from workloadmanager.actors import Request, WaitingRequest
@@ -40,15 +41,6 @@ def polls_of(world):
     return sum(world.manager._runtime.context.meters.of("workloads_list").handled.counts)
 
 
-def until(condition):
-    """Wait for what other threads do."""
-    for _ in range(SOON * 200):
-        if condition():
-            return
-        threading.Event().wait(0.005)
-    raise AssertionError("it did not happen")
-
-
 def waiting(world):
     """How many polls wait."""
     return world.manager._runtime.context.meters.polls.waiting
@@ -64,7 +56,7 @@ def open_http(world, machine, path=""):
     else:
         connection.request("GET", f"/api/v2/nodes/{machine.node_id}/workloads?wait=60&limit=1")
     with closing(connection):
-        until(lambda: waiting(world))
+        until(lambda: waiting(world), timeout=SOON)
         yield connection
 
 
@@ -146,7 +138,7 @@ def test_the_client_waits_for_the_first_page_only(served):
     reservation = served.bring("pay")
     with connect_client(served.manager.addresses[0]) as client, ThreadPoolExecutor() as pool:
         answer = pool.submit(client.workloads_list, node_id=served.north.node_id, wait=60)
-        until(lambda: waiting(served))
+        until(lambda: waiting(served), timeout=SOON)
         served.sign(reservation, "farmer", served.frank)
         assert len(answer.result(SOON).workloads) == 1
         served.report(f"{reservation.id}-1", served.north)  # the second page is empty from now on
@@ -178,13 +170,13 @@ def test_the_next_page_over_http_does_not_wait(served):
 def test_a_poll_ends_with_its_connection(served, connect):
     client = connect(served.manager)
     client.send(command(POLL, json.dumps({"node_id": "node-1", "wait": 60})) * 3)
-    until(lambda: waiting(served))
+    until(lambda: waiting(served), timeout=SOON)
     assert polls_of(served) <= 1  # a connection has one at a time
     client.close()
-    until(lambda: not served.manager._runtime.server().connections and not waiting(served))
+    until(lambda: not served.manager._runtime.server().connections and not waiting(served), timeout=SOON)
     with open_http(served, served.north):
         pass
-    until(lambda: not waiting(served))
+    until(lambda: not waiting(served), timeout=SOON)
 
 
 def test_a_poll_whose_client_has_gone_already_does_not_wait(new_world):
@@ -197,7 +189,7 @@ def test_a_server_that_stops_answers_the_polls_that_wait(served, connect, log):
     with open_http(served, served.north) as connection, ThreadPoolExecutor() as pool:
         client = connect(served.manager)
         client.send(command(POLL, json.dumps({"node_id": "node-1", "wait": 60})))
-        until(lambda: waiting(served) == 2)
+        until(lambda: waiting(served) == 2, timeout=SOON)
         stopped = pool.submit(served.manager.stop)
         assert json.loads(client.reply()) == {"workloads": []}
         client.close()

@@ -16,8 +16,8 @@ import time
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-TIMEOUT = 90.0
-"""Seconds until a test gives up on a program or a condition. A busy machine takes its time."""
+from .waiting import TIMEOUT
+
 NEAR, FAR = "198.51.100", "203.0.113"
 """Two networks that a router connects: nodes and customers are in the first one, servers in the second."""
 RANGES = {NEAR: "2001:db8:a::", FAR: "2001:db8:b::"}
@@ -65,16 +65,6 @@ def run(*argv, check=True, timeout=TIMEOUT, **options):
     done = subprocess.run([str(word) for word in argv], capture_output=True, text=True, timeout=timeout, **options)
     assert done.returncode == 0 or not check, f"{' '.join(map(str, argv))}: {done.stdout}{done.stderr}"
     return done.stdout.strip()
-
-
-def until(condition, what="it", timeout=TIMEOUT):
-    """Wait for something that other processes do, and return it."""
-    deadline = time.monotonic() + timeout
-    while time.monotonic() < deadline:
-        if found := condition():
-            return found
-        time.sleep(0.1)
-    raise AssertionError(f"{what} did not happen in {timeout:g} seconds")
 
 
 class Process(subprocess.Popen):

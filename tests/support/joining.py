@@ -5,8 +5,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from .hosts import NEAR, TIMEOUT
+from .hosts import NEAR
 from .public import Gateway
+from .waiting import TIMEOUT
 
 SYSTEMCTL = Path(__file__).with_name("files") / "systemctl.py"
 SMALL = ("--root-size", "1GiB", "--image-space", "2GiB", "--every", "0.3")

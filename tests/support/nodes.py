@@ -18,8 +18,9 @@ from pathlib import Path
 
 from workloadmanager.signing import Key
 
-from .hosts import HOME, NEAR, TIMEOUT, Host, run, until
+from .hosts import HOME, NEAR, Host, run
 from .registries import REGISTRIES_CONF
+from .waiting import TIMEOUT, until
 
 PROGRAMS = ("podman", "wg", "nft", "ip", "nsenter", "unshare", "busybox", "curl", "docker-registry")
 COMMAND = (sys.executable, "-m", "workloadmanager.cli")

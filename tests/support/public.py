@@ -19,8 +19,9 @@ from ipaddress import ip_address
 
 from playwright.sync_api import sync_playwright
 
-from .hosts import FAR, HOME, NAMESERVER, TIMEOUT, Host, Internet, run, until
+from .hosts import FAR, HOME, NAMESERVER, Host, Internet, run
 from .nodes import RealNode
+from .waiting import TIMEOUT, until
 
 PROGRAMS = ("caddy", "pebble", "openssl", "certutil")
 DOMAIN = "gw.example"

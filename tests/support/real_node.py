@@ -10,17 +10,18 @@ from contextlib import ExitStack, contextmanager
 from ipaddress import ip_network
 from pathlib import Path
 
-from support.hosts import FAR, NEAR, TIMEOUT, Host, Internet, run, until
+from support.hosts import FAR, NEAR, Host, Internet, run
 from support.images import busybox
 from support.nodes import PodmanHost, RealNode, containers_conf, missing, new_keys
 from support.registries import Registry
 from support.revisions import App
+from support.waiting import TIMEOUT, until
 from support.world import World
 
 import workloadmanager
 from workloadmanager.signing import seal
 
-__all__ = ["IMAGE", "RealGrid", "Revisions", "configure_podman", "missing", "run", "sealed", "shell", "until"]
+__all__ = ["IMAGE", "RealGrid", "Revisions", "configure_podman", "missing", "run", "sealed", "shell"]
 
 IMAGE = "docker://docker.io/library/busybox:1"
 SMALL = ("--root-size", "1GiB", "--image-space", "2GiB")

@@ -10,8 +10,9 @@ from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
 
-from .hosts import FAR, NEAR, TIMEOUT, until
+from .hosts import FAR, NEAR
 from .images import MANIFEST
+from .waiting import TIMEOUT, until
 
 PORT = 5000
 HUB, PRIVATE, FAULTY, NEIGHBOUR = f"{FAR}.5", f"{FAR}.6", f"{FAR}.7", f"{NEAR}.8"

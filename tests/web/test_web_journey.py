@@ -8,8 +8,9 @@ from tempfile import TemporaryDirectory
 import pytest
 from support.images import busybox
 from support.node_grids import podman
-from support.real_node import RealGrid, until
+from support.real_node import RealGrid
 from support.receivers import serving_mail
+from support.waiting import until
 
 import workloadmanager
 from workloadmanager.server import Gedis, Http

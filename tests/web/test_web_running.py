@@ -80,12 +80,15 @@ def test_an_extension_is_shown_with_those_for_whom_it_waits(new_world, get_new_p
     assert f"{path}/sign?purpose=extend&as={new_world.bob.tid}" in get_new_page(f"/remind?person={new_world.bob.tid}")
     assert follow(get_new_page, f"{path}/extend?days=20")[1] == path, "it is asked for already"
     new_world.extend(running, NOW + 30 * DAY, new_world.frank)
-    assert "Waits for grace.3bot to confirm payment." in get_new_page(path)
+    request = "asks to run it"
+    page = get_new_page(path)
+    assert request in page
+    assert "Waits for grace.3bot to confirm payment." in page
     assert "grace.3bot has to confirm the payment of an extension" in get_new_page("/now")
     new_world.answer("extend-paid", running, new_world.grace, until=NOW + 30 * DAY)
     page = get_new_page(path)
     assert "until 14 Feb : 30 more days." in page
-    assert "asks to run it" not in page
+    assert request not in page
 
 
 @pytest.mark.slow

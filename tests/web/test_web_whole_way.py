@@ -8,7 +8,7 @@ from playwright.sync_api import TimeoutError as NotFoundInTime
 from support.closed_grid import URL, closed_grid
 from support.images import busybox
 from support.node_grids import podman
-from support.real_node import until
+from support.waiting import until
 
 from .browsers import PHONE, TIMEOUT, download, expect, join
 

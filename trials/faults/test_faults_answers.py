@@ -35,7 +35,7 @@ def test_a_fault_has_its_row(fault):
         assert all(row)
 
 
-def test_each_sentence_is_said_in_a_dry_run():
+def test_each_sentence_is_said_in_a_trial():
     """The list has no unused messages."""
     sources = "".join(path.read_text(encoding="utf-8") for path in Path(__file__).parent.glob("*.py"))
     for fault in MESSAGES:

@@ -1,0 +1,21 @@
+"""Waits for what other threads and processes do."""
+
+import time
+
+TIMEOUT = 90.0
+"""Seconds until a test gives up on a program or a condition. A busy machine takes its time."""
+
+_FIRST_INTERVAL = 0.005  # seconds; another thread is done soon
+_MAX_INTERVAL = 0.1  # seconds; a check can cost a process
+
+
+def until(condition, what="it", timeout=TIMEOUT):
+    """Wait until a function returns something true, and return that."""
+    deadline = time.monotonic() + timeout
+    interval = _FIRST_INTERVAL
+    while time.monotonic() < deadline:
+        if found := condition():
+            return found
+        time.sleep(interval)
+        interval = min(2 * interval, _MAX_INTERVAL)
+    raise AssertionError(f"{what} did not happen in {timeout:g} seconds")
