@@ -3,6 +3,7 @@
 from contextlib import AbstractContextManager
 
 from ..errors import InputError
+from ..models.manager import Manager
 from .compose import Project
 from .finishing._build import Sources, finish
 from .finishing._compose_adapter import ProjectFile
@@ -10,7 +11,7 @@ from .finishing._sealing import Secrets
 from .inputs._defaults import DATA, complete
 from .inputs._options import no_files
 from .inputs._requirements import Requirements
-from .inputs._types import Fields, Manager
+from .inputs._types import Fields
 from .placement._from_requirements import Draft
 from .placement._place import part_of, place_workloads
 from .placement._sites import Defaults

@@ -6,20 +6,28 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
-from typing import Any
+from typing import Any, TypedDict, Unpack
 
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
+from ..models.documents import Reservation
+from ..models.manager import Manager
 from ..rules import LIVE, extras_of, is_name
 from .finishing._build import Sources, finish, refuse_old_server
 from .finishing._images import image_ports
 from .finishing._sealing import Secrets
 from .inputs._defaults import DATA, PAYING, complete
 from .inputs._order_file import MOMENTS, OrderFile
-from .inputs._types import Manager
 from .placement._place import lacks_network, lacks_nodes, place_workloads
 from .placement._sites import Defaults
 
 _IDEMPOTENCY_KEY_TTL = 32 * 86400  # seconds; servers keep an idempotency key for 30 whole days
+
+
+class _RegisterOptions(TypedDict, total=False):
+    """The arguments of `reservation_register` that older servers refuse."""
+
+    dry_run: bool
+    idempotency_key: str
 
 
 class Order:
@@ -95,7 +103,7 @@ class Order:
         self._file.fields.pop("customer_signature", None)
         self._with_defaults.pop("customer_signature", None)
 
-    def register(self, *, once: bool, dry_run: bool) -> tuple[Any, int]:
+    def register(self, *, once: bool, dry_run: bool) -> tuple[Reservation, int]:
         """Register the reservation. Return it, and the id of an identical one from the last 30 days, or 0.
 
         With ``once``, return that earlier one instead of registering a second. One that has ended does not count.
@@ -110,13 +118,13 @@ class Order:
                 return self._register(), 0  # a server of version 0.1.0 knows neither of these arguments
             while found is not None and found.next_action not in LIVE:  # an earlier one, which does not run again
                 if not key:
-                    state = "being deleted" if found.next_action == "delete" else found.next_action
+                    state = "being deleted" if str(found.next_action) == "delete" else found.next_action
                     message = f"reservation {found.id} has this signature, and is {state}"
                     raise Conflict(f"{message}; order again with --sign-with KEY")
                 key = _digest(f"{key} after {found.id}")
                 found = self._find_by_key(key)
-            earlier = _id_of(found)
-            if earlier and (once or not key):
+            earlier = _stored_id(found)
+            if found is not None and earlier and (once or not key):
                 self._read_prices(found)
                 return found, earlier
             key = "" if earlier else key
@@ -128,10 +136,10 @@ class Order:
                 data["expiration_provisioning"] = min(self._now + PAYING, data["expiration_reservation"])
             return self._register(dry_run=dry_run, idempotency_key=key), earlier
 
-    def _register(self, **arguments: object) -> Any:  # noqa: ANN401 - an object of a generated type
+    def _register(self, **arguments: Unpack[_RegisterOptions]) -> Reservation:
         return self._manager.reservation_register(reservation=self.reservation, **arguments)
 
-    def _find_by_key(self, key: str) -> Any:  # noqa: ANN401 - as above
+    def _find_by_key(self, key: str) -> Reservation | None:
         """Return the reservation registered with an idempotency key; otherwise a dry run of this one, or None.
 
         A server refuses a known key with different data, and ours always differs: sealing and WireGuard keys are
@@ -152,7 +160,7 @@ class Order:
                 continue
             except InputError:  # the server took it for a new one, so the key is unused
                 return None
-            return found if _id_of(found) else None
+            return found if _stored_id(found) else None
         return None
 
     def _similar_texts(self) -> Iterator[str]:
@@ -166,7 +174,7 @@ class Order:
                 if [container.flist for container in each.data_reservation.containers] == images:
                     yield each.json
 
-    def _dry_run(self, key: str, *, once: bool) -> tuple[Any, str]:
+    def _dry_run(self, key: str, *, once: bool) -> tuple[Reservation, str]:
         """Return a dry run, and the idempotency key to use: none if a reservation that we cannot read has it."""
         try:
             return self._register(dry_run=True, idempotency_key=key), key
@@ -177,7 +185,7 @@ class Order:
                 raise Conflict("the same was ordered in the last 30 days; log in to see that reservation") from error
             return self._register(dry_run=True), ""
 
-    def _read_prices(self, dry_run: Any) -> None:  # noqa: ANN401 - as above
+    def _read_prices(self, dry_run: Reservation) -> None:
         self.prices = [] if self.is_signed else extras_of(dry_run.json).prices or []
 
     def _moments(self) -> dict[str, Any]:
@@ -241,7 +249,7 @@ def _digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def _id_of(reservation: Any) -> int:  # noqa: ANN401 - an object of a generated type
+def _stored_id(reservation: Reservation | None) -> int:
     """Return the id of a stored reservation; 0 for a dry run, and for None."""
-    found = getattr(reservation, "id", None)
+    found: object = None if reservation is None else reservation.id
     return found if isinstance(found, int) else 0

@@ -6,10 +6,11 @@ It keeps no state between runs: the file, the customer's key and the signed JSON
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from types import SimpleNamespace
-from typing import Any
 
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable
+from ..models.documents import Reservation
+from ..models.manager import Manager
+from ..models.replies import ReservationWithStatus, Status
 from ..rules import LIVE, OPEN, check_name, image_form, registry_of
 from ..signing import sign
 from ..words import DAY, date
@@ -22,7 +23,7 @@ from .finishing._secret_digests import Entry, Keeper, Need, variables_set
 from .inputs._defaults import DATA, PAYING, complete
 from .inputs._options import WrittenOptions
 from .inputs._order_file import OrderFile, own_registry
-from .inputs._types import Fields, Manager
+from .inputs._types import Fields
 from .placement._nodes import can_change
 from .placement._place import place_workloads
 from .placement._sites import Defaults
@@ -36,10 +37,18 @@ _OLD_SERVER = "this server is an earlier version, which cannot change what runs"
 
 
 @dataclass(frozen=True)
+class DryRunWithoutStatus:
+    """The dry run of a registration at an older server, which sends no status."""
+
+    reservation: Reservation
+    status: None = None
+
+
+@dataclass(frozen=True)
 class NewOrder:
     """A reservation before it is registered."""
 
-    dry_run: Any  # the reply of a dry run: the reservation and, from newer servers, its status
+    dry_run: ReservationWithStatus | DryRunWithoutStatus
     remarks: list[str]  # notes and warnings for the customer
     metadata: str = ""
 
@@ -47,7 +56,7 @@ class NewOrder:
         """Register exactly the JSON of the dry run, sign it as the customer, and return the id."""
         text = self.dry_run.reservation.json
         fields = {"customer_tid": customer.tid, "json": text} | ({"metadata": self.metadata} if self.metadata else {})
-        number = int(manager.reservation_register(reservation=fields).id)
+        number = manager.reservation_register(reservation=fields).id
         signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
         manager.sign_customer(reservation_id=number, signature=signature)
         return number
@@ -112,7 +121,7 @@ class App:
         """The differences from Docker. After `find`, the ports of published services get no note."""
         return self._file.project.notes_without_ports(self._published) if isinstance(self._file, ProjectFile) else []
 
-    def find(self, tid: int) -> Any:  # noqa: ANN401 - an object of a generated type
+    def find(self, tid: int) -> Reservation | None:
         """Return the customer's reservation with this name, or None. A live one wins over one that is being deleted.
 
         A reservation without a name is found by the name of its network.
@@ -121,13 +130,13 @@ class App:
             Conflict: the name was only guessed, and the reservation has none of the file's containers.
         """
         found = self._with_same_name(tid)
-        live = [(each, status) for each, status in found if each.next_action in LIVE]
+        live = [(reservation, status) for reservation, status in found if reservation.next_action in LIVE]
         if not live:
             return found[-1][0] if found else None
         reservation, status = live[0]
-        sites = {each.workload_id for each in status.sites}
-        self._published = {each.name for each in status.workloads if each.workload_id in sites}
-        names = {each.name.lower() for each in status.workloads if each.name and each.address}
+        sites = {site.workload_id for site in status.sites}
+        self._published = {workload.name for workload in status.workloads if workload.workload_id in sites}
+        names = {workload.name.lower() for workload in status.workloads if workload.name and workload.address}
         count = len(self._with_defaults["containers"])
         own = {name.lower() for at in range(count) for name in self._file.names_of("containers", at)}
         is_compose = isinstance(self._file, ProjectFile)
@@ -136,20 +145,19 @@ class App:
             raise Conflict(f"{message}: give another name with --name; to mean that one, give --name {self.name}")
         return reservation
 
-    def _with_same_name(self, tid: int) -> list[tuple[Any, Any]]:
-        filters = {"customer_tid": tid, "state": list(OPEN), "status": True}
+    def _with_same_name(self, tid: int) -> list[tuple[Reservation, Status]]:
         try:
-            reply = self._manager.reservation_list(**filters, current=True)
+            reply = self._manager.reservation_list(customer_tid=tid, state=list(OPEN), status=True, current=True)
         except InputError:
-            reply = self._manager.reservation_list(**filters)
+            reply = self._manager.reservation_list(customer_tid=tid, state=list(OPEN), status=True)
             self._knows_names = False
         pairs = list(zip(reply.reservations, reply.statuses, strict=True))
-        named = [(each, status) for each, status in pairs if status.name == self.name]
+        named = [(reservation, status) for reservation, status in pairs if status.name == self.name]
         networks = (self.name, self._network)
         return named + [
-            (each, status)
-            for each, status in pairs
-            if not status.name and any(network.name in networks for network in each.data_reservation.networks)
+            (reservation, status)
+            for reservation, status in pairs
+            if not status.name and any(network.name in networks for network in reservation.data_reservation.networks)
         ]
 
     def first(self, customer: Customer, duration: int = 0) -> NewOrder:
@@ -167,14 +175,16 @@ class App:
             made = finish(manager, file, self._secrets, placed, self._sources, self._now)
             data = made.reservation[DATA]
             InputError.raise_if_any(made.problems)
-            nodes = sorted({each["node_id"] for each in data["containers"]} - {""})
+            nodes = sorted({container["node_id"] for container in data["containers"]} - {""})
             if not self._knows_names:
                 remarks.append(f"Warning: {_OLD_SERVER}. To change it, you will have to delete it, with its data.")
-                remarks += ["Without a network, up does not find it again there."] * (not data["networks"])
+                if not data["networks"]:
+                    remarks.append("Without a network, up does not find it again there.")
             else:
                 data["name"] = self.name
                 is_old_node = not self._changes_later(nodes)
-                remarks += ["Warning: its node cannot change what runs until its farmer upgrades it."] * is_old_node
+                if is_old_node:
+                    remarks.append("Warning: its node cannot change what runs until its farmer upgrades it.")
                 self._keep_secrets(customer, made, None, only_with_options=is_old_node)
             dry_run = self._dry_run(customer.tid, data)
             if dry_run.status and dry_run.status.prices and not file.has(f"{DATA}.expiration_provisioning"):
@@ -207,7 +217,7 @@ class App:
             draft = place_workloads(*about, requirements, self._defaults)
         return draft.data, draft.remarks
 
-    def _dry_run(self, tid: int, data: Fields) -> Any:  # noqa: ANN401 - as above
+    def _dry_run(self, tid: int, data: Fields) -> ReservationWithStatus | DryRunWithoutStatus:
         fields = {
             "customer_tid": tid,
             DATA: {name: value for name, value in data.items() if value or name != "options"},
@@ -215,11 +225,9 @@ class App:
         try:
             return self._manager.reservation_register(reservation=fields, dry_run=True, status=True)
         except InputError as error:
-            if all(each.path != "status" for each in error.problems):  # older servers do not know this argument
+            if all(problem.path != "status" for problem in error.problems):  # older servers do not know this argument
                 raise
-        return SimpleNamespace(
-            reservation=self._manager.reservation_register(reservation=fields, dry_run=True), status=None
-        )
+        return DryRunWithoutStatus(self._manager.reservation_register(reservation=fields, dry_run=True))
 
     def revise(
         self,

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ...errors import InputError, Problem, WorkloadManagerError
+from ...models.manager import Manager
 from ...rules import RegistryLogin
 from ..inputs._defaults import DATA, complete, mount_by_name, names_in
 from ..inputs._options import ReadFile, no_files
 from ..inputs._order_file import OrderFile
 from ..inputs._requirements import Requirements
-from ..inputs._types import Manager
 from ._images import Logins, check_images
 from ._sealing import Secrets
 

@@ -9,10 +9,11 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...errors import Problem, WorkloadManagerError
+from ...models.manager import Manager
+from ...models.replies import FoundNode
 from ...rules import RegistryLogin, image_form, may_pull_from, registry_of
 from ..inputs._defaults import DATA
 from ..inputs._options import WrittenOptions
-from ..inputs._types import FoundNode, Manager
 
 if TYPE_CHECKING:
     from ._registry import Answer

@@ -9,12 +9,12 @@ from typing import Any, NamedTuple
 import msgspec
 
 from ...errors import InputError, NotFound, Problem
+from ...models.manager import Manager
 from ...rules import SEALABLE, File, RegistryLogin, WorkloadOptions, node_key, read_options, unseal_options
 from ...signing import seal
 from ..inputs._defaults import DATA
 from ..inputs._options import ReadFile, WrittenOptions, read_written_options
 from ..inputs._order_file import OrderFile
-from ..inputs._types import Manager
 from ..inputs._variables import interpolate, variables_in
 from ._compose_adapter import ProjectFile
 from ._secret_digests import Need
@@ -147,7 +147,12 @@ class Secrets:
     def remarks(self) -> Iterator[str]:
         """List the variables and files that are sent, and warn of ``${NAME}`` where it is not interpolated."""
         read = {"variable": dict.fromkeys(self._variables), "file": dict.fromkeys(self._files)}
-        if parts := [f"the {noun}{'s' * (len(names) > 1)} {', '.join(names)}" for noun, names in read.items() if names]:
+        parts = []
+        for noun, names in read.items():
+            if names:
+                label = f"{noun}s" if len(names) > 1 else noun
+                parts.append(f"the {label} {', '.join(names)}")
+        if parts:
             yield f"Sealed to the node, whose farmer can read them: {'; '.join(parts)}."
         for position, container in enumerate(self._data.get("containers", ())):
             for name, value in container["environment"].items():

@@ -4,14 +4,15 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from itertools import count, islice
-from typing import Any
+from typing import Any, cast
 
 from ...errors import InputError, NotFound, Problem
+from ...models.documents import Connection, Container, Data, Kubernetes, Network, Volume, Zdb
+from ...models.manager import Manager
 from ...schema import NOT_SET, Registry, near_miss, to_dict
 from ...words import DAY
 from ._lookup import gwid_of
 from ._site_syntax import Publication
-from ._types import Manager
 
 DATA = "data_reservation"
 DATA_MODEL = "tfgrid.workloads.reservation.data.1"
@@ -34,9 +35,11 @@ def complete(
     if reservation.get("json"):
         return dict(reservation)
     written, names = _without_names(reservation.get(DATA, {}))
-    data = registry.get(DATA_MODEL).convert(written, path=DATA, now=now)
+    data: Data = registry.get(DATA_MODEL).convert(written, path=DATA, now=now)
     kinds = sorted(KINDS, key=[*reservation.get(DATA, ()), *KINDS].index)
-    workloads = [workload for kind in kinds for workload in getattr(data, kind)]
+    workloads: list[Container | Volume | Zdb | Network | Kubernetes] = [
+        workload for kind in kinds for workload in getattr(data, kind)
+    ]
     ids = {workload.workload_id for workload in workloads}
     free = (number for number in count(1) if number not in ids)
     for workload in workloads:
@@ -50,8 +53,13 @@ def complete(
     if data.expiration_reservation and not data.expiration_provisioning:
         data.expiration_provisioning = min(now + PROVISIONING, data.expiration_reservation)
     sites = [
-        {"name": each.name, "port": each.port, "workload_id": data.containers[at].workload_id, "node_id": each.gateway}
-        for at, each in names
+        {
+            "name": publication.name,
+            "port": publication.port,
+            "workload_id": data.containers[at].workload_id,
+            "node_id": publication.gateway,
+        }
+        for at, publication in names
     ]
     return {**reservation, DATA: to_dict(data) | ({"publish": sites} if sites else {})}
 
@@ -90,21 +98,23 @@ def mount_by_name(manager: Manager, data: dict[str, Any], names: Mapping[str, in
     return problems
 
 
-def _mount(data: Any) -> None:  # noqa: ANN401 - as above
+def _mount(data: Data) -> None:
     """Let mounts that name no volume use the only volume on their node."""
     for container in data.containers:
-        volumes = [each for each in data.volumes if each.node_id == container.node_id]
+        volumes = [volume for volume in data.volumes if volume.node_id == container.node_id]
         for mount in container.volumes:
             if not mount.volume_id and len(volumes) == 1:
                 mount.volume_id = f"-{volumes[0].workload_id}"
 
 
-def _connect(data: Any, others: Iterable[tuple[str, str]]) -> None:  # noqa: ANN401 - as above
+def _connect(data: Data, others: Iterable[tuple[str, str]]) -> None:
     """Put workloads that name no network into the only one, and give them free addresses there."""
     if len(data.networks) == 1:
         name = data.networks[0].name
         for container in data.containers:
-            container.network_connection = container.network_connection or [{}]
+            if not container.network_connection:
+                # The assignment converts plain data to a connection with the model's defaults.
+                container.network_connection = [cast("Connection", {})]
         for _, member in _members(data):
             member.network_id = member.network_id or name
     addresses = {  # without the first, which is the node's own
@@ -117,11 +127,11 @@ def _connect(data: Any, others: Iterable[tuple[str, str]]) -> None:  # noqa: ANN
     for node_id, member in _members(data):
         if member.ipaddress == _NO_ADDRESS:
             behind = addresses.get((member.network_id, node_id), iter(()))
-            free = (each for each in behind if (member.network_id, each) not in taken)
+            free = (address for address in behind if (member.network_id, address) not in taken)
             member.ipaddress = str(next(free, _NO_ADDRESS))
 
 
-def _members(data: Any) -> Iterator[tuple[str, Any]]:  # noqa: ANN401 - as above
+def _members(data: Data) -> Iterator[tuple[str, Connection | Kubernetes]]:
     """Yield everything that has an address in a network, with its node."""
     for container in data.containers:
         for connection in container.network_connection:

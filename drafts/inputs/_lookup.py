@@ -3,12 +3,12 @@
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from shlex import quote
-from typing import Any
 
 from ...errors import InputError, NotFound, WorkloadManagerError, printable
+from ...models.documents import FarmEntry, UserEntry
+from ...models.manager import Manager
 from ...rules import format_gwid, parse_gwid
 from ...schema import near_miss
-from ._types import Manager
 
 _MAX_DIGITS = 10
 
@@ -16,18 +16,18 @@ _MAX_DIGITS = 10
 def user_of(manager: Manager, text: str) -> int:
     """Return the threebot id of a user."""
     users = manager.phonebook
-    return _id_of(text, "user", users.get, users.find, users.list, is_local=_is_local(manager))
+    return _find_id(text, "user", users.get, users.find, users.list, is_local=_is_local(manager))
 
 
 def farm_of(manager: Manager, text: str) -> int:
     """Return the id of a farm."""
     farms = manager.directory
-    return _id_of(text, "farm", farms.get_farm, farms.find_farm, farms.list_farms, is_local=_is_local(manager))
+    return _find_id(text, "farm", farms.get_farm, farms.find_farm, farms.list_farms, is_local=_is_local(manager))
 
 
 def node_of(manager: Manager, text: str) -> str:
     """Return the id of a node, given its name, its id, or a unique prefix of the id."""
-    return str(manager.nodes_resolve(name=text).node_id)
+    return manager.nodes_resolve(name=text).node_id
 
 
 def gwid_of(manager: Manager, text: str) -> str:
@@ -66,12 +66,12 @@ def _is_local(manager: Manager) -> bool:
     return hasattr(type(manager), "store")
 
 
-def _id_of(
+def _find_id(
     text: str,
     kind: str,
-    get: Callable[[int], Any],
-    find: Callable[[str], Any],
-    every: Callable[[], Iterable[Any]],
+    get: Callable[[int], UserEntry | FarmEntry],
+    find: Callable[[str], UserEntry | FarmEntry],
+    every: Callable[[], Iterable[UserEntry | FarmEntry]],
     *,
     is_local: bool,
 ) -> int:
@@ -82,13 +82,13 @@ def _id_of(
     is_number = _is_number(text)
     if is_number:
         with suppress(NotFound):
-            return int(get(int(text)).id)
+            return get(int(text)).id
     try:
-        return int(find(text).id)
+        return find(text).id
     except NotFound as error:
         names = list[str]()
         with suppress(WorkloadManagerError):  # a server may hide the names from strangers
-            names += [] if is_number else [each.name for each in every()]
+            names += [] if is_number else [entry.name for entry in every()]
         similar = near_miss(text, names)
         farmer = " --farmer NAME" if kind == "farm" else ""
         is_new = is_local and text[:1].isalpha() and not similar

@@ -12,6 +12,7 @@ from typing import Any
 from ...amounts import duration_in, millicores_in, moment_in, number_in, size_in, truth_in
 from ...errors import InputError, NotFound, PermissionDenied, Problem, printable
 from ...models import FOLDER, UNITS
+from ...models.manager import Manager
 from ...rules import SITES_PATH, WorkloadOptions, check_name, is_open_secret
 from ...schema import SECRET_FIELDS, Property, Registry, Schema, closest
 from ._defaults import DATA, DATA_MODEL
@@ -20,7 +21,6 @@ from ._options import folded
 from ._requirements import image_address
 from ._site_syntax import Publication, read_publications
 from ._syntax import read_order_text
-from ._types import Manager
 from ._variables import variables_in
 
 RESERVATION = "tfgrid.workloads.reservation.1"
@@ -171,12 +171,11 @@ class OrderFile:
 
     def _object(self, schema: Schema, value: Mapping[str, Any], path: str) -> dict[str, Any]:
         """Convert the fields of an object to those of the model. Record and drop the invalid ones."""
-        known = {each.name: each for each in schema.properties}
+        known = {field.name: field for field in schema.properties}
         # The model offers a terminal in the browser to everybody; in a file that people write, they have to ask for it.
         fields: dict[str, Any] = {"interactive": False} if "interactive" in known and not self._text.is_json else {}
         workload = _WORKLOAD.fullmatch(path)
-        options = OPTIONS.get(workload[1], ()) if workload else ()
-        options += ("publish",) * bool(workload and workload[1] == "containers")
+        options = _list_options(workload[1]) if workload else ()
         for typed, part in value.items():
             name = folded(typed) if folded(typed) in (*known, *options) else typed
             field_path = f"{path}.{name}" if path else name
@@ -208,7 +207,7 @@ class OrderFile:
             except (InputError, NotFound) as error:
                 found = error.errors or [Problem(error.message, field_path, next_step=error.next_step)]
                 if name not in known:
-                    found = [_unknown_field(each, path, options, schema.guess_field(name)) for each in found]
+                    found = [_unknown_field(problem, path, options, schema.guess_field(name)) for problem in found]
                 self.problems += found
         return fields
 
@@ -359,6 +358,12 @@ def _mount(text: str) -> dict[str, str]:
     if ":" in volume or not mountpoint.startswith("/"):
         raise InputError(f'"{printable(text)}" is not VOLUME:PATH, as in data:/var/lib/data; a mount has no options')
     return {"volume_id": volume, "mountpoint": mountpoint}
+
+
+def _list_options(kind: str) -> tuple[str, ...]:
+    """Return the keys that a file can give the workloads of a list, beside the fields of their model."""
+    options = OPTIONS.get(kind, ())
+    return (*options, "publish") if kind == "containers" else options
 
 
 def _unknown_field(problem: Problem, path: str, options: Iterable[str], guess: str) -> Problem:

@@ -7,10 +7,11 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ...errors import InputError
 from ...models.documents import NodeEntry
+from ...models.manager import Manager
 from ...rules import OPEN
 from ..finishing._images import Logins, image_ports
 from ..inputs._requirements import Container, Requirements
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ._gateways import Gateways
 from ._network import Network, make_network, sealed
 from ._nodes import choose_nodes, placement_remarks

@@ -6,11 +6,12 @@ from functools import cache, cached_property, partial
 
 from ...errors import InputError, NotFound, WorkloadManagerError, printable
 from ...models.documents import NodeEntry
+from ...models.manager import Manager
+from ...models.replies import FoundNode
 from ...rules import is_below
 from ...schema import near_miss
 from ..inputs._lookup import node_of
 from ..inputs._requirements import NO_GATEWAY
-from ..inputs._types import FoundNode, Manager
 from ._network import gateway_hosts, is_behind_nat, sealed
 from ._nodes import is_gone, is_online
 
@@ -60,11 +61,11 @@ class Gateways:
 
     def domain_of(self, node_id: str) -> str:
         """Return the domain of a node; empty if it is not a gateway."""
-        return str(self._all[node_id].gateway) if node_id in self._all else ""
+        return self._all[node_id].gateway if node_id in self._all else ""
 
     def name_of(self, node_id: str) -> str:
         """Return the name of a node, or else its id."""
-        return str(self._manager.directory.names_of([node_id]).get(node_id, node_id))
+        return self._manager.directory.names_of([node_id]).get(node_id, node_id)
 
     def for_name(self, name: str, gateway: str) -> str:
         """Choose the gateway for a name: ``gateway``, the requested one, the one for its domain, or the best.
@@ -115,8 +116,9 @@ class Gateways:
                 yield f"Warning: the gateway {self.name_of(node_id)} is offline. Ask its farmer before you pay."
 
     def _use(self, node: FoundNode) -> str:
-        self.used += [node.node_id] * (node.node_id not in self.used)
-        return str(node.node_id)
+        if node.node_id not in self.used:
+            self.used.append(node.node_id)
+        return node.node_id
 
     def _named(self, text: str) -> FoundNode:
         """Return a gateway by its id, its name or its domain."""
@@ -170,5 +172,5 @@ class Gateways:
 def _farmer_of(manager: Manager, farm_id: int) -> int:
     """Return the farmer of a farm. If there is none, return a negative number that is unique to the farm."""
     with suppress(WorkloadManagerError):
-        return int(manager.directory.get_farm(farm_id).threebot_id) or -farm_id
+        return manager.directory.get_farm(farm_id).threebot_id or -farm_id
     return -farm_id

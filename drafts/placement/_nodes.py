@@ -6,15 +6,15 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import reduce
 from itertools import cycle, groupby
-from types import SimpleNamespace
 from typing import NamedTuple
 
 from ...errors import InputError, NotFound, Unavailable
+from ...models.manager import Manager
+from ...models.replies import FoundNode, NodeResources
 from ...rules import IMAGES, Resources, WorkloadKind, cores_of, root_resources
 from ...schema import NOT_SET
 from ...words import DAY
 from ..inputs._requirements import FLIST, IMAGE, Part, Requirements
-from ..inputs._types import FoundNode, Manager
 
 UNLIMITED = Resources(*[2**60] * len(Resources._fields))
 
@@ -102,12 +102,12 @@ def farms_with_capacity(
 
 def is_gone(node: FoundNode) -> bool:
     """Return whether a node has been offline for a day."""
-    return bool(time.time() - node.seen > GONE_AFTER)
+    return time.time() - node.seen > GONE_AFTER
 
 
 def is_online(node: FoundNode) -> bool:
     """Return whether a node was seen recently. Nodes report at least every ten minutes."""
-    return bool(time.time() - node.seen <= OFFLINE_AFTER)
+    return time.time() - node.seen <= OFFLINE_AFTER
 
 
 def choose_nodes(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[Placement]:
@@ -153,8 +153,16 @@ def _candidates(manager: Manager, requirements: Requirements, parts: Sequence[Pa
     whole = Part(resources, frozenset(_needs(parts)), sum(part.containers for part in parts), disks)
     fitting: dict[str, FoundNode] = {}
     for disk in dict.fromkeys((Resources(ssd=sum(disks)), Resources(hdd=sum(disks)))):
-        least = resources._replace(cpu=int(resources.cpu)).plus(disk)._asdict()
-        for node in manager.nodes_find(country=requirements.country, farm_id=requirements.farm_id, **least).nodes:
+        least = resources.plus(disk)
+        reply = manager.nodes_find(
+            country=requirements.country,
+            farm_id=requirements.farm_id,
+            cpu=int(resources.cpu),
+            memory=least.memory,
+            hdd=least.hdd,
+            ssd=least.ssd,
+        )
+        for node in reply.nodes:
             fitting.setdefault(node.node_id, node)
     found = [
         node
@@ -240,14 +248,16 @@ def _place(node: FoundNode, part: Part, free: Resources) -> tuple[Placement, Res
 def _no_offer(nodes: Sequence[FoundNode], part: Part) -> Unavailable:
     missing = part.needs.difference(*map(_offer_of, nodes)) or part.needs
     may_run = any(part.needs <= _taken_by(node) for node in nodes)
-    advice = "; if you know one that runs them without saying so, name it" * may_run
+    advice = "; if you know one that runs them without saying so, name it" if may_run else ""
     return Unavailable(f"no node offers {_describe_offers(missing)}{advice}", next_step="node list")
 
 
 def _no_capacity(nodes: Sequence[FoundNode], part: Part, largest: Resources) -> Unavailable:
     roots = min(sum(_roots(node, part)) for node in nodes)
     disk = part.resources.hdd + part.resources.ssd + sum(part.disks) + roots
-    wanted = _describe(part.resources, f"{disk} GiB of disk") + " with the roots of containers" * bool(roots)
+    wanted = _describe(part.resources, f"{disk} GiB of disk")
+    if roots:
+        wanted += " with the roots of containers"
     disks = f"{largest.ssd or largest.hdd} GiB of disk"
     if (largest.ssd or part.resources.ssd) and (largest.hdd or part.resources.hdd):  # the kind matters
         disks = f"{largest.ssd} GiB of SSD or {largest.hdd} GiB of hard disk"
@@ -268,7 +278,7 @@ def _roots(node: FoundNode, part: Part) -> Resources:
     return root_resources(size * part.containers, node.total.ssd)
 
 
-def _has_no_ssd(total: Resources) -> bool:
+def _has_no_ssd(total: NodeResources) -> bool:
     """Return whether a node has only hard disks."""
     return total.hdd > 0 and not total.ssd
 
@@ -277,9 +287,14 @@ def _found(manager: Manager, node_ids: Sequence[str]) -> list[FoundNode]:
     """Return some nodes. One that is missing from a truncated list counts as unlimited; the registration decides."""
     farms = {manager.directory.get_node(node_id).farm_id for node_id in node_ids}
     found = {node.node_id: node for farm_id in farms for node in manager.nodes_find(farm_id=farm_id).nodes}
-    unknown: dict[str, object] = {"kinds": OFFERS, "images": (), "features": (), "approved": True, "paused": False}
-    unknown |= {"known": False, "total": UNLIMITED, "root_size": 0}
-    return [found.get(each, SimpleNamespace(node_id=each, **unknown)) for each in node_ids]
+    return [found.get(node_id) or _make_unlisted_node(manager, node_id) for node_id in node_ids]
+
+
+def _make_unlisted_node(manager: Manager, node_id: str) -> FoundNode:
+    """Return a node of unknown capacity that offers everything."""
+    fields = {"node_id": node_id, "kinds": list(OFFERS), "approved": True, "known": False, "root_size": 0}
+    node: FoundNode = manager.registry.get("tfgrid.directory.node.found.1").convert(fields)
+    return node
 
 
 def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> list[Placement]:
@@ -287,7 +302,7 @@ def _named(manager: Manager, names: Sequence[str], parts: Sequence[Part]) -> lis
     if len(names) > len(parts):
         message = f"names {len(names)} nodes, but there is work for {len(parts)}; leave out the others"
         raise InputError(message, path="nodes")
-    nodes = _found(manager, [str(manager.nodes_resolve(name=text).node_id) for text in names])
+    nodes = _found(manager, [manager.nodes_resolve(name=text).node_id for text in names])
     for turn, (name, node) in enumerate(zip(names, nodes, strict=True)):
         if not node.approved:
             raise Unavailable(f"{name} is not approved by its farmer yet; name another one", path="nodes")
@@ -310,7 +325,7 @@ def _needs(parts: Iterable[Part]) -> set[str]:
 
 
 def _is_schedulable(node: FoundNode) -> bool:
-    return bool(node.approved and not node.paused)
+    return node.approved and not node.paused
 
 
 def _offer_of(node: FoundNode) -> frozenset[str]:
@@ -330,4 +345,5 @@ def _describe_offers(offers: Iterable[str]) -> str:
 
 
 def _describe(resources: Resources, disks: str) -> str:
-    return f"{resources.cpu} core{'s' * (resources.cpu != 1)}, {resources.memory} MiB of memory and {disks}"
+    cores = "core" if resources.cpu == 1 else "cores"
+    return f"{resources.cpu} {cores}, {resources.memory} MiB of memory and {disks}"

@@ -6,11 +6,12 @@ from copy import deepcopy
 from typing import Any
 
 from ...errors import NotFound
+from ...models.manager import Manager
 from ...rules import Resources, container_resources, image_form
 from ...schema import NOT_SET
 from ..inputs._options import WrittenOptions
 from ..inputs._requirements import MACHINE, Part, Requirements
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ._from_requirements import Draft, connect
 from ._gateways import Gateways
 from ._nodes import Placement, choose_nodes, place_on, placement_remarks

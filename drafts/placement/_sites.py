@@ -10,9 +10,11 @@ from ipaddress import ip_address
 from typing import Any, NamedTuple
 
 from ...errors import InputError, Problem
+from ...models.manager import Manager
+from ...models.replies import StatusSite
 from ...rules import MAX_SITES, Site, is_below
 from ..inputs._site_syntax import TOO_MANY, Publication, label_from
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ._gateways import Gateways
 from ._network import gateway_hosts, is_behind_nat
 
@@ -100,7 +102,7 @@ def keep(containers: Iterable[Fields], sites: Sequence[Site]) -> None:
             container.setdefault("publish", []).append(kept)
 
 
-def dns_records(manager: Manager, site: Any) -> list[DnsRecord]:  # noqa: ANN401 - an object of a generated type
+def dns_records(manager: Manager, site: StatusSite) -> list[DnsRecord]:
     """Return the records that an entry of ``status.sites`` needs; none for a name below the gateway's domain."""
     if not site.cname:
         return []
@@ -146,7 +148,9 @@ def _port(wanted: Publication, container: Fields, ports_of: PortsOf, present: in
     ports = ports or _plain(ports_of(container))
     if len(ports) == 1:
         return ports[0]
-    listed = ", ".join(map(str, ports[:_MAX_LISTED])) + ", …" * (len(ports) > _MAX_LISTED)
+    listed = ", ".join(map(str, ports[:_MAX_LISTED]))
+    if len(ports) > _MAX_LISTED:
+        listed += ", …"
     reason = f"its container has the ports {listed}" if ports else "the port of its container is not known"
     example = wanted.port_example.replace("{}", str(80 if 80 in ports or not ports else ports[0]))
     raise InputError(f"{reason}; give the one that answers HTTP{_as_in(example)}")

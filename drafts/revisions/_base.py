@@ -8,13 +8,16 @@ from typing import Any, NamedTuple, Self
 
 import msgspec
 
+from ...models.documents import Data
+from ...models.manager import Manager
+from ...models.replies import ReservationWithStatus, Revision
 from ...rules import OPEN, Site, digest_of, extras_of, members_of, parse_gwid
 from ...schema import to_dict
 from ...signing import Key, verify
 from ..finishing._secret_digests import Entry
 from ..inputs._defaults import DATA_MODEL, KINDS
 from ..inputs._site_syntax import tcp_ports_in
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ._devices import Device, devices_in
 
 
@@ -30,10 +33,11 @@ class Customer(NamedTuple):
         return bytes.fromhex(self.key.seed_hex())
 
 
-def data_in(manager: Manager, text: str) -> Any:  # noqa: ANN401 - an object of a generated type
+def data_in(manager: Manager, text: str) -> Data:
     """Return the ``data_reservation`` in signed JSON."""
     model = manager.registry.get(DATA_MODEL)
-    return model.convert(json.loads(text), unknown="ignore", relative_dates=False, parsed=True)
+    data: Data = model.convert(json.loads(text), unknown="ignore", relative_dates=False, parsed=True)
+    return data
 
 
 @dataclass(frozen=True)
@@ -75,7 +79,7 @@ class Version:
 class Present:
     """The state of a reservation that its next revision depends on."""
 
-    reply: Any  # of `reservation_get`, with the status and the current data
+    reply: ReservationWithStatus  # of `reservation_get`, with the status and the current data
     current: Version  # the current revision
     waiting: Version | None  # the one that waits for signatures
     next: int  # the number of the next revision
@@ -92,7 +96,7 @@ class Present:
     @property
     def id(self) -> int:
         """The id of the reservation."""
-        return int(self.reply.reservation.id)
+        return self.reply.reservation.id
 
     @property
     def runs(self) -> bool:
@@ -148,18 +152,32 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
     return Present(reply, current, next(iter(waiting), None), *numbers, addresses, is_own)
 
 
-def is_signed_by(customer: Customer, reservation_id: int, revision: Any) -> bool:  # noqa: ANN401 - a generated type
+def is_signed_by(customer: Customer, reservation_id: int, revision: Revision) -> bool:
     """Return whether a revision that the server sent is signed with the customer's key."""
-    purpose, number = ("change", revision.number) if revision.number > 1 else ("customer", 0)
-    about = {"json": revision.json, "reservation_id": reservation_id, "tid": customer.tid, "number": number}
-    return bool(verify(customer.key, revision.signature, purpose=purpose, **about))
+    is_change = revision.number > 1
+    form = verify(
+        customer.key,
+        revision.signature,
+        purpose="change" if is_change else "customer",
+        json=revision.json,
+        reservation_id=reservation_id,
+        tid=customer.tid,
+        number=revision.number if is_change else 0,
+    )
+    return bool(form)
 
 
-def _addresses(manager: Manager, reply: Any, current: Version) -> Iterator[tuple[str, str]]:  # noqa: ANN401 - as above
+def _addresses(manager: Manager, reply: ReservationWithStatus, current: Version) -> Iterator[tuple[str, str]]:
     tid = reply.reservation.customer_tid
-    for each in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
-        yield from ((member.network_id, member.ipaddress) for member in members_of(each.data_reservation))
-    connections = (each for container in current.data["containers"] for each in container["network_connection"])
-    networks = {each["network_id"] for each in connections} | {each["name"] for each in current.data["networks"]}
-    pending = (each.address for each in reply.status.workloads if each.status == "pending" and each.address)
+    for reservation in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
+        yield from ((member.network_id, member.ipaddress) for member in members_of(reservation.data_reservation))
+    connections = (
+        connection for container in current.data["containers"] for connection in container["network_connection"]
+    )
+    networks = {connection["network_id"] for connection in connections} | {
+        network["name"] for network in current.data["networks"]
+    }
+    pending = (
+        workload.address for workload in reply.status.workloads if workload.status == "pending" and workload.address
+    )
     yield from ((network, address) for address in pending for network in networks)

@@ -10,10 +10,11 @@ from dataclasses import dataclass, field
 from math import ceil
 
 from ...errors import Conflict, InputError, NotFound
+from ...models.manager import Manager
 from ...rules import MAX_DEVICE_NAME, Site, registry_of
 from ..finishing._secret_digests import Entry
 from ..inputs._site_syntax import Publication
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ..placement._gateways import Gateways
 from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
@@ -161,7 +162,7 @@ def entrance(manager: Manager, present: Present) -> tuple[int, str]:
     for network in present.current.data["networks"]:
         endpoint, is_local = entrance_of(network, manager.directory.get_node)
         if endpoint:
-            return network["workload_id"], endpoint * is_local
+            return network["workload_id"], endpoint if is_local else ""
     if present.current.data["networks"]:
         raise Conflict("no machine of its network has an address and a key by which a device can reach it")
     raise Conflict("it has no network of its own; add the device to the app that has the network")

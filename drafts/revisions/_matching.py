@@ -6,12 +6,13 @@ from itertools import count
 from typing import Any
 
 from ...errors import Problem
+from ...models.manager import Manager
 from ...rules import Resources
 from ..finishing._secret_digests import Entry
 from ..inputs._defaults import DATA, KINDS
 from ..inputs._order_file import MOMENTS, OrderFile
 from ..inputs._requirements import Part
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ..placement._nodes import place_on
 from ._base import Present
 

@@ -4,16 +4,17 @@ import json
 from collections.abc import Collection, Iterable, Iterator
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 import msgspec
 
 from ...errors import Conflict, InputError, Problem, printable
+from ...models.manager import Manager
+from ...models.replies import Revision
 from ...rules import SiteStatus, format_gwid
 from ...schema import near_miss
 from ...signing import sign
 from ..finishing._secret_digests import Entry
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ._base import Customer, Present, Version
 from ._devices import copy_peer, remove_peer
 
@@ -30,7 +31,7 @@ class Change:
 
     present: Present
     text: str = ""  # the JSON to sign; empty if nothing differs
-    dry_run: Any = None  # the reply of a dry run, with the plan, the prices and the signers
+    dry_run: Revision | None = None  # the plan, the prices and the signers; None if nothing differs
     remarks: list[str] = field(default_factory=list)  # notes and warnings for the customer
     postponed: list[str] = field(default_factory=list)  # the volumes that only a further revision can delete
     sites: list[SiteStatus] = field(default_factory=list)  # the names after it; new ones are waiting
@@ -41,11 +42,17 @@ class Change:
         waiting = self.present.waiting if self.present.is_own else None
         return (self.present.next, self.text) if self.text else (waiting.number, waiting.text) if waiting else (0, "")
 
-    def sign(self, manager: Manager, customer: Customer) -> Any:  # noqa: ANN401 - an object of a generated type
+    def sign(self, manager: Manager, customer: Customer) -> Revision:
         """Sign it as its customer, send it, and return the reply."""
-        about: Fields = {"json": self.text, "reservation_id": self.present.id}
-        signature = sign(customer.key, "change", tid=customer.tid, number=self.present.next, **about)
-        return manager.reservation_change(**about, signature=signature)
+        signature = sign(
+            customer.key,
+            "change",
+            tid=customer.tid,
+            number=self.present.next,
+            json=self.text,
+            reservation_id=self.present.id,
+        )
+        return manager.reservation_change(json=self.text, reservation_id=self.present.id, signature=signature)
 
 
 def label_of(present: Present, number: int) -> str:
@@ -59,9 +66,10 @@ def ids_to_delete(present: Present, texts: Iterable[str], staying: Collection[in
     workloads = present.current.of("containers") | present.current.of("volumes")
     known = dict[str, int]()
     names = list[str]()
-    for number, each in workloads.items():
-        name = each.options.get("name", "").lower()
-        names += [name or format_gwid(present.id, number)] * (number not in staying)
+    for number, entry in workloads.items():
+        name = entry.options.get("name", "").lower()
+        if number not in staying:
+            names.append(name or format_gwid(present.id, number))
         forms = (str(number), format_gwid(present.id, number), f"{present.id}/{number}", name, f"{present.id}/{name}")
         known |= dict.fromkeys(forms if name else forms[:3], number)
     ids = set()
@@ -81,18 +89,20 @@ def propose(manager: Manager, present: Present, data: Fields, deleted: Collectio
     Deleting a volume is postponed while a container may still mount it. Without ``devices``, named devices stay.
     """
     data = data if "devices" in data else with_devices(present, data)
-    own = {each["workload_id"] for each in data["volumes"]}
-    lacking = {number: each for number, each in present.current.of("volumes").items() if number not in own}
+    own = {volume["workload_id"] for volume in data["volumes"]}
+    lacking = {number: volume for number, volume in present.current.of("volumes").items() if number not in own}
     if present.waiting and present.waiting.delete_data:  # a later run need not repeat --delete-data
         asked = {*deleted, *present.waiting.delete_data}
         if _version(manager, _text(present, data, lacking, asked, now)).orders() == present.waiting.orders():
             return Change(present)
-    remarks = [*_kept(present, lacking.keys() - deleted), *[NOT_OWN.format(present.id)] * (not present.is_own)]
+    remarks = list(_kept(present, lacking.keys() - deleted))
+    if not present.is_own:
+        remarks.append(NOT_OWN.format(present.id))
     try:
         return _dry_run(manager, present, _text(present, data, lacking, deleted, now), remarks)
     except InputError as error:
         later = sorted(lacking.keys() & deleted)
-        if not later or any(each.path != DELETE_DATA for each in error.problems):
+        if not later or any(problem.path != DELETE_DATA for problem in error.problems):
             raise
     change = _dry_run(manager, present, _text(present, data, lacking, {*deleted} - {*later}, now), remarks)
     return replace(change, postponed=[label_of(present, number) for number in later])

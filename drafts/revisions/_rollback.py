@@ -7,10 +7,10 @@ from itertools import count
 from typing import Any
 
 from ...errors import Conflict, InputError
+from ...models.manager import Manager
 from ...rules import image_form, parse_gwid
 from ..finishing._secret_digests import Entry
 from ..inputs._defaults import DATA, complete
-from ..inputs._types import Manager
 from ..placement._sites import keep
 from ._base import Customer, Present, Version, is_signed_by
 from ._propose import NOT_OWN, Change, ids_to_delete, propose

@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Sequence
 
 from ...errors import InputError, printable
+from ...models.manager import Manager
 from ...rules import Site, SiteStatus, format_gwid, is_below, proof_of, sites_of
 from ...schema import near_miss
 from ..inputs._site_syntax import web_name
-from ..inputs._types import Fields, Manager
+from ..inputs._types import Fields
 from ..placement._gateways import Gateways
 from ..placement._place import members_in
 from ..placement._sites import Defaults, publish, site_named
