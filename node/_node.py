@@ -10,11 +10,11 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from .. import signing
 from ..client import NodeAgent, Round, Workload, ssh_protocol
 from ..errors import NotFound, in_words
+from ..models.manager import Manager
 from ._machine import Machine, Options
 from .containers._images import ARCHITECTURE
 from .network._firewall import ChangeMonitor
@@ -37,7 +37,7 @@ class Node(NodeAgent):
 
     def __init__(
         self,
-        manager: Any,  # noqa: ANN401 - `Client` or `WorkloadManager`
+        manager: Manager,
         key: signing.Key,
         farm: Callable[[], int],  # returns its farm's id; lazy, as the server can be down at the start
         address: str,  # where other nodes and customers reach this machine
@@ -75,7 +75,7 @@ class Node(NodeAgent):
             )
             undo.callback(super().close)
             entries = self._journal.workloads.values()
-            self._trust.adopt(each.workload for each in entries if each.is_verified and each.state != "deleted")
+            self._trust.adopt(entry.workload for entry in entries if entry.is_verified and entry.state != "deleted")
             _, hard_limit = resource.getrlimit(
                 resource.RLIMIT_NOFILE
             )  # for containers, log readers and gateway traffic
@@ -109,7 +109,7 @@ class Node(NodeAgent):
             entry |= {"node_id": self.node_id, "farm_id": self._farm()}
             self._manager.nodes_add(node={**entry, "total_resources": self._capacity})
             with suppress(NotFound):  # an older server lacks this call
-                self._offer()
+                self._report_offer()
             self._reported = time.monotonic()
         self._report_ports()
 
@@ -120,16 +120,22 @@ class Node(NodeAgent):
         self._trust.close()
         super().close()
 
-    def _offer(self) -> None:
+    def _report_offer(self) -> None:
         """Report what this node can run. Older servers ignore unknown arguments."""
         options = self._options
         root = parse_size(options.root_size) / GIB  # the server counts whole GiB
+        kinds = ["container", "volume", "network"]
+        if options.zdb_image:
+            kinds.append("zdb")
+        features = list(FEATURES)
+        if self._machine.ssh_ports.port:
+            features.append(ssh_protocol.FEATURE)
         self._manager.nodes_offer(
             node_id=self.node_id,
-            kinds=["container", "volume", "network", *["zdb"] * bool(options.zdb_image)],
+            kinds=kinds,
             images=["docker"],
             public_ip6=options.public_ip6 is not None,
-            features=[*FEATURES, *[ssh_protocol.FEATURE] * bool(self._machine.ssh_ports.port)],
+            features=features,
             ssh_port=self._machine.ssh_ports.port,
             root_size=math.ceil(root) if root >= 1 else 0,
             architecture=ARCHITECTURE,

@@ -6,10 +6,11 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Self
+from typing import Self
 
 from ... import signing
 from ...errors import InputError, WorkloadManagerError
+from ...models.calls import CallMethods
 from ...schema import shown
 from ._journal import Journal
 from ._long_poll import LongPoll
@@ -37,7 +38,7 @@ class NodeAgent:
 
     def __init__(
         self,
-        client: Any,  # noqa: ANN401 - `Client`, `WorkloadManager`, or whatever has their calls
+        client: CallMethods,
         *,
         deploy: Callable[[Workload], object],
         delete: Callable[[Workload], object],
@@ -126,9 +127,7 @@ class NodeAgent:
             if busy or self._is_stuck:
                 self._long_poll.sleep(stop, min(self._interval, soon) if busy else self._interval)
             else:
-                self._answer = self._long_poll.wait(
-                    stop, self._interval, lambda wait: self._list(self.cursor, wait=wait)
-                )
+                self._answer = self._long_poll.wait(stop, self._interval, self._wait_for_workloads)
         self._answer = None
 
     def run_once(self) -> Round:
@@ -166,21 +165,24 @@ class NodeAgent:
         self._answer = None
         interval = _REVERIFY_INTERVAL if self._reconciler.has_refusals else _FULL_POLL_INTERVAL
         if self._callbacks.change is None or 0 <= self._clock() - self._full_poll < interval:
-            workloads = self._list(self.cursor) if answer is None else answer
+            workloads = self._list_workloads(self.cursor) if answer is None else answer
             # A revision queues only what it touches, but the other containers have to learn its names.
             if self._callbacks.change is None or _revisions_in(workloads).items() <= self._revisions.items():
                 return workloads, False
-        workloads = self._list(0)
+        workloads = self._list_workloads(0)
         self._revisions = _revisions_in(workloads)
         self._full_poll = self._clock()
         self._reports.settled.clear()
         return workloads, True
 
-    def _list(self, cursor: int, **more: float) -> list[Workload]:
-        if not more:
-            self._long_poll.note_poll()
-        workloads: list[Workload] = self._client.workloads_list(node_id=self._node_id, cursor=cursor, **more).workloads
-        return workloads
+    def _list_workloads(self, cursor: int) -> list[Workload]:
+        """Poll without waiting."""
+        self._long_poll.note_poll()
+        return list(self._client.workloads_list(node_id=self._node_id, cursor=cursor).workloads)
+
+    def _wait_for_workloads(self, seconds: float) -> list[Workload]:
+        """Make a long poll, which the server answers when it has work, or after ``seconds``."""
+        return list(self._client.workloads_list(node_id=self._node_id, cursor=self.cursor, wait=seconds).workloads)
 
 
 def _revisions_in(workloads: list[Workload]) -> dict[int, int]:

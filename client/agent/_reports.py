@@ -5,10 +5,11 @@ import logging
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 from ... import signing
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
+from ...models.calls import CallMethods
 from ...rules import ResultState, WorkloadKind, embedded_text
 from ._journal import Entry, Journal
 from ._types import MAX_MESSAGE_LENGTH, Round, one_line
@@ -22,7 +23,7 @@ _FINAL = (Conflict, InputError, NotFound, PermissionDenied)  # errors after whic
 class Reports:
     """The reports of one node."""
 
-    client: Any
+    client: CallMethods
     key: signing.Key | None
     node_id: str
     journal: Journal
@@ -53,7 +54,10 @@ class Reports:
         data = json.loads(entry.data_json or "null")
         if isinstance(data, dict) and ("since" in data or "reverted" in data):
             data = {name: value for name, value in data.items() if name not in ("since", "reverted")}
-        self.record(entry, entry.state, data, entry.failure or "it does not run" * (entry.state == "failed"))
+        failure = entry.failure
+        if not failure and entry.state == "failed":
+            failure = "it does not run"
+        self.record(entry, entry.state, data, failure)
 
     def send_progress(self, gwid: str, text: str) -> None:
         """Send what a workload waits for, once for each message. Older servers lack this call."""
@@ -74,7 +78,8 @@ class Reports:
             if entry.state == "deleted":
                 self.client.workload_deleted(workload_id=gwid, node_id=self.node_id)
             else:
-                self.client.set_workload_result(global_workload_id=gwid, result=entry.result, node_id=self.node_id)
+                result = cast("Mapping[str, object]", entry.result)  # the journal has one while the entry is pending
+                self.client.set_workload_result(global_workload_id=gwid, result=result, node_id=self.node_id)
             self.round.reported += 1
         except _FINAL as error:
             logger.warning("the report on workload %s was refused: %s", gwid, error)

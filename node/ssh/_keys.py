@@ -6,10 +6,10 @@ import threading
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 from ... import rules
 from ...errors import WorkloadManagerError, in_words
+from ...models.manager import Manager
 from ..trust._store import Customer, Origin, TrustStore
 from ..trust._verify import data_in, latest_key
 
@@ -25,7 +25,7 @@ class Keys:
     Thread-safe. Lookups run in a background thread, so a server that does not answer delays no login for long.
     """
 
-    def __init__(self, manager: Any, folder: Path) -> None:  # noqa: ANN401 - `Client` or `WorkloadManager`
+    def __init__(self, manager: Manager, folder: Path) -> None:
         self._manager = manager
         self._store = TrustStore(folder)
         self._lock = threading.Lock()

@@ -11,12 +11,13 @@ from collections.abc import Iterable
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
-from typing import IO, Any
+from typing import IO
 
 import msgspec
 
 from ... import signing
 from ...errors import in_words, printable
+from ...models.manager import Manager
 from . import _messages as messages
 from ._inside import Inside
 from ._keys import Keys
@@ -37,7 +38,7 @@ _MAX_LOG_LINE_LENGTH = 500
 class SshServer:
     """Serves SSH at the sockets of `Ports`, from `start` until `close`."""
 
-    def __init__(self, manager: Any, key: signing.Key, folder: Path, ports: Ports, inside: Inside) -> None:  # noqa: ANN401 - a client
+    def __init__(self, manager: Manager, key: signing.Key, folder: Path, ports: Ports, inside: Inside) -> None:
         self._key = key
         self._ports = ports
         self._inside = inside

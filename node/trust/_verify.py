@@ -13,8 +13,11 @@ from typing import Any, cast
 from ... import rules
 from ...client import Workload
 from ...errors import InputError, NotFound, PermissionDenied, Unavailable
+from ...models.documents import Data, Reservation
+from ...models.manager import Manager
+from ...models.replies import ReservationKeys, Revision
 from ...rules import Case, Purpose, with_fields
-from ...schema import Registry, brief
+from ...schema import Registry, Schema, brief
 from ._store import TRUST_FILE, Customer, Origin, Text, TrustStore
 
 logger = logging.getLogger(__name__)
@@ -27,7 +30,7 @@ _KEY_CHANGE = re.compile(r"tfgrid\.phonebook/1 (?:update|edit) ([0-9]{1,10}) ([0
 class Trust:
     """Verifies each workload against its customer's signed JSON. Call it from one thread at a time."""
 
-    def __init__(self, manager: Any, node_id: str, folder: Path) -> None:  # noqa: ANN401 - `Client` or `WorkloadManager`
+    def __init__(self, manager: Manager, node_id: str, folder: Path) -> None:
         self._manager = manager
         self._node_id = node_id
         self._store = TrustStore(folder)
@@ -72,7 +75,7 @@ class Trust:
         with self._store.transaction():
             self._store.forget_workload(workload.workload_id)
 
-    def _fetch(self, origin: Origin, number: int) -> Any:  # noqa: ANN401 - an object of a model
+    def _fetch(self, origin: Origin, number: int) -> Revision | None:
         """Return the current revision with its signed text, or None if the server is too old to have this call."""
         try:
             reply = self._manager.reservation_revisions(reservation_id=origin.reservation_id, current=True)
@@ -80,7 +83,7 @@ class Trust:
             if error.path:
                 raise _refusal(f"the server has no signed text for it ({error.message})") from error
             return None
-        if [each.number for each in reply.revisions] != [number]:
+        if [revision.number for revision in reply.revisions] != [number]:
             raise Unavailable(f"reservation {origin.reservation_id} has changed since the poll")
         return reply.revisions[0]
 
@@ -101,7 +104,7 @@ class Trust:
         self._store.keep_workload(gwid, origin)
         self._store.claim_sealed(_sealed_in(content, self._node_id), origin.tid)
 
-    def _accept(self, origin: Origin, revision: Any, known: Text | None) -> Text:  # noqa: ANN401 - as above
+    def _accept(self, origin: Origin, revision: Revision, known: Text | None) -> Text:
         """Verify the text that the server offers for a reservation, and store it instead of the ``known`` one."""
         digest = rules.digest_of(revision.json)
         text = Text(revision.number, revision.signature.lower(), digest, 0, revision.since, revision.json)
@@ -120,8 +123,8 @@ class Trust:
         workloads = rules.hand_out(_case_of(self._manager.registry, origin, text), self._node_id, self._schema())
         with self._store.transaction():
             self._store.keep_text(origin, text)
-            for each in workloads:
-                self._store.claim_sealed(_sealed_in(each.content, self._node_id), origin.tid)
+            for workload in workloads:
+                self._store.claim_sealed(_sealed_in(workload.content, self._node_id), origin.tid)
         return text
 
     def _check_is_new(self, origin: Origin, text: Text, base: str, known: Text | None) -> None:
@@ -176,21 +179,21 @@ class Trust:
                     if _is_signed(key, Origin(reservation_id, tid, 0), Text(1, signature, json=history.json)):
                         with self._store.transaction():
                             self._store.pin(tid, key)
-                        return str(key)
+                        return key
         return ""
 
     def _workload_in(self, text: Text, origin: Origin, polled: Workload, stamp: rules.Stamp) -> Workload:
         """Build a workload from a verified text, as an honest server would."""
         case = _case_of(self._manager.registry, origin, text)
         number = rules.parse_gwid(polled.workload_id).workload_id
-        if not any(each.row == (self._node_id, number) for each in case.placements):
+        if not any(placement.row == (self._node_id, number) for placement in case.placements):
             raise _refusal("the text that its customer signed does not have it on this node")
         if text.number > 1:
             case = case.agreed_on(changes=rules.changes_of(case))
             case = case.changed(current=text.number, stamps={(self._node_id, number): stamp})
         signed = rules.envelope(case, number, self._schema(), node_id=self._node_id)
         times = {"duration": polled.duration, "signature": getattr(polled, "signature", "")}
-        return cast("Workload", with_fields(signed, **times))
+        return with_fields(signed, **times)
 
     def _check_owners(self, workload: Workload, origin: Origin) -> None:
         """Refuse a workload that uses the secrets or the volumes of others."""
@@ -202,7 +205,7 @@ class Trust:
             if owner.tid != origin.tid or (owner.reservation_id == origin.reservation_id and owner != origin):
                 raise _refusal(f"its volume {mount['volume_id']} belongs to another customer or an earlier reservation")
 
-    def _schema(self) -> Any:  # noqa: ANN401 - the schema of a model
+    def _schema(self) -> Schema:
         return self._manager.registry.get("tfgrid.workloads.reservation.workload.1")
 
 
@@ -244,7 +247,7 @@ def _is_signed(key: str, origin: Origin, text: Text) -> bool:
     )
 
 
-def _successors(customer: Customer, history: Any) -> Iterator[tuple[str, int]]:  # noqa: ANN401 - a reply
+def _successors(customer: Customer, history: ReservationKeys) -> Iterator[tuple[str, int]]:
     """Yield the pinned key and then its chain of signed rotations, each with its counter."""
     key = customer.key
     counter = customer.counter
@@ -259,23 +262,24 @@ def _successors(customer: Customer, history: Any) -> Iterator[tuple[str, int]]: 
             yield key, counter
 
 
-def latest_key(customer: Customer, history: Any) -> Customer:  # noqa: ANN401 - the reply of `reservation_keys`
+def latest_key(customer: Customer, history: ReservationKeys) -> Customer:
     """Return a customer with the key at the end of the chain of signed rotations."""
     *_, (key, counter) = _successors(customer, history)
     return customer._replace(key=key, counter=counter)
 
 
-def data_in(registry: Registry, text: Text) -> Any:  # noqa: ANN401 - an object of a model
+def data_in(registry: Registry, text: Text) -> Data:
     """Return the reservation data in a verified text."""
     model = registry.get("tfgrid.workloads.reservation.data.1")
-    return model.convert(json.loads(text.json), unknown="ignore", relative_dates=False, parsed=True)
+    data: Data = model.convert(json.loads(text.json), unknown="ignore", relative_dates=False, parsed=True)
+    return data
 
 
 @lru_cache(maxsize=1)  # a poll has the workloads of a reservation together
 def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
     """Build a running reservation from a verified text alone."""
     data = data_in(registry, text)
-    reservation: Any = registry.get("tfgrid.workloads.reservation.1").convert({"next_action": "deploy"})
+    reservation: Reservation = registry.get("tfgrid.workloads.reservation.1").convert({"next_action": "deploy"})
     about = {"id": origin.reservation_id, "customer_tid": origin.tid, "epoch": origin.created}
     reservation = with_fields(reservation, data_reservation=data, **about)
     placements = rules.placements_of(data)
