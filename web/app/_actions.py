@@ -1,5 +1,7 @@
 """Pages for actions that need a login but no signature: the operator's deletion, a retry, and a returned refund."""
 
+from collections.abc import Callable
+
 from ... import rules
 from ...errors import Conflict, PermissionDenied
 from ...rules import PaymentReturned, Purpose, Retried
@@ -29,7 +31,7 @@ def delete_page(page: PageRequest) -> PageData:
     summary = [*summary_of(page, case), otherwise(page, case), ("Money", money)]
     summary += keep_in_mind(warnings_in(page, case))
     summary.append(("Afterwards", afterwards(page, case, Purpose.delete)))
-    sent = _send(page, "sign_delete", loses=True, reservation_id=case.reservation.id)
+    sent = _send(page, lambda: page.calls.sign_delete(reservation_id=case.reservation.id), loses=True)
     return {**heading(page, question, summary), **sent, "button": "Delete"}
 
 
@@ -45,15 +47,15 @@ def retry_page(page: PageRequest) -> PageData:
     deleted = _deleted(page, Retried(number, delete_data=True))
     if deleted is None:
         raise Redirect(f"/reservations/{case.reservation.id}")
-    parts = [each for each in items_of(page, case) if each.id in deleted]
-    items = [", ".join(filter(None, (f"{noun_of(each.kind)} {each.label}", each.what))) for each in parts]
+    parts = [item for item in items_of(page, case) if item.id in deleted]
+    items = [", ".join(filter(None, (f"{noun_of(part.kind)} {part.label}", part.what))) for part in parts]
     after = ["Its machine deletes what is left of it, and starts it again."]
     if loses := _deleted(page, Retried(number)) is None:
         after.append("All data on it is lost. If you need it, wait: the machine may still repair it.")
     command = f"workload retry {gwid}{' --delete-data' if loses else ''}"
     return {
         **heading(page, "Try this again?", [("What", items), ("Afterwards", after)]),
-        **_send(page, "workload_retry", command, loses=loses, gwid=gwid, delete_data=loses),
+        **_send(page, lambda: page.calls.workload_retry(gwid=gwid, delete_data=loses), command, loses=loses),
         "button": "Delete the data, and try again" if loses else "Try again",
     }
 
@@ -70,19 +72,23 @@ def returned_page(page: PageRequest) -> PageData:
     deleted = _deleted(page, PaymentReturned(tid))
     if deleted is None:
         raise Redirect(f"/reservations/{number}")
-    refunds = [each for each in rules.refunds_of(case) if each.farmer_tid == tid]
-    owed = [f"{each.amount or 'money'}: {in_page_words(each.reason)}" for each in refunds]
-    paid = [each for each in payments_in(page, case, farmer=tid) if amount_of(each, "owed")]
-    money = [f"Of {amount_of(each)} for “{each.reference}”: {parts_of(each)}." for each in paid]
+    refunds = [refund for refund in rules.refunds_of(case) if refund.farmer_tid == tid]
+    owed = [f"{refund.amount or 'money'}: {in_page_words(refund.reason)}" for refund in refunds]
+    paid = [payment for payment in payments_in(page, case, farmer=tid) if amount_of(payment, "owed")]
+    money = [f"Of {amount_of(payment)} for “{payment.reference}”: {parts_of(payment)}." for payment in paid]
     after = [f"This counts as returned, and {page.person(tid)} is no longer reminded. It moves no money."]
     if deleted:
         after.append(f"These parts are deleted, with their data: {', '.join(sorted(deleted))}.")
-    summary = [("Who", [page.person(tid)]), ("What", owed), *[("Money", money)] * bool(money), ("Afterwards", after)]
+    summary = [("Who", [page.person(tid)]), ("What", owed)]
+    if money:
+        summary.append(("Money", money))
+    summary.append(("Afterwards", after))
     command = f"reservation returned {number} --from {tid}"
-    sent = {"reservation_id": number, "tid": tid}
     return {
         **heading(page, "Do you have the money back?", summary),
-        **_send(page, "payment_returned", command, loses=bool(deleted), **sent),
+        **_send(
+            page, lambda: page.calls.payment_returned(reservation_id=number, tid=tid), command, loses=bool(deleted)
+        ),
         "button": "The money is back",
     }
 
@@ -96,7 +102,7 @@ def _deleted(page: PageRequest, event: Retried | PaymentReturned) -> set[str] | 
     return {rules.format_gwid(page.case.reservation.id, number) for _, number in step.enqueue} if step.changed else None
 
 
-def _send(page: PageRequest, call: str, command: str = "", *, loses: bool, **arguments: object) -> PageData:
+def _send(page: PageRequest, call: Callable[[], object], command: str = "", *, loses: bool) -> PageData:
     """Make the call if the form was submitted; otherwise return the form's data.
 
     With ``loses``, the call deletes data, and the user has to type the reservation's id. Users who may not make the
@@ -112,7 +118,7 @@ def _send(page: PageRequest, call: str, command: str = "", *, loses: bool, **arg
         problem = f"Type {reservation.id} to delete it."
     elif form is not None:
         try:
-            page.call(call, **arguments)
+            call()
         except Conflict as error:
             problem = f"{error.message}."
         else:

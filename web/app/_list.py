@@ -36,7 +36,7 @@ def apps_page(page: PageRequest) -> PageData:
         "apps": [_row(page, case) for case in page.cases(ids[:_PAGE_SIZE])],
         "older": ids[_PAGE_SIZE] if len(ids) > _PAGE_SIZE else 0,
         "has_ended": bool(_ids(page, _ENDED, 1)),
-        "offers_mail": bool(page.site.context.services) and not page.call("users_get_notifications", tid=tid).service,
+        "offers_mail": bool(page.site.context.services) and not page.calls.users_get_notifications(tid=tid).service,
     }
 
 

@@ -1,10 +1,10 @@
 """The page of an app: its state, notices, addresses and buttons. The other ``_app_`` modules fill its cards."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any
 
 from ... import rules
 from ...actors import Role, sees_secrets
+from ...models.replies import StatusSite
 from ...rules import SIGNING, Case, NextAction, Purpose
 from ...words import DAY, as_sentence, count, date
 from ..change._devices import devices_of
@@ -25,13 +25,13 @@ def app_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
     case = page.case
     reservation_id = page.case.reservation.id
-    reply = page.call("reservation_get", reservation_id=reservation_id, history=True, status=True)
-    ended_from = {each.from_state for each in reply.history if each.to_state in ("invalid", "deleted")}
+    reply = page.calls.reservation_get(reservation_id=reservation_id, history=True, status=True)
+    ended_from = {entry.from_state for entry in reply.history if entry.to_state in ("invalid", "deleted")}
     data = case.reservation.data_reservation
     ahead = case if rules.awaited_farmers(case) else once_accepted(page, case)
     items = items_of(page, case)
     title = title_of(case)
-    locations = dict.fromkeys(_location(page, each.node_id) for each in items if each.kind != "network")
+    locations = dict.fromkeys(_location(page, item.node_id) for item in items if item.kind != "network")
     return {
         "id": reservation_id,
         "case": case,
@@ -42,11 +42,11 @@ def app_page(page: PageRequest) -> PageData:
         "is_signing": case.state in SIGNING,
         "is_running": case.state is NextAction.deploy,
         "never_ran": bool(ended_from & {state.name for state in SIGNING}),
-        "locations": list(locations or dict.fromkeys(_location(page, each.node_id) for each in items)),
+        "locations": list(locations or dict.fromkeys(_location(page, item.node_id) for item in items)),
         "location_of": lambda node_id: _location(page, node_id),
         "left": _left(page, case),
         "notices": list(_notices(page, case, items)),
-        "warnings": [as_sentence(each) for each in warnings_in(page, case)] if reply.status.warnings else [],
+        "warnings": [as_sentence(warning) for warning in warnings_in(page, case)] if reply.status.warnings else [],
         "quoted": _quoted,
         "can_retry": lambda item: can_retry(page, case, item.number),
         "items": items,
@@ -83,15 +83,15 @@ def _quoted(message: str) -> tuple[str, list[str]]:
     return first, more + logs
 
 
-def _addresses(case: Case, items: Sequence[Item], sites: Sequence[Any]) -> PageData:
+def _addresses(case: Case, items: Sequence[Item], sites: Sequence[StatusSite]) -> PageData:
     """Return the published names, the public addresses, and the private addresses with their services."""
     data = case.reservation.data_reservation
     is_over = case.state > NextAction.deploy
-    answers = [(each.name, rules.answers_at(data, [each.status])) for each in items if each.status.address]
+    answers = [(item.name, rules.answers_at(data, [item.status])) for item in items if item.status.address]
     return {
         "sites": [] if is_over else sites,
-        "outside": [address for _, each in answers for address in each.outside],
-        "inside": [(name, address) for name, each in answers for address in each.inside],
+        "outside": [address for _, answer in answers for address in answer.outside],
+        "inside": [(name, address) for name, answer in answers for address in answer.inside],
     }
 
 

@@ -60,7 +60,7 @@ def sign_page(page: PageRequest) -> PageData:
     question, button = (_FREE_QUESTIONS if is_free else QUESTIONS)[purpose]
     number = after.terms.paid[-1].number if purpose is Purpose.extend_paid else len(requests)
     until = requests[number - 1].until if number else 0
-    json = page.call("reservation_get", reservation_id=reservation_id).json  # only participants get it
+    json = page.calls.reservation_get(reservation_id=reservation_id).json  # only participants get it
     text = json and rules.signed_bytes(
         "bound", json=json, purpose=purpose, reservation_id=reservation_id, tid=tid, number=number, until=until
     )
@@ -221,7 +221,7 @@ def remind_page(page: PageRequest) -> PageData:
     reservation_id = page.number("reservation")
     more = 0
     ids, back = ([reservation_id], f"/reservations/{reservation_id}") if reservation_id else ([], "/")
-    for actor in page.call("reservations_attention", limit=NO_LIMIT).actors if person else ():
+    for actor in page.calls.reservations_attention(limit=NO_LIMIT).actors if person else ():
         if actor.who == str(person) and actor.does in PURPOSE_OF:
             ids += actor.reservations
             more += actor.number - len(actor.reservations)

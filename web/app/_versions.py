@@ -6,6 +6,7 @@ from typing import Any
 
 from ... import rules
 from ...actors import sees_secrets
+from ...models.replies import Revision
 from ...rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
 from ..change._diff import in_short, losses_of
 from ..page._labels import as_typed
@@ -26,16 +27,20 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     is_party = sees_secrets(page.caller, case)
     revisions = []
     if is_party and case.state not in SIGNING and case.state is not NextAction.invalid:
-        revisions = page.call("reservation_revisions", reservation_id=case.reservation.id).revisions
+        revisions = page.calls.reservation_revisions(reservation_id=case.reservation.id).revisions
     is_running = case.state is NextAction.deploy
     proposal = case.proposal if is_running else None
-    reverted = [each for each in items if each.status.reverted]
-    counted = [each for each in revisions if each.number < case.revision and (each.since or each.number == 1)]
-    good = max((each.number for each in counted if each.outcome == "ok"), default=0)
-    runs = good if any(each.status.revision == case.revision for each in reverted) else case.revision
+    reverted = [item for item in items if item.status.reverted]
+    counted = [
+        revision
+        for revision in revisions
+        if revision.number < case.revision and (revision.since or revision.number == 1)
+    ]
+    good = max((revision.number for revision in counted if revision.outcome == "ok"), default=0)
+    runs = good if any(item.status.revision == case.revision for item in reverted) else case.revision
     return {
         "waiting": proposal and _waiting(page, case, ahead, proposal, is_party=is_party),
-        "versions": [_listed(case, each, runs if is_running else 0) for each in reversed(revisions)],
+        "versions": [_listed(case, revision, runs if is_running else 0) for revision in reversed(revisions)],
         "reverted": reverted if is_running else [],
         "earlier_images": dict(_earlier_images(page, counted, reverted)),
         "has_earlier": bool(counted),
@@ -43,23 +48,27 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     }
 
 
-def _earlier_images(page: PageRequest, counted: Sequence[Any], reverted: Sequence[Item]) -> Iterator[tuple[str, str]]:
+def _earlier_images(
+    page: PageRequest, counted: Sequence[Revision], reverted: Sequence[Item]
+) -> Iterator[tuple[str, str]]:
     """Yield the image that each reverted container runs, if the revisions determine it."""
-    texts = dict[int, Any]()
+    texts = dict[int, dict[str, Any]]()
     for item in reverted:
         for revision in reversed(counted):
-            touched = [step.workload_id for step in revision.plan] or [item.number] * (revision.number == 1)
+            touched = [step.workload_id for step in revision.plan]
+            if not touched and revision.number == 1:
+                touched = [item.number]
             if revision.number >= item.status.revision or item.number not in touched:
                 continue
             if revision.outcome == "reverted" and touched == [item.number]:
                 continue
             if revision.outcome == "ok" and item.kind == "container":
                 if revision.number not in texts:
-                    reply = page.call("reservation_revisions", reservation_id=page.path_id, number=revision.number)
+                    reply = page.calls.reservation_revisions(reservation_id=page.path_id, number=revision.number)
                     texts[revision.number] = json.loads(reply.revisions[0].json)
-                for each in texts[revision.number].get("containers") or ():
-                    if each.get("workload_id") == item.number:
-                        yield item.id, as_typed(str(each.get("flist")))
+                for container in texts[revision.number].get("containers") or ():
+                    if container.get("workload_id") == item.number:
+                        yield item.id, as_typed(str(container.get("flist")))
             break
 
 
@@ -84,18 +93,20 @@ def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, 
     }
 
 
-def _listed(case: Case, revision: Any, runs: int) -> PageData:  # noqa: ANN401 - an object of a model
+def _listed(case: Case, revision: Revision, runs: int) -> PageData:
     """Return a revision for the list. ``runs`` is the number of the one that runs."""
     outcome = revision.outcome
     word = ("runs" if revision.number == runs else "") if outcome == "ok" else _OUTCOMES.get(outcome, outcome)
     if outcome == "waiting" and case.state > NextAction.deploy:
         word = "never counted"
-    lines = [in_short(each.kind, each.text, each.fields) for each in revision.plan]
+    lines = [in_short(step.kind, step.text, step.fields) for step in revision.plan]
     lines = lines or ["the order" if revision.number == 1 else "no part changes"]
+    if revision.reason:
+        lines.append(f"The farmer's reason: {revision.reason}")
     return {
         "number": revision.number,
         "at": revision.epoch,
         "style": "bad" if outcome in _BAD else "moved" if revision.number == runs else "",
         "word": word,
-        "lines": lines + [f"The farmer's reason: {revision.reason}"] * bool(revision.reason),
+        "lines": lines,
     }

@@ -6,7 +6,6 @@ import shlex
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
 
 from starlette.datastructures import QueryParams
 
@@ -14,6 +13,7 @@ from ... import drafts
 from ...amounts import millicores_in
 from ...drafts import Edit, Edits, Entry, Present, Publication
 from ...errors import InputError, Problem, WorkloadManagerError
+from ...models.manager import Manager
 from ...rules import container_resources
 from ...words import as_sentence
 from ..order._form import size_of
@@ -34,14 +34,14 @@ class ChangeForm:
         errors: the validation errors by field name; "all" for those without a field.
     """
 
-    def __init__(self, manager: Any, present: Present, given: QueryParams) -> None:  # noqa: ANN401 - as drafts take it
+    def __init__(self, manager: Manager, present: Present, given: QueryParams) -> None:
         self._manager = manager
         self._present = present
         self.services = present.current.of("containers")
         self.disks = present.current.of("volumes")
-        self._shown = {f"size-{number}": str(each.fields["size"]) for number, each in self.disks.items()}
-        for number, each in self.services.items():
-            self._shown |= {f"{name}-{number}": text for name, text in _fields_of(each).items()}
+        self._shown = {f"size-{number}": str(disk.fields["size"]) for number, disk in self.disks.items()}
+        for number, service in self.services.items():
+            self._shown |= {f"{name}-{number}": text for name, text in _fields_of(service).items()}
             rows = [(site.name, str(site.port)) for site in present.current.sites if site.workload_id == number]
             for row, (name, port) in enumerate([*rows, ("", "")], 1):
                 self._shown |= {f"address-{number}-{row}": name, f"port-{number}-{row}": port}

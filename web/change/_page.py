@@ -1,7 +1,6 @@
 """The pages on which a customer changes an app, or rolls it back. Nothing is stored before she signs."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from starlette.datastructures import QueryParams
 
@@ -9,6 +8,7 @@ from ... import drafts, rules
 from ...actors import Role
 from ...drafts import Present
 from ...errors import Conflict, PermissionDenied, WorkloadManagerError
+from ...models.manager import Manager
 from ...rules import NextAction
 from ...words import as_sentence
 from ..page._draft_manager import calls_of
@@ -28,7 +28,7 @@ def may_change(page: PageRequest) -> bool:
     return page.caller.role is Role.guest or page.caller.tid == page.case.reservation.customer_tid
 
 
-def changeable(page: PageRequest) -> tuple[Any, Present]:
+def changeable(page: PageRequest) -> tuple[Manager, Present]:
     """Return the manager for drafts, and the current revision of the app.
 
     Raises:
@@ -115,16 +115,22 @@ def rollback_page(page: PageRequest) -> PageData:
     return {**about(page), "versions": versions, "chosen": chosen, "problem": problem, "version": page.case.revision}
 
 
-def _versions(manager: Any, present: Present) -> Iterator[PageData]:  # noqa: ANN401 - as drafts take it
+def _versions(manager: Manager, present: Present) -> Iterator[PageData]:
     """Yield the earlier revisions that took effect, newest first."""
     found = manager.reservation_revisions(reservation_id=present.id).revisions
-    earlier = [each for each in found if each.number < present.current.number and (each.since or each.number == 1)]
-    for each in reversed([*earlier[:1], *earlier[1:][-_MAX_VERSIONS:]]):
-        lines = [in_short(step.kind, step.text, step.fields) for step in each.plan]
+    earlier = [
+        revision
+        for revision in found
+        if revision.number < present.current.number and (revision.since or revision.number == 1)
+    ]
+    for revision in reversed([*earlier[:1], *earlier[1:][-_MAX_VERSIONS:]]):
+        lines = [in_short(step.kind, step.text, step.fields) for step in revision.plan]
+        if not lines and revision.number == 1:
+            lines = ["the order"]
         yield {
-            "number": each.number,
-            "at": each.epoch,
-            "has_run": each.outcome == "ok",
-            "outcome": _OUTCOMES.get(each.outcome, ""),
-            "lines": lines or ["the order"] * (each.number == 1),
+            "number": revision.number,
+            "at": revision.epoch,
+            "has_run": revision.outcome == "ok",
+            "outcome": _OUTCOMES.get(revision.outcome, ""),
+            "lines": lines,
         }

@@ -48,11 +48,11 @@ def own_review(
     tid = case.reservation.customer_tid
     data = drafts.data_in(calls_of(page), text)
     proposal = Proposal(number, rules.digest_of(text), now, data, rules.options_of(text), sites=rules.sites_of(text))
-    known = page.site.context.parties((), {each.node_id for each in case.placements})
+    known = page.site.context.parties((), {placement.node_id for placement in case.placements})
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
-    unpaid = " Do not pay for that one." * bool(case.growth)
+    unpaid = " Do not pay for that one." if case.growth else ""
     remarks = [f"It replaces version {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
-    like = f", with the services of version {back_to}" * bool(back_to)
+    like = f", with the services of version {back_to}" if back_to else ""
     return {
         **_review(page, ahead, number, (Purpose.change, tid), text, proposal),
         "question": f"{verb} {line_of(case)}?",
@@ -91,14 +91,16 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
         closing = (
             list(_afterwards(case, shown)) if shown else ["Once all have signed, its machines change what differs."]
         )
-    others = [each for each in rules.can_sign(case, purpose, page.deadline_time) if each != tid and waits]
+    others = [signer for signer in rules.can_sign(case, purpose, page.deadline_time) if signer != tid and waits]
     verb = "decline" if purpose is Purpose.decline else f"sign {purpose}"
     customer = case.reservation.customer_tid
+    lead = f"{page.person(customer)} changes {line_of(case)} to version {number}."
+    if waits:
+        lead += " Nothing changes before everybody has signed."
     return {
         **data,
         "question": question,
-        "lead": f"{page.person(customer)} changes {line_of(case)} to version {number}."
-        + " Nothing changes before everybody has signed." * waits,
+        "lead": lead,
         "remarks": _remarks(page, purpose, number),
         "afterwards": closing,
         "button": "Agree, and delete the data" if data["losses"] else button,
@@ -121,7 +123,11 @@ def _review(
     case = page.case
     purpose, tid = who
     growth = _growth(ahead, number)
-    about = {"json": text, "purpose": purpose, "reservation_id": case.reservation.id, "tid": tid, "number": number}
+    signed = b""
+    if text:
+        signed = rules.signed_bytes(
+            "bound", json=text, purpose=purpose, reservation_id=case.reservation.id, tid=tid, number=number
+        )
     farmer = 0 if purpose is Purpose.change else tid
     if shown:
         before = drafts.devices_in(case.reservation.data_reservation, text_of(page, case, case.revision))
@@ -129,7 +135,7 @@ def _review(
     else:
         changes = list(_added_resources(page, growth, farmer)) if growth else []
     return {
-        **signing(page, purpose, tid, rules.signed_bytes("bound", **about) if text else b""),  # type: ignore[arg-type]
+        **signing(page, purpose, tid, signed),
         "template": "change_review",
         "id": case.reservation.id,
         "title": title_of(case),
@@ -156,7 +162,7 @@ def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, C
     asked = rules.can_sign(case, purpose, now)
     tid = page.number("as") or (page.caller.tid if page.caller.tid in asked else next(iter(asked), 0))
     growths = case.terms.changes.growths if case.terms.changes and purpose is Purpose.change_paid else ()
-    costs = any(each.revision == named and tid in each.ends and tid not in each.free for each in growths)
+    costs = any(growth.revision == named and tid in growth.ends and tid not in growth.free for growth in growths)
     number = named if costs else case.proposal.number if case.proposal else 0
     if not (tid and number):
         raise done
@@ -167,7 +173,8 @@ def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, C
     if after is case:
         raise done
     if named != number or not {"purpose", "as"} <= page.request.query_params.keys():
-        raise Redirect(sign_path(reservation_id, purpose, tid, number) + f"&was={named}" * (0 < named < number))
+        path = sign_path(reservation_id, purpose, tid, number)
+        raise Redirect(f"{path}&was={named}" if 0 < named < number else path)
     return tid, number, after
 
 
@@ -182,8 +189,8 @@ def text_of(page: PageRequest, case: Case, number: int) -> str:
     if not sees_secrets(page.caller, case):
         return ""
     if number == 1:
-        return str(case.reservation.json)
-    return str(page.call("reservation_revisions", reservation_id=case.reservation.id, number=number).revisions[0].json)
+        return case.reservation.json
+    return page.calls.reservation_revisions(reservation_id=case.reservation.id, number=number).revisions[0].json
 
 
 def _added_resources(page: PageRequest, growth: Growth, farmer: int) -> Iterator[Change]:
@@ -211,20 +218,19 @@ def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:
 def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) -> Iterator[str]:
     """Yield what happens once everybody has signed a revision."""
     plan = rules.plan_of(case, proposal)
-    failed = {each.workload_id for each in case.failed()}
-    changed = [each for each in plan if (each.kind, each.action) == ("container", "change")]
+    failed = {failure.workload_id for failure in case.failed()}
+    changed = [step for step in plan if (step.kind, step.action) == ("container", "change")]
     if is_rollback:
         yield _NO_WAY_BACK + ": disks keep their size and all that was written since. Web addresses stay, too."
-    if running := [each for each in changed if each.workload_id not in failed]:
-        fetched = "The new image is fetched while the old one serves. " * any(
-            "flist" in each.fields for each in running
-        )
-        names = [name_of(case, each.workload_id) for each in running]
+    if running := [step for step in changed if step.workload_id not in failed]:
+        has_new_image = any("flist" in step.fields for step in running)
+        fetched = "The new image is fetched while the old one serves. " if has_new_image else ""
+        names = [name_of(case, step.workload_id) for step in running]
         yield f"{fetched}Then {' and '.join(names)} {'are' if names[1:] else 'is'} away for a moment."
         yield "If the new version fails to start, the old one starts again by itself. " + _NO_WAY_BACK + "."
-    yield from (f"Then {name_of(case, each.workload_id)} starts anew." for each in changed if each not in running)
+    yield from (f"Then {name_of(case, step.workload_id)} starts anew." for step in changed if step not in running)
     keys = [
-        {each.public_key for each in rules.client_peers(data)}
+        {peer.public_key for peer in rules.client_peers(data)}
         for data in (case.reservation.data_reservation, proposal.data)
     ]
     if keys[1] - keys[0]:
@@ -276,16 +282,17 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
     amounts = []
     details = []
     payer = "You pay" if tid == customer else f"{page.person(customer)} pays"
-    for each in payments:
-        payee = "you" if farmer else page.person(each.farmer_tid)
-        if each.state is PaymentState.free:
+    for payment in payments:
+        payee = "you" if farmer else page.person(payment.farmer_tid)
+        if payment.state is PaymentState.free:
             amounts.append((f"Added room from {payee}", "free"))
             continue
-        amounts.append((f"{payer} {payee} once", amount_of(each) or "as agreed"))
-        credit = "On credit: it is paid afterwards. " * (each.state is PaymentState.credit)
-        details.append(f"{credit}Reference “{each.reference}”{f', account {each.account}' * bool(each.account)}.")
-    shares = [each for node_id, each in growth.shares.items() if farmer in (0, ahead.owner_of(node_id))]
-    added = ", ".join(describe_resources(Resources.of(each.resources), each.names) for each in shares)
+        amounts.append((f"{payer} {payee} once", amount_of(payment) or "as agreed"))
+        credit = "On credit: it is paid afterwards. " if payment.state is PaymentState.credit else ""
+        account = f", account {payment.account}" if payment.account else ""
+        details.append(f"{credit}Reference “{payment.reference}”{account}.")
+    shares = [share for node_id, share in growth.shares.items() if farmer in (0, ahead.owner_of(node_id))]
+    added = ", ".join(describe_resources(Resources.of(share.resources), share.names) for share in shares)
     ends = sorted({end for one, end in growth.ends.items() if farmer in (0, one)})
     times = " and ".join(f"{span(end - growth.begins)}, until {date(end)}" for end in ends)
     return _Cost(amounts, [" ".join((f"For the added {added}, over the remaining {times}.", *later)), *details])
@@ -315,17 +322,19 @@ def _signers_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int,
     consent = rules.quorum(ahead, Purpose.change)
     you = _Signer("wait", "You" if tid == page.caller.tid else page.person(tid), "now")
     short = consent.needed - len(consent.signed)
-    role = "as co-signer" + f", {short} of {len(consent.missing)} needed" * (short < len(consent.missing))
-    for each in dict.fromkeys((customer, *consent.signed, *consent.missing)):
-        mark, when = ("open", role) if each in consent.missing else ("ok", "has signed")
-        yield you if each == tid and not farmer else _Signer(mark, page.person(each), when)
+    role = "as co-signer"
+    if short < len(consent.missing):
+        role += f", {short} of {len(consent.missing)} needed"
+    for signer in dict.fromkeys((customer, *consent.signed, *consent.missing)):
+        mark, when = ("open", role) if signer in consent.missing else ("ok", "has signed")
+        yield you if signer == tid and not farmer else _Signer(mark, page.person(signer), when)
     missing = rules.quorum(once_accepted(page, ahead), Purpose.change_paid).missing
-    for each in growth.ends if growth else ():
-        if each == farmer:
+    for payee in growth.ends if growth else ():
+        if payee == farmer:
             yield you
-        elif growth and each in missing:
-            when = "gives the room" if each in growth.free else "when the payment arrives"
-            yield _Signer("open", page.person(each), when)
+        elif growth and payee in missing:
+            when = "gives the room" if payee in growth.free else "when the payment arrives"
+            yield _Signer("open", page.person(payee), when)
         else:
-            has_signed = growth and any(paid.tid == each for paid in growth.paid)
-            yield _Signer("ok", page.person(each), "has signed" if has_signed else "accepts it by a rule")
+            has_signed = growth and any(paid.tid == payee for paid in growth.paid)
+            yield _Signer("ok", page.person(payee), "has signed" if has_signed else "accepts it by a rule")

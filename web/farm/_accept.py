@@ -2,11 +2,11 @@
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any
 
 from ...amounts import duration_in, millicores_in, number_in, size_in
 from ...drafts import user_of
 from ...errors import InputError, NotFound
+from ...models.replies import FarmTerms
 from ...rules import cores_of
 from ...schema import NOT_SET
 from ...words import DAY, EVERYBODY, NOBODY, as_sentence, count, size, span
@@ -36,15 +36,18 @@ _LIMITS: Mapping[str, Callable[[str], int]] = {
 """The parser for each limit of `farms_accept`."""
 
 
-def describe_limits(terms: Any) -> str:  # noqa: ANN401 - the reply of a call
+def describe_limits(terms: FarmTerms) -> str:
     """Describe the limits for one customer's free orders; empty without limits."""
-    limits = (
-        terms.millicores and count(cores_of(terms.millicores), "core"),
-        terms.memory and f"{size(terms.memory, 'MiB')} of memory",
-        terms.disk and f"{size(terms.disk, 'GiB')} of disk",
-        terms.seconds and span(terms.seconds),
-    )
-    return ", ".join(filter(None, limits))
+    limits = []
+    if terms.millicores:
+        limits.append(count(cores_of(terms.millicores), "core"))
+    if terms.memory:
+        limits.append(f"{size(terms.memory, 'MiB')} of memory")
+    if terms.disk:
+        limits.append(f"{size(terms.disk, 'GiB')} of disk")
+    if terms.seconds:
+        limits.append(span(terms.seconds))
+    return ", ".join(limits)
 
 
 def accept_page(page: PageRequest) -> PageData:
@@ -56,8 +59,8 @@ def accept_page(page: PageRequest) -> PageData:
     farm = own_farm(page, page.path_id)
     form = page.form
     errors = dict[str, str]()
-    terms = page.call("farms_terms", farm_id=farm.id)
-    typed = {"customer": "", **_texts_of(terms)}
+    terms = page.calls.farms_terms(farm_id=farm.id)
+    typed = {"customer": "", **_format_limits(terms)}
     if form is not None:
         typed |= {name: " ".join(text.split()) for name, text in form.items() if name in typed}
         if "customer" in form:
@@ -69,15 +72,17 @@ def accept_page(page: PageRequest) -> PageData:
     return {"farm": farm, "terms": terms, "typed": typed, "errors": errors, "is_sent": form is not None}
 
 
-def _texts_of(terms: Any) -> dict[str, str]:  # noqa: ANN401 - as above
+def _format_limits(terms: FarmTerms) -> dict[str, str]:
     """Return the limits as field values that parse back to the same numbers."""
-    texts = {
-        "millicores": f"{terms.millicores}m" if terms.millicores % 10 else f"{cores_of(terms.millicores)}",
-        "memory": f"{terms.memory} MiB" if terms.memory % 1024 else f"{terms.memory // 1024}",
-        "disk": f"{terms.disk}",
-        "seconds": f"{terms.seconds} s" if terms.seconds % DAY else f"{terms.seconds // DAY}",
+    cores = f"{terms.millicores}m" if terms.millicores % 10 else f"{cores_of(terms.millicores)}"
+    memory = f"{terms.memory} MiB" if terms.memory % 1024 else f"{terms.memory // 1024}"
+    duration = f"{terms.seconds} s" if terms.seconds % DAY else f"{terms.seconds // DAY}"
+    return {
+        "millicores": cores if terms.millicores else "",
+        "memory": memory if terms.memory else "",
+        "disk": f"{terms.disk}" if terms.disk else "",
+        "seconds": duration if terms.seconds else "",
     }
-    return {name: text if getattr(terms, name) else "" for name, text in texts.items()}
 
 
 def _trust(page: PageRequest, farm_id: int, name: str, errors: dict[str, str]) -> None:
@@ -85,7 +90,7 @@ def _trust(page: PageRequest, farm_id: int, name: str, errors: dict[str, str]) -
         errors["customer"] = "Type the name or the id of one customer. The form below is for everybody."
         return
     try:
-        page.call("farms_accept", farm_id=farm_id, add=[user_of(calls_of(page), name)])
+        page.calls.farms_accept(farm_id=farm_id, add=[user_of(calls_of(page), name)])
     except (InputError, NotFound) as error:
         errors["customer"] = sentence_of(error.message)
 
@@ -100,7 +105,14 @@ def _accept_everybody(page: PageRequest, farm_id: int, typed: Mapping[str, str],
         if limits[name] >= NOT_SET:
             errors[name] = "This is too much. For no limit, leave it empty."
     if not errors:
-        page.call("farms_accept", farm_id=farm_id, everybody=True, **limits)
+        page.calls.farms_accept(
+            farm_id=farm_id,
+            everybody=True,
+            millicores=limits["millicores"],
+            memory=limits["memory"],
+            disk=limits["disk"],
+            seconds=limits["seconds"],
+        )
 
 
 def unaccept_page(page: PageRequest) -> PageData:
@@ -112,5 +124,8 @@ def unaccept_page(page: PageRequest) -> PageData:
     farm = own_farm(page, page.path_id)
     tid = page.number("customer")
     if page.form is not None:
-        page.call("farms_accept", farm_id=farm.id, **({"remove": [tid]} if tid else {"everybody": False}))
+        if tid:
+            page.calls.farms_accept(farm_id=farm.id, remove=[tid])
+        else:
+            page.calls.farms_accept(farm_id=farm.id, everybody=False)
     raise Redirect(f"/farms/{farm.id}")

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping
 from decimal import Decimal
-from typing import Any
+from typing import TypedDict
 
 from ...amounts import money_in
 from ...directory import MAX_TEXT_LENGTH, MODEL_CURRENCIES, FarmEntry, digits_of
@@ -24,6 +24,16 @@ _EXAMPLE = Resources(cpu=1, memory=1024, ssd=5)
 _LIKE_THOUSANDS = re.compile(r"[1-9][0-9]*\.[0-9]{3}")
 
 
+class _FarmChanges(TypedDict, total=False):
+    """The arguments of `farms_edit` that the form can set."""
+
+    name: str
+    location: Mapping[str, str]
+    resource_prices: list[Mapping[str, object]]
+    wallet_addresses: list[str]
+    contact: str
+
+
 class FarmForm:
     """The submitted values for a new or an existing farm, and their validation errors.
 
@@ -34,7 +44,7 @@ class FarmForm:
 
     def __init__(self, page: PageRequest, farm: FarmEntry | None = None) -> None:
         self._page = page
-        stored = _texts_of(page, farm) if farm else {"currency": "EUR", "free": "on"}
+        stored = _format_fields(page, farm) if farm else {"currency": "EUR", "free": "on"}
         sent: Mapping[str, str] = stored if page.form is None else page.form
         self.typed = {name: " ".join(sent.get(name, "").split()) for name in _FIELDS}
         self.errors: dict[str, str] = {}
@@ -96,19 +106,19 @@ class FarmForm:
         try:
             if farm is None:
                 new = {"name": typed["name"], "threebot_id": page.caller.tid}
-                farm = own_farm(page, page.call("farms_register", farm=new).farm_id)
-            page.call("farms_edit", farm_id=farm.id, **self._changes(farm))
+                farm = own_farm(page, page.calls.farms_register(farm=new).farm_id)
+            page.calls.farms_edit(farm_id=farm.id, **self._changes(farm))
         except (InputError, Conflict) as error:
             self._note(error)
             return 0
         return farm.id
 
-    def _changes(self, farm: FarmEntry) -> dict[str, Any]:
+    def _changes(self, farm: FarmEntry) -> _FarmChanges:
         """Return the arguments of `farms_edit`. Further accounts and prices, which the form does not show, are kept."""
         typed = self.typed
         tariff = self._tariff
         accounts = [typed["account"], *farm.wallet_addresses[1:]] if typed["account"] else []
-        changes: dict[str, Any] = {"contact": typed["contact"], "wallet_addresses": accounts}
+        changes: _FarmChanges = {"contact": typed["contact"], "wallet_addresses": accounts}
         if typed["name"] != farm.name:
             changes["name"] = typed["name"]
         if typed["town"] != town_of(farm):
@@ -116,7 +126,7 @@ class FarmForm:
             changes["location"] = {"city": city.strip(), "country": country.strip()}
         if tariff:
             price = {"currency": tariff.currency, **{name: float(getattr(tariff, name)) for name in _PRICES}}
-            others = [to_dict(each) for each in farm.resource_prices[1:] if str(each.currency) != tariff.currency]
+            others = [to_dict(other) for other in farm.resource_prices[1:] if str(other.currency) != tariff.currency]
             changes["resource_prices"] = [price, *others] if tariff.currency in MODEL_CURRENCIES else [price]
         return changes
 
@@ -132,12 +142,15 @@ class FarmForm:
                 self.errors[field] = "This name is taken, or looks like one that is. Choose another one."
 
 
-def _texts_of(page: PageRequest, farm: FarmEntry) -> dict[str, str]:
+def _format_fields(page: PageRequest, farm: FarmEntry) -> dict[str, str]:
     """Return the field values for a stored farm."""
-    terms = page.call("farms_terms", farm_id=farm.id)
+    terms = page.calls.farms_terms(farm_id=farm.id)
     texts = {"name": farm.name, "town": town_of(farm), "account": terms.account, "contact": terms.contact}
-    for name in (_PRICES if terms.hru != terms.sru else _PRICES[:-1]) if terms.currency else ():
-        price = unit_price(getattr(terms, name), terms.digits)
+    amounts = {"cru": terms.cru, "mru": terms.mru, "sru": terms.sru}
+    if terms.hru != terms.sru:
+        amounts["hru"] = terms.hru
+    for name, amount in amounts.items() if terms.currency else ():
+        price = unit_price(amount, terms.digits)
         texts[name] = f"{price}0" if _LIKE_THOUSANDS.fullmatch(price) and terms.digits < 3 else price
     return texts | {"currency": terms.currency or "EUR"}
 

@@ -1,9 +1,8 @@
 """A farmer's nodes: the state of each, and the pages that approve, pause and remove one."""
 
-from typing import Any
-
 from ...directory import NodeCapacity
 from ...errors import Conflict
+from ...models.documents import NodeEntry
 from ...words import as_sentence, span
 from ..page._farm_access import ask_to_manage
 from ..page._site import PageData, PageRequest, Redirect, node_path
@@ -73,11 +72,11 @@ def _number(amount: float) -> str:
     return f"{amount:,.2f}".rstrip("0").rstrip(".") if amount < 10 else f"{amount:,.0f}"
 
 
-def _own_node(page: PageRequest) -> Any:  # noqa: ANN401 - an object of a schema
+def _own_node(page: PageRequest) -> NodeEntry:
     """Return the node in the URL if the user may manage it; otherwise raise as `ask_to_manage` does."""
-    node_id = page.call("nodes_resolve", name=page.request.path_params["id"]).node_id
+    node_id = page.calls.nodes_resolve(name=page.request.path_params["id"]).node_id
     ask_to_manage(page, page.location(node_id).farmer_tid)
-    return page.call("nodes_get", node_id=node_id)
+    return page.calls.nodes_get(node_id=node_id)
 
 
 def pause_page(page: PageRequest, *, paused: bool) -> PageData:
@@ -88,13 +87,12 @@ def pause_page(page: PageRequest, *, paused: bool) -> PageData:
     """
     node = _own_node(page)
     if page.form is not None:
-        page.call("nodes_pause", node_id=node.node_id, paused=paused)
+        page.calls.nodes_pause(node_id=node.node_id, paused=paused)
     page_number = page.number("page")
-    raise Redirect(
-        f"/farms/{node.farm_id}{f'?page_number={page_number}' * (page_number > 1)}"
-        if page_number
-        else node_path(node.node_id)
-    )
+    if not page_number:
+        raise Redirect(node_path(node.node_id))
+    query = f"?page_number={page_number}" if page_number > 1 else ""
+    raise Redirect(f"/farms/{node.farm_id}{query}")
 
 
 def approve_page(page: PageRequest) -> PageData:
@@ -107,10 +105,10 @@ def approve_page(page: PageRequest) -> PageData:
     problem = ""
     try:
         if page.form is not None:
-            page.call("nodes_approve", node_id=node.node_id)
+            page.calls.nodes_approve(node_id=node.node_id)
     except Conflict as error:
         problem = as_sentence(error.message)
-    (found,) = page.call("nodes_find", node_id=node.node_id).nodes
+    (found,) = page.calls.nodes_find(node_id=node.node_id).nodes
     if found.approved:
         raise Redirect(f"/farms/{node.farm_id}")
     return {"node": node, "path": node_path(node.node_id), "problem": problem}
@@ -128,7 +126,7 @@ def remove_page(page: PageRequest) -> PageData:
     has_apps = False
     if page.form is not None:
         try:
-            page.call("nodes_remove", node_id=node.node_id, lost="lost" in page.form)
+            page.calls.nodes_remove(node_id=node.node_id, lost="lost" in page.form)
         except Conflict:
             has_apps = True
         else:

@@ -35,11 +35,11 @@ def offer_page(page: PageRequest) -> PageData:
 
 def _create(page: PageRequest, form: FarmForm, farms: list[FarmEntry]) -> int:
     """Create the farm and return its id; 0 after validation errors. Submitting twice creates one farm."""
-    known = next((each for each in farms if same_name(each.name) == same_name(form.typed["name"])), None)
-    if known and page.call("nodes_list", farm_id=known.id, limit=1).nodes:
+    known = next((farm for farm in farms if same_name(farm.name) == same_name(form.typed["name"])), None)
+    if known and page.calls.nodes_list(farm_id=known.id, limit=1).nodes:
         form.errors["name"] = "You have a farm with this name already. Choose another one."
     if farm_id := form.save(known):
-        page.call("farms_accept", farm_id=farm_id, everybody=bool(form.typed["free"]))
+        page.calls.farms_accept(farm_id=farm_id, everybody=bool(form.typed["free"]))
     return farm_id
 
 
@@ -49,7 +49,7 @@ def _second_step(page: PageRequest, farm: FarmEntry, farms: list[FarmEntry]) -> 
     command = ""
     number = page.number("number")
     if address and page.form is not None:
-        made = page.call("farms_token", farm_id=farm.id)
+        made = page.calls.farms_token(farm_id=farm.id)
         origin = str(page.request.base_url).rstrip("/")
         url = origin if server_beside(origin) == address else address
         command = f"sudo workloadmanager node join {quote(url)} {made.token}"
@@ -69,12 +69,12 @@ def _arrival(page: PageRequest, farm: FarmEntry, number: int) -> PageData:
     """Return the ``step`` of the machine with a token: ``waits``, ``ended``, ``joined`` or ``online``."""
     data: PageData = {"path": f"/offer?farm={farm.id}&number={number}", "step": "ended"}
     try:
-        token = page.call("farms_joined", farm_id=farm.id, number=number)
-        found = page.call("nodes_find", node_id=token.node_id).nodes if token.node_id else ()
+        token = page.calls.farms_joined(farm_id=farm.id, number=number)
+        found = page.calls.nodes_find(node_id=token.node_id).nodes if token.node_id else ()
     except NotFound:
         return data
     if token.node_id:
-        data["step"] = "online" if any(each.kinds for each in found) else "joined"
+        data["step"] = "online" if any(node.kinds for node in found) else "joined"
     elif page.now < token.until:
         data["step"] = "waits"
     return data | {"node_id": token.node_id, "until": token.until}

@@ -9,6 +9,7 @@ from typing import Any
 
 from ...bcdb import Filter
 from ...directory import Earnings, FarmEntry, NodeCapacity, capacity_of_nodes
+from ...models.replies import EarningsMonth, FarmTerms
 from ...rules import NextAction, PaymentState
 from ...text_files import csv_of
 from ..app._payments import payment_data
@@ -53,19 +54,19 @@ def _farm_data(page: PageRequest, farm: FarmEntry) -> PageData:
     pages = max(-(-len(nodes) // _MAX_MACHINES), 1)
     page_number = min(max(page.number("page"), 1), pages)
     shown = nodes[(page_number - 1) * _MAX_MACHINES :][:_MAX_MACHINES]
-    page.nodes([each.node_id for each in shown])  # one query is much faster than one for each node
+    page.nodes([node.node_id for node in shown])  # one query is much faster than one for each node
     running = _running(page, shown)
     apps = sorted(set[int]().union(*running.values()), reverse=True)
     is_asked = "earnings" in page.request.query_params
     earnings = _read_earnings(page, farm) if is_asked or _is_small(page, nodes) else None
     waiting = waiting_for(page, farm.threebot_id, of_farm=True)
     credit = list(_on_credit(page, farm, earnings)) if earnings else []
-    terms = page.call("farms_terms", farm_id=farm.id)
+    terms = page.calls.farms_terms(farm_id=farm.id)
     return {
         "farm": farm,
         "farms": farms_of_farmer(page, farm.threebot_id),
         "waiting": waiting._replace(tasks=[*waiting.tasks, *credit], number=waiting.number + len(credit)),
-        "machines": [machine_of(page, each) | {"apps": len(running[each.node_id])} for each in shown],
+        "machines": [machine_of(page, node) | {"apps": len(running[node.node_id])} for node in shown],
         "number_of_machines": len(nodes),
         "page_number": page_number,
         "pages": pages,
@@ -97,20 +98,20 @@ def _is_small(page: PageRequest, nodes: Sequence[NodeCapacity]) -> bool:
 
 
 def _read_earnings(page: PageRequest, farm: FarmEntry, *, with_payments: bool = False) -> Earnings:
-    return Earnings.read(partial(page.call, "farms_earnings"), farm_id=farm.id, with_payments=with_payments)
+    return Earnings.read(page.calls.farms_earnings, farm_id=farm.id, with_payments=with_payments)
 
 
 def _earnings(page: PageRequest, earnings: Earnings) -> PageData:
     """Return the last months, newest first, and the sums."""
     today = datetime.fromtimestamp(page.now, UTC)
     this = f"{today:%Y-%m}"
-    months = [(_first_day(each), each) for each in earnings.months]
+    months: list[tuple[datetime, EarningsMonth]] = [(_first_day(month), month) for month in earnings.months]
     return {
         "month": f"{today:%B}",
-        "earned": " and ".join(f"{each.earned} {each.currency}" for _, each in months if each.month == this),
+        "earned": " and ".join(f"{month.earned} {month.currency}" for _, month in months if month.month == this),
         "months": [
-            (f"{first:%B}" if first.year == today.year else f"{first:%B %Y}", each.month == this, each)
-            for first, each in reversed(months[-_MAX_MONTHS:])
+            (f"{first:%B}" if first.year == today.year else f"{first:%B %Y}", month.month == this, month)
+            for first, month in reversed(months[-_MAX_MONTHS:])
         ],
         "has_older": len(months) > _MAX_MONTHS,
         "year": earnings.sums(f"{today:%Y}"),
@@ -123,17 +124,18 @@ def _earnings(page: PageRequest, earnings: Earnings) -> PageData:
     }
 
 
-def _first_day(month: Any) -> datetime:  # noqa: ANN401 - an object of a schema
+def _first_day(month: EarningsMonth) -> datetime:
     return datetime.strptime(month.month, "%Y-%m").replace(tzinfo=UTC)
 
 
 def _on_credit(page: PageRequest, farm: FarmEntry, earnings: Earnings) -> Iterator[Task]:
     """Yield a task for each of the oldest unconfirmed payments on credit. Their apps run already."""
-    oldest = next((each for each in earnings.months if Decimal(each.credit)), None)
+    months: Sequence[EarningsMonth] = earnings.months
+    oldest = next((month for month in months if Decimal(month.credit)), None)
     if oldest is None:
         return
-    payments = page.call("farms_earnings", farm_id=farm.id, since=int(_first_day(oldest).timestamp())).payments
-    ids = dict.fromkeys(each.reservation_id for each in payments if each.state == PaymentState.credit.value)
+    payments = page.calls.farms_earnings(farm_id=farm.id, since=int(_first_day(oldest).timestamp())).payments
+    ids = dict.fromkeys(payment.reservation_id for payment in payments if payment.state == PaymentState.credit.value)
     for case in page.cases(islice(ids, _MAX_CREDITS)):
         link = f"/reservations/{case.reservation.id}"
         customer = page.person(case.reservation.customer_tid)
@@ -145,13 +147,16 @@ def _on_credit(page: PageRequest, farm: FarmEntry, earnings: Earnings) -> Iterat
                 yield Task("pay", head, note, "Confirm…", row["confirm"], link, "on credit")
 
 
-def _prices(terms: Any, nodes: Sequence[NodeCapacity]) -> Iterator[tuple[str, str]]:  # noqa: ANN401 - the reply of a call
+def _prices(terms: FarmTerms, nodes: Sequence[NodeCapacity]) -> Iterator[tuple[str, str]]:
     """Yield each unit with its price; nothing for a farm without prices."""
+    if not terms.currency:
+        return
     disks = [("GiB of SSD", terms.sru), ("GiB of hard disk", terms.hru)]
-    units = [("Core", terms.cru), ("GiB of memory", terms.mru)]
+    units: list[tuple[str, float | str]] = [("Core", terms.cru), ("GiB of memory", terms.mru)]
     units += disks if terms.sru != terms.hru else [("GiB of disk", terms.sru)]
-    names = {Decimal(each.availability.name_price or 0) for each in nodes if each.availability.gateway}
-    for unit, price in (*units, *[("Web address", str(each)) for each in sorted(names)]) if terms.currency else ():
+    names = {Decimal(node.availability.name_price or 0) for node in nodes if node.availability.gateway}
+    units += [("Web address", str(price)) for price in sorted(names)]
+    for unit, price in units:
         yield unit, f"{unit_price(price, terms.digits)} {terms.currency}" if float(price) else "free"
 
 

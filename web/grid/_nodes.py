@@ -82,7 +82,8 @@ def _waiting(page: PageRequest, node_id: str) -> str:
     """Return how many workloads wait for a node, such as ``2 workloads wait for it``; empty for none."""
     with page.site.context.store.read() as reader:
         number = reader.count_pending(node_id)
-    return f"{count(number, 'workload')} wait{'s' * (number == 1)} for it" if number else ""
+    verb = "waits" if number == 1 else "wait"
+    return f"{count(number, 'workload')} {verb} for it" if number else ""
 
 
 def _square(page: PageRequest, node: NodeCapacity, liveness: str) -> PageData:
@@ -91,7 +92,8 @@ def _square(page: PageRequest, node: NodeCapacity, liveness: str) -> PageData:
     label = f"{share} % of the memory reserved"
     if liveness:
         label = "never seen" if liveness == "never" else f"offline for {span(page.now - node.seen)}"
-    label += ", paused" * node.availability.paused
+    if node.availability.paused:
+        label += ", paused"
     return {
         "id": node.node_id,
         "name": page.node(node.node_id),
@@ -126,14 +128,14 @@ def _amount(amount: float, unit: str) -> str:
 
 def node_page(page: PageRequest) -> PageData:
     """Return the data of the page of one node."""
-    node_id = page.call("nodes_resolve", name=page.request.path_params["id"]).node_id
+    node_id = page.calls.nodes_resolve(name=page.request.path_params["id"]).node_id
     farm_id = page.site.context.directory.get_node(node_id).farm_id
     farm = capacity_of_nodes(page.site.context, farm_id)
-    node = next(each for each in farm if each.node_id == node_id)
+    node = next(member for member in farm if member.node_id == node_id)
     location = page.location(node_id)
     liveness = liveness_of(page, node)
     waiting = _waiting(page, node_id)
-    others = sum(not liveness_of(page, each) for each in farm if each is not node)
+    others = sum(not liveness_of(page, member) for member in farm if member is not node)
     rows, older = list_rows(page, Filter(node_id=node_id, to_id=page.number("cursor"), newest=True))
     return {
         "id": node_id,

@@ -5,6 +5,7 @@ from starlette.datastructures import QueryParams
 from ...actors import Caller, Request, Role
 from ...directory import KINDS
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
+from ...models.manager import CallProxy
 from ...words import as_sentence
 from ..page._site import PageData, PageRequest, Redirect, Site, is_number
 
@@ -18,21 +19,20 @@ def notify_page(page: PageRequest) -> PageData:
     """
     tid = page.caller.tid
     form = page.form
-    problem = ""
     if not tid:
         raise PermissionDenied("messages are for users; log in as one")
-    preferences = page.call("users_get_notifications", tid=tid)
+    preferences = page.calls.users_get_notifications(tid=tid)
     if form is not None:
         about = [kind for kind in KINDS if kind in form]
-        chosen = {"service": form.get("service", "") if about else "", "address": form.get("address", "").strip()}
+        service = form.get("service", "") if about else ""
+        address = form.get("address", "").strip()
         try:
-            page.call("users_set_notifications", tid=tid, about=about, **chosen)
+            page.calls.users_set_notifications(tid=tid, about=about, service=service, address=address)
         except InputError as error:
-            preferences = {**chosen, "about": about, "services": preferences.services}
-            problem = f"The address {error.message}."
-        else:
-            raise Redirect("/notifications")
-    return {"preferences": preferences, "problem": problem}
+            typed = {"service": service, "address": address, "about": about, "services": preferences.services}
+            return {"preferences": typed, "problem": f"The address {error.message}."}
+        raise Redirect("/notifications")
+    return {"preferences": preferences, "problem": ""}
 
 
 def confirm_page(site: Site, link: QueryParams, *, is_pressed: bool) -> PageData:
@@ -47,8 +47,8 @@ def confirm_page(site: Site, link: QueryParams, *, is_pressed: bool) -> PageData
         return data | {"problem": "This link is incomplete. Copy all of it from the message."}
     if not is_pressed:
         return data
+    calls = CallProxy(lambda name, arguments: site.ask(name, Request(arguments, Caller(Role.stranger))))
     try:
-        request = Request({"tid": int(tid), "token": token}, Caller(Role.stranger))
-        return data | {"confirmed": site.ask("users_confirm_notifications", request)}
+        return data | {"confirmed": calls.users_confirm_notifications(tid=int(tid), token=token)}
     except WorkloadManagerError as error:
         return data | {"problem": as_sentence(error.message)}

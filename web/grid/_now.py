@@ -3,10 +3,11 @@
 import math
 from collections.abc import Sequence
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...actors import Happened
 from ...bcdb import Filter
+from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
 from ...words import DAY, HOUR, count, span
 from ..page._history import Line, lines_of
@@ -49,22 +50,22 @@ def now_page(page: PageRequest) -> PageData:
     attention = page.attention
     counts = page.attention.counts
     is_all = "all" in page.request.query_params
-    listed = page.call("reservations_attention", limit=NO_LIMIT).actors if is_all else attention.actors
-    actors = [each for each in listed if each.urgent or each.nodes or each.does in _DOES]
+    listed = page.calls.reservations_attention(limit=NO_LIMIT).actors if is_all else attention.actors
+    actors = [actor for actor in listed if actor.urgent or actor.nodes or actor.does in _DOES]
     shown = actors[: _MAX_ROWS if is_all else _FIRST_ROWS]
-    first = next((each for each in actors if each.until), None)
-    is_empty = not actors and not any(getattr(counts, state.name) for state in NextAction)
+    first = next((actor for actor in actors if actor.until), None)
+    is_empty = not actors and not any(page.state_counts.values())
     return {
         "urgent": attention.urgent,
         "unsigned": counts.create + counts.sign + counts.pay,
         "first": first and _first(page, first),
-        "offline": sum(each.number for each in actors if each.nodes and each.urgent),
-        "unapproved": sum(each.number for each in actors if each.nodes and not each.urgent),
+        "offline": sum(actor.number for actor in actors if actor.nodes and actor.urgent),
+        "unapproved": sum(actor.number for actor in actors if actor.nodes and not actor.urgent),
         "is_empty": is_empty,
-        "has_machines": not is_empty or bool(page.call("nodes_list", limit=1).nodes),
+        "has_machines": not is_empty or bool(page.calls.nodes_list(limit=1).nodes),
         "states": [_state(page, name) for name in ACTS],
         "counts": counts,
-        "actors": [_actor(page, each) for each in shown],
+        "actors": [_actor(page, actor) for actor in shown],
         "is_all": is_all,
         "more": len(actors) - len(shown),
         "hours": _hours(page),
@@ -72,13 +73,13 @@ def now_page(page: PageRequest) -> PageData:
     }
 
 
-def _first(page: PageRequest, actor: Any) -> tuple[str, int, str, str]:  # noqa: ANN401 - an object of a schema
+def _first(page: PageRequest, actor: AttentionActor) -> tuple[str, int, str, str]:
     """Return the person with the earliest deadline, the reservation's id and title, and what the deadline does."""
     (case,) = page.cases(actor.reservations[:1])
     return page.person(int(actor.who)), case.reservation.id, line_of(case), _otherwise(page, actor, "becomes invalid")
 
 
-def _otherwise(page: PageRequest, actor: Any, invalid: str) -> str:  # noqa: ANN401 - as above
+def _otherwise(page: PageRequest, actor: AttentionActor, invalid: str) -> str:
     """Describe what happens when an actor's deadline passes. ``invalid`` is the verb for a missing signature."""
     does = invalid if PURPOSE_OF.get(actor.does) in SIGNING.values() else "ends"
     return f"{does} in {page.left(actor.until)}"
@@ -121,7 +122,7 @@ _FOR_NODES = {
 }
 
 
-def _actor(page: PageRequest, actor: Any) -> Actor:  # noqa: ANN401 - as above
+def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
     """Return a row of the list of people and nodes that have to act."""
     if actor.nodes:
         return _farmer(page, actor)
@@ -176,10 +177,10 @@ def _failure(page: PageRequest, name: str, case: Case) -> Actor:
     return Actor(kind, name, _DOES["look"][0].format(noun_of(kind), word), (), message, word, is_urgent=True, link=link)
 
 
-def _farmer(page: PageRequest, actor: Any) -> Actor:  # noqa: ANN401 - as above
+def _farmer(page: PageRequest, actor: AttentionActor) -> Actor:
     """Return the row of a farmer whose nodes are unapproved or offline."""
     one, several = _FOR_NODES[actor.does]
-    names = [f"node {page.node(each)}" for each in actor.nodes[:_MAX_TITLES]]
+    names = [f"node {page.node(node_id)}" for node_id in actor.nodes[:_MAX_TITLES]]
     return Actor(
         icon="node",
         who=page.person(int(actor.who)),
@@ -194,17 +195,17 @@ def _farmer(page: PageRequest, actor: Any) -> Actor:  # noqa: ANN401 - as above
 
 def _state(page: PageRequest, name: str) -> PageData:
     """Return a state with the ages of its waiting reservations: as dots, or as a histogram if there are many."""
-    waiting = [each for each in page.attention.waiting if each.state == name]
-    ages = [(max(page.now - each.since, 60), each) for each in waiting]
-    dots = [(_position(age), each.urgent, each.reservation_id) for age, each in ages]
+    waiting = [reservation for reservation in page.attention.waiting if reservation.state == name]
+    ages = [(max(page.now - reservation.since, 60), reservation) for reservation in waiting]
+    dots = [(_position(age), reservation.urgent, reservation.reservation_id) for age, reservation in ages]
     columns = [0] * _COLUMNS
     for position, _, _ in dots:
         columns[min(int(position / 100 * _COLUMNS), _COLUMNS - 1)] += 1
     return {
         "name": name,
         "act": ACTS[name],
-        "number": getattr(page.attention.counts, name),
-        "urgent": sum(each.urgent for each in waiting),
+        "number": page.state_counts[name],
+        "urgent": sum(reservation.urgent for reservation in waiting),
         "longest": span(max(age for age, _ in ages)) if ages else "",
         "dots": dots if len(dots) <= _MAX_DOTS else (),
         "columns": columns if len(dots) > _MAX_DOTS else (),

@@ -2,11 +2,11 @@
 
 from collections import defaultdict
 from itertools import islice
-from typing import Any
 
 from ...bcdb import Filter
 from ...directory import capacity_of_nodes
 from ...errors import NotFound
+from ...models.replies import AttentionActor
 from ...rules import OPEN, PURPOSE_OF
 from ...schema import brief
 from ...words import count, span
@@ -24,12 +24,12 @@ _MAX_COUNTED = 100  # reservations of one customer
 def people_page(page: PageRequest) -> PageData:
     """Return the data of the list of people."""
     first = page.number("cursor")
-    users = page.call("users_list", cursor=first, limit=_PAGE_SIZE + 1).users
+    users = page.calls.users_list(cursor=first, limit=_PAGE_SIZE + 1).users
     farms = defaultdict[int, list[str]](list)
-    for farm in page.call("farms_list").farms:
+    for farm in page.calls.farms_list().farms:
         farms[farm.threebot_id].append(isolated(farm.name))
-    waiting = defaultdict[str, list[Any]](list)
-    for actor in page.call("reservations_attention", limit=NO_LIMIT).actors:
+    waiting = defaultdict[str, list[AttentionActor]](list)
+    for actor in page.calls.reservations_attention(limit=NO_LIMIT).actors:
         if actor.does in PURPOSE_OF:
             waiting[actor.who].append(actor)
     people = []
@@ -38,10 +38,10 @@ def people_page(page: PageRequest) -> PageData:
         parts = [f"farmer of {name}" for name in farms[user.id]] + ([f"customer of {orders}"] if orders else [])
         due = waiting[str(user.id)]
         acts = ""
-        is_urgent = any(each.urgent for each in due)
+        is_urgent = any(actor.urgent for actor in due)
         if due:
-            number = sum(each.number for each in due)
-            until = min(each.until for each in due)
+            number = sum(actor.number for actor in due)
+            until = min(actor.until for actor in due)
             acts = f"{count(number, 'signature')} pending, first within {span(until - page.now)}"
         people.append({"user": user, "takes_part": "; ".join(parts), "acts": acts, "is_urgent": is_urgent})
     return {"people": people, "next": users[_PAGE_SIZE].id if len(users) > _PAGE_SIZE else 0}

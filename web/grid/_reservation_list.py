@@ -40,16 +40,20 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
         return Progress(problem=f"it {rules.why_invalid(case, page.person) or 'was not signed in time'}")
     if case.state is NextAction.deleted:
         return Progress()
-    statuses = [each.status for each in rules.statuses_of(case)]
+    statuses = [workload.status for workload in rules.statuses_of(case)]
     is_running = case.state is NextAction.deploy
     done = statuses.count("ok" if is_running else "deleted")
-    failed = statuses.count("error") * is_running
+    failed = statuses.count("error") if is_running else 0
     open_nodes = [task.who for task in tasks if not task.is_of_person]
     lost = case.terms.lost
-    used = [each.node_id for each in case.placements if each.node_id not in lost and not case.is_ending(*each.row)]
+    used = [
+        placement.node_id
+        for placement in case.placements
+        if placement.node_id not in lost and not case.is_ending(*placement.row)
+    ]
     offline = next(filter(page.offline_for, [*open_nodes, *used]), "")  # what it reported before may no longer be true
     all_run = is_running and done == len(statuses) and not offline
-    went_back = len(rules.reverted(case)) * is_running
+    went_back = len(rules.reverted(case)) if is_running else 0
     part = "all run" if all_run and not went_back else f"{done} of {len(statuses)}"
     if failed:
         return Progress(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
@@ -89,9 +93,8 @@ def row_of(page: PageRequest, case: Case) -> PageData:
 
 def reservations_page(page: PageRequest) -> PageData:
     """Return the data of the page."""
-    counts = page.attention.counts
     state = page.request.query_params.get("state", "")
-    numbers = {each.name: getattr(counts, each.name) for each in NextAction}
+    numbers = page.state_counts
     known = {"": ("all", sum(numbers.values())), _URGENT: ("need a look", page.attention.urgent)}
     known |= {name: (name, number) for name, number in numbers.items()}
     if state not in known:
@@ -157,12 +160,12 @@ def find(page: PageRequest) -> PageData:
         raise Redirect(lists.rstrip("?&"))
     if match := _RESERVATION.fullmatch(text.replace(",", "")):
         raise Redirect(f"/reservations/{int(match[1])}")
-    for user in page.call("users_list", name=text).users:
+    for user in page.calls.users_list(name=text).users:
         raise Redirect(f"{lists}customer={user.id}" if state else f"/people/{user.id}")
-    for farm in page.call("farms_list").farms:
+    for farm in page.calls.farms_list().farms:
         if farm.name.casefold() == text.casefold():
             raise Redirect(f"/nodes?farm={farm.id}")
     with suppress(NotFound):
-        node_id = quote(page.call("nodes_resolve", name=text).node_id, safe="")
+        node_id = quote(page.calls.nodes_resolve(name=text).node_id, safe="")
         raise Redirect(f"{lists}node={node_id}" if state else f"/nodes/{node_id}")
     return {"text": text}

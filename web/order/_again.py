@@ -12,6 +12,7 @@ import msgspec
 from starlette.datastructures import QueryParams
 
 from ...errors import InputError, NotFound, Problem
+from ...models.documents import Container, Kubernetes, SigningRequest, Volume, Zdb
 from ...rules import (
     LIVE,
     Site,
@@ -57,20 +58,20 @@ class Earlier:
 
     def __init__(self, page: PageRequest, reservation_id: int) -> None:
         self._page = page
-        self._reservation = page.call("reservation_get", reservation_id=reservation_id, current=True)
+        self._reservation = page.calls.reservation_get(reservation_id=reservation_id, current=True)
         self._data = self._reservation.data_reservation
         text = self._reservation.json
         if text:  # only parties get the text, and it is that of revision 1
-            text = page.call("reservation_revisions", reservation_id=reservation_id, current=True).revisions[0].json
+            text = page.calls.reservation_revisions(reservation_id=reservation_id, current=True).revisions[0].json
         workloads = workloads_of(self._data, options_of(text))
         self._sites = sites_of(text)
         self.id = reservation_id
         self.name = self._data.description or extras_of(text).name
-        self._refs = {str(each.workload.workload_id): each for each in workloads}
+        self._refs = {str(ref.workload.workload_id): ref for ref in workloads}
         self._volumes = {
-            name: str(each.workload_id)
-            for each in self._data.volumes
-            for name in (f"-{each.workload_id}", format_gwid(reservation_id, each.workload_id))
+            name: str(volume.workload_id)
+            for volume in self._data.volumes
+            for name in (f"-{volume.workload_id}", format_gwid(reservation_id, volume.workload_id))
         }
 
     # The form
@@ -122,7 +123,7 @@ class Earlier:
     def _signers(self) -> Iterator[_Fields]:
         customer = self._reservation.customer_tid
         to_agree, to_delete = self._requests()
-        agree, delete = (self._present(each.signers) for each in (to_agree, to_delete))
+        agree, delete = (self._present(request.signers) for request in (to_agree, to_delete))
         others = [tid for tid in delete if tid != customer]
         for tid in dict.fromkeys((*agree, *others)):
             signs = "provision" if tid not in others else "both" if tid in agree else "delete"
@@ -130,9 +131,10 @@ class Earlier:
         if to_agree.quorum_min < len(agree):
             yield {"agree": to_agree.quorum_min}
         if others:
-            yield {"delete": min(to_delete.quorum_min, len(delete)), "customer_deletes": "yes" * (customer in delete)}
+            customer_deletes = "yes" if customer in delete else ""
+            yield {"delete": min(to_delete.quorum_min, len(delete)), "customer_deletes": customer_deletes}
 
-    def _requests(self) -> tuple[Any, Any]:
+    def _requests(self) -> tuple[SigningRequest, SigningRequest]:
         return self._data.signing_request_provision, self._data.signing_request_delete
 
     def _present(self, tids: list[int]) -> list[int]:
@@ -142,9 +144,10 @@ class Earlier:
     def _nodes(self) -> list[str]:
         """Return the node of each part, in the order of a draft."""
         data = self._data
-        mounted = {self._volumes.get(mount.volume_id) for each in data.containers for mount in each.volumes}
-        disks = [each for each in data.volumes if str(each.workload_id) not in mounted]
-        return [each.node_id for each in (*data.containers, *disks, *data.zdbs, *data.kubernetes)]
+        mounted = {self._volumes.get(mount.volume_id) for container in data.containers for mount in container.volumes}
+        disks = [volume for volume in data.volumes if str(volume.workload_id) not in mounted]
+        parts: list[Container | Volume | Zdb | Kubernetes] = [*data.containers, *disks, *data.zdbs, *data.kubernetes]
+        return [part.node_id for part in parts]
 
     def _pinned(self) -> list[str]:
         """Return the nodes to reuse because only they can unseal the secrets; none if one of them takes no orders."""
@@ -167,33 +170,36 @@ class Earlier:
         lines = [("name", options.name)] if options and options.name else []
         lines += option_lines(options, container.entrypoint)
         lines += [("setting", name) for name, value in container.environment.items() if not _fits_a_line(value)]
-        return lines + [("address", "a public one, IPv6")] * _is_public(ref)
+        if _is_public(ref):
+            lines.append(("address", "a public one, IPv6"))
+        return lines
 
     def left_out(self) -> Iterator[str]:
         """Yield a line for each thing that cannot be copied."""
         if not self._reservation.json:
             yield "its settings and options, which only those who take part in it can read"
-        in_use = ", which the earlier app still has" * (self._reservation.next_action in LIVE)
-        copied = {each.name for each in self._free_sites().values()}
-        yield from (f"the web address {each.name}{in_use}" for each in self._sites if each.name not in copied)
-        own = {each.name for each in self._data.networks}
+        in_use = ", which the earlier app still has" if self._reservation.next_action in LIVE else ""
+        copied = {site.name for site in self._free_sites().values()}
+        yield from (f"the web address {site.name}{in_use}" for site in self._sites if site.name not in copied)
+        own = {network.name for network in self._data.networks}
         is_pinned = bool(self._pinned())
         for ref in self._refs.values():
             workload = ref.workload
             lacks = list[str]()
             if ref.kind is WorkloadKind.container:
-                mounts = [each.volume_id for each in workload.volumes]
-                names = [each.network_id for each in workload.network_connection]
-                lacks += [f"disk {each} of another order" for each in mounts if each not in self._volumes]
+                mounts = [mount.volume_id for mount in workload.volumes]
+                names = [connection.network_id for connection in workload.network_connection]
+                lacks += [
+                    f"disk {volume_id} of another order" for volume_id in mounts if volume_id not in self._volumes
+                ]
                 lacks += [f"network {name}" for index, name in enumerate(names) if index or name not in own]
-                lacks += ["what is sealed for its machine, which takes no orders"] * (
-                    _has_sealed(ref) and not is_pinned
-                )
+                if _has_sealed(ref) and not is_pinned:
+                    lacks.append("what is sealed for its machine, which takes no orders")
             elif ref.kind is WorkloadKind.kubernetes and workload.size != 1:
                 lacks.append(f"size {workload.size}; it gets size 1")
             if lacks:
                 yield f"{_title(ref)}: {', '.join(lacks)}"
-        for tid in dict.fromkeys(tid for each in self._requests() for tid in each.signers):
+        for tid in dict.fromkeys(tid for request in self._requests() for tid in request.signers):
             if not self._page.key(tid):
                 yield f"co-signer {tid}, who is no longer in this grid"
 

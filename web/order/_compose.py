@@ -4,12 +4,13 @@ import re
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from decimal import Decimal
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from starlette.datastructures import QueryParams
 
 from ...drafts import Container, Draft, Pasted, Project, ProjectDraft, Publication, label_from, port_in, read_pasted
 from ...errors import InputError, Problem
+from ...models.manager import Manager
 from ...words import count, size
 from ._form import Fields, OrderForm, at_line, number_of, size_of
 from ._secrets import VARIABLE
@@ -40,7 +41,7 @@ class ComposeForm(OrderForm):
         sizes: a field for each size, after `read`.
     """
 
-    def __init__(self, given: QueryParams, calls: Any, now: int) -> None:  # noqa: ANN401 - the manager of drafts
+    def __init__(self, given: QueryParams, calls: Manager, now: int) -> None:
         super().__init__(given)
         self.once |= {name: given.get(name, "") for name in ("file", "web", "to", "port")}
         self.pasted = Pasted(None, [], [])
@@ -145,16 +146,18 @@ class ComposeForm(OrderForm):
     def variables(self) -> Iterator[Field]:
         """Yield a field for each variable of the file. The fields never show values."""
         readings = self.project.readings if self.project else ()
-        sealed = {name for each in readings for name in (*each.given, *each.unset)}
+        sealed = {name for reading in readings for name in (*reading.given, *reading.unset)}
         hints = {
-            name: f"Line {line} asks for it{', and has a default' * has_default}."
+            name: f"Line {line} asks for it{', and has a default' if has_default else ''}."
             for name, line, has_default in self.pasted.variables
         }
-        for name in (
-            hints if self.project else dict.fromkeys([*hints, *self._values])
-        ):  # keep them while the file is malformed
-            hint = hints.get(name, "") + " It is sealed for the machine." * (name in sealed)
-            example = "as you typed it" * bool(self._values.get(name))
+        # Variables with a value keep their fields while the file is malformed.
+        names = hints if self.project else dict.fromkeys([*hints, *self._values])
+        for name in names:
+            hint = hints.get(name, "")
+            if name in sealed:
+                hint += " It is sealed for the machine."
+            example = "as you typed it" if self._values.get(name) else ""
             yield Field(f"{VARIABLE}{name}", name, example, "", hint, bool(_LIKE_A_PASSWORD.search(name)))
 
     def problems(self) -> list[str]:
@@ -178,11 +181,13 @@ class ComposeForm(OrderForm):
             return "", ""
         services = self.project.services.values()
         disks = self.project.volumes.values()
-        cores = sum(each.millicores for each in services) / 1000
-        memory = sum(each.memory for each in services)
-        has = count(len(services), "service") + f" and {count(len(disks), 'disk')}" * bool(disks)
+        cores = sum(service.millicores for service in services) / 1000
+        memory = sum(service.memory for service in services)
+        has = count(len(services), "service")
         sizes = [count(cores if cores % 1 else int(cores), "core"), f"{size(memory, 'MiB')} of memory"]
-        sizes += [f"{size(sum(each.size for each in disks), 'GiB')} of disk"] * bool(disks)
+        if disks:
+            has += f" and {count(len(disks), 'disk')}"
+            sizes.append(f"{size(sum(disk.size for disk in disks), 'GiB')} of disk")
         return f"{self.project.name or 'The file'} has {has}", ", ".join(sizes)
 
     def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:  # noqa: ARG002 - it needs such a node

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from math import ceil
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from starlette.datastructures import QueryParams
 
@@ -26,6 +26,7 @@ from ...drafts import (
     variables_of,
 )
 from ...errors import InputError, Problem, WorkloadManagerError
+from ...models.manager import Manager
 from ...rules import MAX_NAME, name_problem
 from ._again import Copy, Earlier
 from ._form import Fields, OrderForm, free_name, number_of, size_of
@@ -69,7 +70,7 @@ class ImageForm(OrderForm):
     }
     """Fields that end with ``like`` name a workload of the earlier order."""
 
-    def __init__(self, given: QueryParams, calls: Any, now: int, earlier: Earlier | None) -> None:  # noqa: ANN401
+    def __init__(self, given: QueryParams, calls: Manager, now: int, earlier: Earlier | None) -> None:
         super().__init__(given)
         self.earlier = earlier
         self._calls = calls

@@ -3,11 +3,10 @@
 Each button submits the whole form, so the page also works without JavaScript.
 """
 
-from typing import Any
-
 from starlette.datastructures import QueryParams
 
 from ...errors import WorkloadManagerError
+from ...models.manager import Manager
 from ...words import DAY, HOUR, count
 from ..page._draft_manager import calls_of
 from ..page._site import PageData, PageRequest, Redirect
@@ -68,11 +67,11 @@ def order_page(page: PageRequest) -> PageData:
     }
 
 
-def _form_of(page: PageRequest, calls: Any, owner: str) -> tuple[OrderForm, Earlier | None]:  # noqa: ANN401 - of drafts
+def _form_of(page: PageRequest, calls: Manager, owner: str) -> tuple[OrderForm, Earlier | None]:
     """Return the form as it was submitted, or filled in from the URL or from an earlier reservation."""
     query = page.request.query_params
     if page.form is None:  # URLs end up in logs, so secrets in them are ignored
-        given = QueryParams([each for each in query.multi_items() if not is_secret(each[0])])
+        given = QueryParams([pair for pair in query.multi_items() if not is_secret(pair[0])])
     else:
         given = with_secrets(page.form, owner)
     if "compose" in given:

@@ -4,11 +4,13 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from decimal import Decimal
 from functools import reduce
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...drafts import Route, farms_with_capacity, route_of
 from ...errors import InputError, Unavailable, WorkloadManagerError, split_advice
-from ...rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, prices_of
+from ...models.manager import Manager
+from ...models.replies import FoundNode
+from ...rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, cores_of, prices_of
 from ...words import as_sentence
 from ..page._labels import in_page_words
 from ..page._money import totals_of
@@ -20,7 +22,7 @@ _MAX_OFFERS = 8
 _PREFERRED = frozenset({"options", "change"})  # a node with these takes names, and can change what runs
 _SMALLER = {"cpu": "fewer cores", "memory": "less memory", "disk": "a smaller disk"}
 
-_Allocations = Sequence[tuple[Any, Resources]]
+_Allocations = Sequence[tuple[FoundNode, Resources]]
 _Rank = tuple[int, str, Decimal]
 
 
@@ -37,7 +39,7 @@ class Offer(NamedTuple):
     asked: Sequence[str]  # those with whom it is agreed elsewhere
     through: str  # the other farms that give it a web address, or connect it
     route: Route
-    nodes: Sequence[Any]  # one for each part
+    nodes: Sequence[FoundNode]  # one for each part
 
 
 class Places:
@@ -52,14 +54,14 @@ class Places:
         countries: those of all places.
     """
 
-    def __init__(self, page: PageRequest, calls: Any, form: OrderForm, seconds: int) -> None:  # noqa: ANN401 - of drafts
+    def __init__(self, page: PageRequest, calls: Manager, form: OrderForm, seconds: int) -> None:
         self._page = page
         self._calls = calls
         self._form = form
         self._seconds = seconds
         farms = self._farms() if form.needs and seconds else {}
         known = self._known(node.node_id for allocations in farms.values() for node, _ in allocations)
-        self._currencies = Counter({each.farm_id: each.currency for each in known.tariffs.values()}.values())
+        self._currencies = Counter({tariff.farm_id: tariff.currency for tariff in known.tariffs.values()}.values())
         ranks = {number: self._rank(known, allocations, ()) for number, allocations in farms.items()}
         countries = {number: _town_of(number, allocations)[1] for number, allocations in farms.items()}
         near = [number for number in farms if countries[number] == form.once["country"] != ""] or [*farms]
@@ -67,14 +69,16 @@ class Places:
         wanted = "" if form.requirements.nodes or form.once["farm"] == "0" else form.once["farm"]
         shown = [number for index, number in enumerate(near) if index < _MAX_OFFERS or str(number) == wanted]
         offers = [self._offer(number, farms[number]) for number in shown]  # finding gateways is slow
-        self.listed = [offer for _, offer in sorted(offers, key=lambda each: (not each[1].route.is_reachable, each[0]))]
-        self.chosen = next((each for each in self.listed if wanted in ("", each.farm_id)), None)
+        self.listed = [
+            offer for _, offer in sorted(offers, key=lambda ranked: (not ranked[1].route.is_reachable, ranked[0]))
+        ]
+        self.chosen = next((offer for offer in self.listed if wanted in ("", offer.farm_id)), None)
         self.number = len(near)
         self.countries = sorted({*countries.values()} - {""})
         if self.listed and not self.chosen:
             form.errors["farm"] = "There is no room for this where you chose. This is the next place."
 
-    def _farms(self) -> dict[int, list[tuple[Any, Resources]]]:
+    def _farms(self) -> dict[int, list[tuple[FoundNode, Resources]]]:
         try:
             return farms_with_capacity(self._calls, self._form.requirements, self._form.needs, preferred=_PREFERRED)
         except WorkloadManagerError as error:
@@ -125,18 +129,18 @@ class Places:
         prices = self._prices(known, allocations, route.names)
         unpriced = self._unpriced(known, allocations)
         amounts = [f"{amount} {currency}" for currency, amount in totals_of(prices).items()]
-        farms = dict.fromkeys(page.location(node.node_id).farm for node in sorted(nodes, key=lambda each: each.farm_id))
+        farms = dict.fromkeys(page.location(node.node_id).farm for node in sorted(nodes, key=lambda node: node.farm_id))
         whole = reduce(Resources.plus, (resources for _, resources in allocations), NOTHING)
         return self._rank(known, allocations, route.names), Offer(
             farm_id=str(farm_id),
             name=" and ".join(farms),
             town=", ".join(filter(None, _town_of(farm_id, allocations))),
-            disks=" and ".join(["SSD"] * bool(whole.ssd) + ["hard disk"] * bool(whole.hdd)),
+            disks=" and ".join(kind for kind, size in (("SSD", whole.ssd), ("hard disk", whole.hdd)) if size),
             price=" and ".join(amounts),
             is_free=not (prices or unpriced),
-            paid=[*dict.fromkeys(page.person(each.farmer_tid) for each in prices)],
-            asked=[*dict.fromkeys(page.person(page.location(each).farmer_tid) for each in unpriced)],
-            through=" and ".join(sorted({page.location(each).farm for each in route.gateways} - {*farms})),
+            paid=[*dict.fromkeys(page.person(price.farmer_tid) for price in prices)],
+            asked=[*dict.fromkeys(page.person(page.location(node_id).farmer_tid) for node_id in unpriced)],
+            through=" and ".join(sorted({page.location(node_id).farm for node_id in route.gateways} - {*farms})),
             route=route,
             nodes=nodes,
         )
@@ -149,23 +153,28 @@ class Places:
         if form.requirements.nodes:
             return f"{_reason_of(error)} Choose another machine, or none."
         nodes = self._calls.nodes_find(country="", farm_id=0).nodes
-        taking = [each for each in nodes if each.approved and not each.paused]
+        taking = [node for node in nodes if node.approved and not node.paused]
         if not nodes:
             return f"This grid has no machines yet. {later}"
         if not taking:
-            why = "are paused, as for a repair" if any(each.approved for each in nodes) else "still wait for approval"
+            why = "are paused, as for a repair" if any(node.approved for node in nodes) else "still wait for approval"
             return f"No machine takes orders now: they {why}. {later}"
         if not self._lacks_only_capacity():
             return f"{_reason_of(error)} Leave out what needs that. Or: t{later[1:]}"
-        free = Resources(*map(max, zip(*(each.free for each in taking), strict=True)))
+        free = Resources(
+            cpu=cores_of(max(node.free.millicores for node in taking)),
+            memory=max(node.free.memory for node in taking),
+            hdd=max(node.free.hdd for node in taking),
+            ssd=max(node.free.ssd for node in taking),
+        )
         if not (free.cpu and free.memory):
             return f"All machines are full. {later}"
         lacking = {
-            "cpu": any(each.resources.cpu > free.cpu for each in form.needs),
-            "memory": any(each.resources.memory > free.memory for each in form.needs),
-            "disk": any(sum(each.disks) >= max(free.ssd, free.hdd, 1) for each in form.needs),
+            "cpu": any(part.resources.cpu > free.cpu for part in form.needs),
+            "memory": any(part.resources.memory > free.memory for part in form.needs),
+            "disk": any(sum(part.disks) >= max(free.ssd, free.hdd, 1) for part in form.needs),
         }
-        smaller = " and ".join(_SMALLER[each] for each in lacking if lacking[each]) or "smaller sizes"
+        smaller = " and ".join(_SMALLER[resource] for resource in lacking if lacking[resource]) or "smaller sizes"
         return f"{as_sentence(in_page_words(error.message))} Try {smaller}."
 
     def _lacks_only_capacity(self) -> bool:
@@ -186,5 +195,5 @@ def _reason_of(error: WorkloadManagerError) -> str:
 
 def _town_of(farm_id: int, allocations: _Allocations) -> tuple[str, str]:
     """Return the city and the country of a farm; empty for several farms in different cities."""
-    towns = {(node.location.city, node.location.country) for node, _ in allocations}
+    towns = {(node.city, node.country) for node, _ in allocations}
     return min(towns) if farm_id or len(towns) == 1 else ("", "")

@@ -1,14 +1,15 @@
 """The review of an order before it is signed. Nothing is stored until the customer signs or keeps it."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 from secrets import token_urlsafe
-from typing import Any
 
 from starlette.datastructures import QueryParams
 
 from ...drafts import DATA, PAYING, dns_records, label_from
+from ...models.manager import Manager
+from ...models.replies import ReservationWithStatus, StatusSite
 from ...rules import (
     LIVE,
     Case,
@@ -35,7 +36,7 @@ from ._secrets import without_secrets
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 
-def review(page: PageRequest, calls: Any, form: OrderForm, offer: Offer, seconds: int) -> PageData | None:  # noqa: ANN401
+def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, seconds: int) -> PageData | None:
     """Make the draft, register it as a dry run, and return the data of its review; None after validation errors."""
     context = page.site.context
     now = page.deadline_time
@@ -49,16 +50,16 @@ def review(page: PageRequest, calls: Any, form: OrderForm, offer: Offer, seconds
     more |= {"expiration_provisioning": now + min(PAYING, seconds)} if offer.price else {}
     form.requirements.network = name
     form.requirements.nodes = [node.node_id for node in offer.nodes]  # the price is for these nodes
-    draft = form.draft(tid, more, takes_names=all("options" in each.features for each in offer.nodes))
+    draft = form.draft(tid, more, takes_names=all("options" in node.features for node in offer.nodes))
     order = {"customer_tid": tid, DATA: draft.data | {"name": name}}
     with form.locating():
-        checked = page.call("reservation_register", reservation=order, dry_run=True, status=True)
+        checked = page.calls.reservation_register(reservation=order, dry_run=True, status=True)
     made = checked.reservation
     case = _case_of(page, checked)
     after = with_signature(case, Purpose.customer, tid, now)
     text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
-    fields = QueryParams([each for each in form.given.multi_items() if each[0] not in _OWN])
+    fields = QueryParams([pair for pair in form.given.multi_items() if pair[0] not in _OWN])
     return {
         "template": "review",
         "id": 0,
@@ -80,7 +81,7 @@ def review(page: PageRequest, calls: Any, form: OrderForm, offer: Offer, seconds
     }
 
 
-def _name_of(calls: Any, form: OrderForm, tid: int) -> str:  # noqa: ANN401 - the manager of drafts
+def _name_of(calls: Manager, form: OrderForm, tid: int) -> str:
     """Return the name of the app. A default name that is taken gets a number."""
     typed = form.once["name"].strip().lower()
     stem = typed if is_name(typed) else label_from(typed) or form.usual_name
@@ -100,12 +101,12 @@ def _name_of(calls: Any, form: OrderForm, tid: int) -> str:  # noqa: ANN401 - th
     return next(name for number in numbers if not is_taken(name := f"{stem[:48]}-{number}"))
 
 
-def _records(calls: Any, sites: Any) -> Iterator[tuple[str, list[str]]]:  # noqa: ANN401 - as above, and a status's
+def _records(calls: Manager, sites: Sequence[StatusSite]) -> Iterator[tuple[str, list[str]]]:
     """Yield the DNS records that own domains need."""
     lines = [
-        f"{each.name} {each.type} {each.value or f'the address of {site.cname}'}"
+        f"{record.name} {record.type} {record.value or f'the address of {site.cname}'}"
         for site in sites
-        for each in dns_records(calls, site)
+        for record in dns_records(calls, site)
     ]
     if lines:
         yield "DNS", ["Your domain answers once you have added this where you manage it:", *lines]
@@ -126,15 +127,18 @@ def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator
         yield re.sub(r"\w{20,}", lambda word: page.node(word[0]) if word[0] in node_ids else word[0], remark)
 
 
-def _case_of(page: PageRequest, checked: Any) -> Case:  # noqa: ANN401 - the reply of a call
+def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:
     """Build a `Case` from the reply of a dry run."""
     made = checked.reservation
     status = checked.status
     made.id = 0
     placements = placements_of(made.data_reservation)
-    owners = {each.node_id: page.location(each.node_id).farmer_tid for each in placements}
-    prices = tuple(Price(*[getattr(each, name) for name in Price.__struct_fields__]) for each in status.prices)
-    free = tuple({each.farmer_tid for each in status.payments if each.state == PaymentState.free})
+    owners = {placement.node_id: page.location(placement.node_id).farmer_tid for placement in placements}
+    prices = tuple(
+        Price(price.farm_id, price.farmer_tid, price.amount, price.currency, price.account, price.monthly)
+        for price in status.prices
+    )
+    free = tuple({payment.farmer_tid for payment in status.payments if payment.state == PaymentState.free})
     terms = Terms(owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=sites_of(made.json))
     farmers = sorted(set(owners.values()))
     options = options_of(made.json)
@@ -147,5 +151,5 @@ def register(page: PageRequest, given: QueryParams) -> str:
     """Register the reviewed order, and return the path of the page that signs it. Idempotent."""
     tid = page.caller.tid or person_of(page.site.context, given.get("tid", ""))
     order = {"customer_tid": tid, "json": given.get("json", "")}
-    made = page.call("reservation_register", reservation=order, idempotency_key=given.get("token", ""))
+    made = page.calls.reservation_register(reservation=order, idempotency_key=given.get("token", ""))
     return sign_path(made.id, Purpose.customer, tid)

@@ -13,14 +13,14 @@ from ._site import PageRequest, Redirect
 def contact_of(page: PageRequest, farm_id: int) -> str:
     """Return a farm's contact as plain text; empty if it has none, or no longer exists."""
     try:
-        return str(page.call("farms_terms", farm_id=farm_id).contact)
+        return page.calls.farms_terms(farm_id=farm_id).contact
     except NotFound:
         return ""
 
 
 def farms_of_farmer(page: PageRequest, tid: int) -> list[FarmEntry]:
     """Return the farms of a farmer, oldest first."""
-    return [farm for farm in page.call("farms_list").farms if farm.threebot_id == tid]
+    return [farm for farm in page.calls.farms_list().farms if farm.threebot_id == tid]
 
 
 def manages(page: PageRequest, farmer_tid: int) -> bool:
@@ -49,7 +49,7 @@ def ask_to_log_in(page: PageRequest) -> None:
 def own_farm(page: PageRequest, farm_id: int) -> FarmEntry:
     """Return a farm that the user may manage; otherwise raise as `ask_to_manage` does."""
     try:
-        farm: FarmEntry = page.call("farms_get", farm_id=min(farm_id, NOT_SET - 1))
+        farm = page.calls.farms_get(farm_id=min(farm_id, NOT_SET - 1))
     except NotFound as error:
         raise NotFound("there is no such farm") from error
     ask_to_manage(page, farm.threebot_id)

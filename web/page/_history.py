@@ -3,9 +3,10 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import groupby
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...actors import ASSUMED, HOLD_RELEASED
+from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ...words import count
 from ._labels import noun_of, part_label
@@ -58,7 +59,7 @@ class Line(NamedTuple):
     alike: str = ""  # consecutive entries with the same key of `_TOGETHER` are merged; empty for never
 
 
-def lines_of(page: PageRequest, case: Case, entries: Sequence[Any]) -> list[Line]:
+def lines_of(page: PageRequest, case: Case, entries: Sequence[HistoryEntry]) -> list[Line]:
     """Return the history of a reservation as sentences, oldest first."""
     results = _results(case, entries)
     signed = Counter[str]()
@@ -77,7 +78,7 @@ def lines_of(page: PageRequest, case: Case, entries: Sequence[Any]) -> list[Line
     return lines
 
 
-def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
+def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
     """Yield the revision that each entry of a complete history is about; 0 for none.
 
     Farmers decline or accept a revision and an extension with the same calls, but are never asked for both at once.
@@ -86,8 +87,8 @@ def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
     latest = 1
     is_asked = False
     growths = terms.changes.growths if terms.changes else ()
-    paid = [((str(each.tid), each.epoch), growth.revision) for growth in growths for each in growth.paid]
-    others = {(str(each.tid), each.epoch) for answers in (terms.declined, terms.accepted) for each in answers}
+    paid = [((str(answer.tid), answer.epoch), growth.revision) for growth in growths for answer in growth.paid]
+    others = {(str(answer.tid), answer.epoch) for answers in (terms.declined, terms.accepted) for answer in answers}
     for entry in entries:
         answer = entry.who, entry.epoch
         if entry.call == "reservation_change":
@@ -95,28 +96,30 @@ def revisions_in(case: Case, entries: Sequence[Any]) -> Iterator[int]:
             is_asked = True
         elif entry.call == "sign_extend":
             is_asked = False
-        if entry.call == "sign_change_paid" and (found := next((each for each in paid if each[0] == answer), None)):
+        if entry.call == "sign_change_paid" and (
+            found := next((payment for payment in paid if payment[0] == answer), None)
+        ):
             paid.remove(found)
             yield found[1]
         elif entry.call == "sign_decline" or entry.call in ACCEPTED:
-            has_grown = any(each.revision == latest for each in growths)  # old ones that never took effect are gone
+            has_grown = any(growth.revision == latest for growth in growths)  # old ones that never took effect are gone
             yield latest if is_asked and (has_grown or answer not in others) else 0
         else:
             yield latest if entry.call in _REVISED else 0
 
 
-def _about_revision(case: Case, entry: Any, revision: int) -> str:  # noqa: ANN401 - an object of a model
+def _about_revision(case: Case, entry: HistoryEntry, revision: int) -> str:
     """Return what somebody did about a revision."""
     if entry.call in ACCEPTED:
         return f"accepted version {revision} by a rule: {ACCEPTED[entry.call]}"
     growths = case.terms.changes.growths if case.terms.changes else ()
-    free = [str(tid) for each in growths if each.revision == revision for tid in each.free]
+    free = [str(tid) for growth in growths if growth.revision == revision for tid in growth.free]
     if entry.call == "sign_change_paid" and entry.who in free:
         return f"accepted version {revision}, which is free"
     return f"{_REVISED[entry.call]} version {revision}"
 
 
-def _results(case: Case, entries: Sequence[Any]) -> dict[str, list[Result]]:
+def _results(case: Case, entries: Sequence[HistoryEntry]) -> dict[str, list[Result]]:
     """Return the results of each node in the order of its reports.
 
     A node that reported twice on a workload is left out, because only its last result is stored.
@@ -125,10 +128,10 @@ def _results(case: Case, entries: Sequence[Any]) -> dict[str, list[Result]]:
     results = defaultdict[str, list[Result]](list)
     for result, reporter in zip(case.reservation.results, case.reporters, strict=True):
         results[reporter].append(result)
-    return defaultdict(list, {who: each for who, each in results.items() if len(each) == reports[who]})
+    return defaultdict(list, {who: reported for who, reported in results.items() if len(reported) == reports[who]})
 
 
-def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tuple[str, bool, str]:  # noqa: ANN401 - an object of a model
+def _describe(case: Case, entry: HistoryEntry, number: int, result: Result | None) -> tuple[str, bool, str]:
     """Return the fields ``what``, ``is_bad`` and ``alike`` of a line."""
     if entry.call == "sign_extend" and entry.who == str(case.reservation.customer_tid):
         return "asked for another end", False, ""
@@ -152,7 +155,7 @@ def _describe(case: Case, entry: Any, number: int, result: Result | None) -> tup
     return f"runs {_workload(case, result)}", False, "ok"
 
 
-def _without_payment(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
+def _without_payment(case: Case, entry: HistoryEntry) -> str:
     """Describe how a farmer accepted the order or an extension, by a rule or for free; else return ""."""
     what = "the extension" if entry.from_state == "deploy" else "the order"
     if entry.call in ACCEPTED:
@@ -163,10 +166,14 @@ def _without_payment(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
     return ""
 
 
-def _declined(case: Case, entry: Any) -> str:  # noqa: ANN401 - as above
+def _declined(case: Case, entry: HistoryEntry) -> str:
     """Return what a farmer declined, with the reason."""
     what = "the extension" if entry.from_state == "deploy" else "the order"
-    reasons = [each.reason for each in case.terms.declined if (str(each.tid), each.epoch) == (entry.who, entry.epoch)]
+    reasons = [
+        decline.reason
+        for decline in case.terms.declined
+        if (str(decline.tid), decline.epoch) == (entry.who, entry.epoch)
+    ]
     return ": ".join(filter(None, (f"declined {what}", *reasons)))
 
 
@@ -177,7 +184,7 @@ def _workload(case: Case, result: Result) -> str:
     return f"{noun_of(kinds[number])} {part_label(case, number)}"
 
 
-def _who(page: PageRequest, entry: Any) -> str:  # noqa: ANN401 - an object of a model
+def _who(page: PageRequest, entry: HistoryEntry) -> str:
     if entry.call in ("deadline", HOLD_RELEASED):
         return "A deadline"
     if entry.call in (_REPORT, "workload_deleted", "workloads_list", ASSUMED):

@@ -1,9 +1,9 @@
 """Who has signed what, for the technical details of an app."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any
 
 from ... import rules
+from ...models.replies import HistoryEntry
 from ...rules import PURPOSE_OF, Answer, Case, NextAction, Purpose
 from ._money import as_ordered, costs_nothing, without_proposal
 from ._site import EXTENDING, PAYMENTS, PageData, PageRequest
@@ -23,7 +23,7 @@ def signatures_wanted(case: Case) -> list[tuple[int, Purpose]]:
     return [(int(task.who), PURPOSE_OF[task.does]) for task in rules.tasks_of(case) if task.does in PURPOSE_OF]
 
 
-def signings_of(page: PageRequest, case: Case, ahead: Case, history: Sequence[Any]) -> list[PageData]:
+def signings_of(page: PageRequest, case: Case, ahead: Case, history: Sequence[HistoryEntry]) -> list[PageData]:
     """Return each purpose with its signers. ``ahead`` is the result of `once_accepted`."""
     has_others = case.reservation.data_reservation.signing_request_provision.signers
     hidden = [] if has_others else [Purpose.provision, Purpose.extend]
@@ -32,19 +32,22 @@ def signings_of(page: PageRequest, case: Case, ahead: Case, history: Sequence[An
     return [*found, *_of_revision(page, case, ahead)]
 
 
-def _signing(page: PageRequest, case: Case, ahead: Case, purpose: Purpose, history: Sequence[Any]) -> PageData:
+def _signing(page: PageRequest, case: Case, ahead: Case, purpose: Purpose, history: Sequence[HistoryEntry]) -> PageData:
     counted = rules.quorum(ahead if purpose in PAYMENTS else case, purpose)
     reservation = case.reservation
     terms = case.terms
     if purpose in EXTENDING:
         answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
-        when = {each.tid: each.epoch for each in answers}
+        when = {answer.tid: answer.epoch for answer in answers}
     elif purpose is Purpose.customer:
-        when = {reservation.customer_tid: next((each.epoch for each in history if each.call == "sign_customer"), 0)}
+        when = {reservation.customer_tid: next((entry.epoch for entry in history if entry.call == "sign_customer"), 0)}
     else:
-        when = {each.tid: each.epoch for each in getattr(reservation, f"signatures_{purpose}")}
+        signatures = reservation.signatures_farmer if purpose is Purpose.farmer else reservation.signatures_provision
+        when = {signature.tid: signature.epoch for signature in signatures}
     number = len(terms.requests) if purpose is Purpose.extend_paid else 0
-    by_rule = {each.tid for each in ahead.terms.accepted if purpose in PAYMENTS and each.number == number}
+    by_rule = {
+        acceptance.tid for acceptance in ahead.terms.accepted if purpose in PAYMENTS and acceptance.number == number
+    }
     signers = [
         _signer(page, tid, when.get(tid, 0) if tid in counted.signed else None, by_rule=tid in by_rule)
         for tid in rules.signers_of(case, purpose)

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property
-from typing import Any, NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias, cast
 from urllib.parse import quote, urlencode
 
 from starlette.datastructures import QueryParams
@@ -25,6 +25,9 @@ from ...bcdb import origin_name
 from ...directory import ENTRY_OFFLINE_AFTER
 from ...errors import InputError, NotFound, WorkloadManagerError
 from ...host import Health
+from ...models import documents
+from ...models.manager import CallProxy
+from ...models.replies import Attention, AttentionActor
 from ...rules import Case, Purpose, total_of
 from ...schema import brief
 from ...words import span
@@ -62,7 +65,7 @@ class Site:
 
     title: str
     context: Context
-    ask: Callable[[str, Request], Any]
+    ask: Callable[[str, Request], object]
     who: Callable[[HttpRequest], Caller]
     log_in: Callable[[HttpRequest, str, Response], Response]
     log_out: Callable[[HttpRequest, Response], Response]
@@ -74,7 +77,8 @@ class Site:
 
 def sign_path(reservation_id: int, purpose: str, tid: int | str, revision: int = 0) -> str:
     """Return the path of the page on which one person signs for one purpose, which can be about a revision."""
-    return f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}" + f"&revision={revision}" * bool(revision)
+    path = f"/reservations/{reservation_id}/sign?purpose={purpose}&as={tid}"
+    return f"{path}&revision={revision}" if revision else path
 
 
 def task_path(case: Case, purpose: Purpose, tid: int) -> str:
@@ -125,6 +129,7 @@ class PageRequest:
         self.request = request
         self.form = form
         self.caller = site.who(request)
+        self.calls = CallProxy(self.make_call)  # with the rights of the caller
         self.now = site.context.clock()
         self.seen = origin_name(site.context.feed.number)  # the page shows at least the changes up to this one
         self.person = cache(self._person)
@@ -134,20 +139,34 @@ class PageRequest:
         self._names: dict[str, str] = {}
 
     @cached_property
-    def attention(self) -> Any:  # noqa: ANN401 - the reply is the call's own
+    def attention(self) -> Attention:
         """Who has to act next."""
-        return self.call("reservations_attention")
+        return self.calls.reservations_attention()
+
+    @property
+    def state_counts(self) -> dict[str, int]:
+        """The number of reservations in each state, by the name of the state."""
+        counts = self.attention.counts
+        return {
+            "create": counts.create,
+            "sign": counts.sign,
+            "pay": counts.pay,
+            "deploy": counts.deploy,
+            "delete": counts.delete,
+            "invalid": counts.invalid,
+            "deleted": counts.deleted,
+        }
 
     @cached_property
-    def tasks(self) -> Sequence[Any]:
+    def tasks(self) -> Sequence[AttentionActor]:
         """The user's own tasks, one entry for each kind."""
-        return self.call("reservations_attention", who=str(self.caller.tid)).actors if self.caller.tid else ()
+        return self.calls.reservations_attention(who=str(self.caller.tid)).actors if self.caller.tid else ()
 
     @cached_property
     def is_farmer(self) -> bool:
         """Whether the user has a farm."""
         tid = self.caller.tid
-        return bool(tid) and any(farm.threebot_id == tid for farm in self.call("farms_list").farms)
+        return bool(tid) and any(farm.threebot_id == tid for farm in self.calls.farms_list().farms)
 
     @cached_property
     def urgent(self) -> frozenset[int]:
@@ -189,7 +208,8 @@ class PageRequest:
     def connect(self, *, needs_login: bool = False) -> str:
         """Return the shell lines that connect the operator's commands to this server; empty if it has no address."""
         address, is_closed = self.site.command_address(self.request)
-        secret = "export WORKLOADMANAGER_SECRET=SECRET\n" * (is_closed or needs_login)  # to be replaced, as KEY is
+        # The reader replaces SECRET, like KEY.
+        secret = "export WORKLOADMANAGER_SECRET=SECRET\n" if is_closed or needs_login else ""
         return f"export WORKLOADMANAGER_CONNECT={address}\n{secret}" if address else ""
 
     @property
@@ -218,8 +238,8 @@ class PageRequest:
         text += f" --role user:{tid} --login KEY" if is_closed or (address and needs_login) else ""
         return {"command": text, "is_near": not address or parse_address(address).is_local}
 
-    def call(self, name: str, /, **arguments: object) -> Any:  # noqa: ANN401 - as above
-        """Make a call as the user."""
+    def make_call(self, name: str, arguments: Mapping[str, object]) -> object:
+        """Make a call as the user. Pages use ``calls``, whose arguments and replies have types."""
         return self.site.ask(name, Request(arguments, self.caller))
 
     def cases(self, ids: Iterable[int]) -> list[Case]:
@@ -244,10 +264,10 @@ class PageRequest:
         """Return the location of a node."""
         directory = self.site.context.directory
         try:
-            farm: Any = directory.get_farm(directory.get_node(node_id).farm_id)
+            farm = directory.get_farm(directory.get_node(node_id).farm_id)
         except NotFound:
             return Location()
-        location = getattr(farm, "location", None)  # the host's own directory may have no locations
+        location: documents.Location | None = getattr(farm, "location", None)  # the host's own directory may have none
         town = ", ".join(filter(None, (location.city, location.country))) if location else ""
         return Location(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
 
@@ -281,11 +301,12 @@ class PageRequest:
     def _age_of(self, node_id: str) -> int:
         """Return the seconds since a node updated its entry; 0 if it never did."""
         try:
-            node: Any = self.site.context.directory.get_node(node_id)
+            node = self.site.context.directory.get_node(node_id)
         except NotFound:
             return 0
-        total = getattr(node, "total_resources", None)  # the host's own directory may have none
-        return self.now - node.updated if total and any(total_of(total)) else 0
+        # The host's own directory may have neither capacities nor times.
+        total: documents.Amount | None = getattr(node, "total_resources", None)
+        return self.now - cast("documents.NodeEntry", node).updated if total and any(total_of(total)) else 0
 
     def link(self, **changes: object) -> str:
         """Return the path of this page with changed parameters. None removes a parameter."""

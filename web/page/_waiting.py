@@ -1,9 +1,10 @@
 """The list "Waiting for you": a person's tasks, each with one button."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ... import rules
+from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind, next_deadline
 from ...words import span
 from ._labels import line_of, present
@@ -68,16 +69,16 @@ def waiting_for(page: PageRequest, tid: int, *, of_farm: bool | None = None) -> 
     Other users get only "View" buttons, as they cannot sign for her.
     """
     is_own = tid == page.caller.tid
-    actors = page.tasks if is_own else page.call("reservations_attention", who=str(tid)).actors
-    actors = [each for each in actors if of_farm in (None, each.does in FARMERS_TASKS)]
-    tasks = [each for actor in actors for each in (_machines if actor.nodes else _apps)(page, actor, tid)]
-    tasks = sorted(tasks, key=lambda each: (each.until, each.id))[:_MAX_TASKS]
+    actors = page.tasks if is_own else page.calls.reservations_attention(who=str(tid)).actors
+    actors = [actor for actor in actors if of_farm in (None, actor.does in FARMERS_TASKS)]
+    tasks = [task for actor in actors for task in (_machines if actor.nodes else _apps)(page, actor, tid)]
+    tasks = sorted(tasks, key=lambda task: (task.until, task.id))[:_MAX_TASKS]
     if page.caller.tid and not is_own:
-        tasks = [each._replace(button="View", path=each.link) for each in tasks]
+        tasks = [task._replace(button="View", path=task.link) for task in tasks]
     return Waiting(tasks, sum(actor.number for actor in actors), any(actor.does in PURPOSE_OF for actor in actors))
 
 
-def _machines(page: PageRequest, actor: Any, _tid: int) -> Iterator[Task]:  # noqa: ANN401 - an object of a schema
+def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[Task]:
     """Yield the machines that wait for one task of their farmer."""
     for node_id in actor.nodes[:_MAX_TASKS]:
         path = node_path(node_id)
@@ -93,7 +94,7 @@ def _machines(page: PageRequest, actor: Any, _tid: int) -> Iterator[Task]:  # no
             yield Task("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
 
 
-def _apps(page: PageRequest, actor: Any, tid: int) -> Iterator[Task]:  # noqa: ANN401 - as above
+def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
     """Yield the apps that wait for one task of a person."""
     for case in page.cases(actor.reservations[:_MAX_TASKS]):
         number = case.reservation.id
