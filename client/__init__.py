@@ -3,7 +3,7 @@
 ::
 
     _connect, _client, _calls, _connections   `connect` and `Client`: calls, pages and retries
-    _node_agent, _agent_*                     `NodeAgent`: polls, calls a node's callbacks, and reports
+    agent/                                    `NodeAgent`: polls, calls a node's callbacks, and reports
     _ssh, _ssh_protocol, _node_logs           a customer's direct connections to a node: tools and logs
 """
 

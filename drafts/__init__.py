@@ -3,24 +3,16 @@
 The command line does this on the customer's computer, and the dashboard on the server.
 
 Entry points
-    _up                 `up`: a Compose file or an order file to a new reservation, or to a revision
-    _register           `reservation register`: an order file, registered at most once
-    _from_requirements  `reservation new` and the order form: `Requirements` (_requirements) to a draft
-    _from_pasted        the dashboard: a pasted Compose file to a draft
-Reading
-    compose/            Compose files; its ``__init__`` says where each key is read
-    _order_file         order files, with _syntax (YAML, TOML, JSON), _options, _variables and _site_syntax
-    _compose_adapter    presents a Compose project as an order file, so that both share the steps below
-    _lookup             finds users, farms, nodes and workloads by name
-Steps
-    _placement          adds nodes (_nodes), a network (_network, _gateways) and public names (_sites)
-    _build              adds ids and addresses (_defaults), checks images (_images, _registry) and seals (_sealing)
-    _secret_digests     lets a later revision recognise the secrets that did not change
-Revisions
-    _revision_base      reads the running reservation
-    _revision_matching  pairs the workloads of a file with it; _revision_sites does so for public names
-    _revision_edits     changes it without a file, also its _devices; _revision_rollback goes back
-    _revision           writes the revision, and gets its plan and price from a dry run
+    _up                           `up`: a Compose file or an order file to a new reservation, or to a revision
+    _register                     `reservation register`: an order file, registered at most once
+    _from_pasted                  the dashboard: a pasted Compose file to a draft
+    placement/_from_requirements  `reservation new` and the order form: `Requirements` to a draft
+Steps; the ``__init__`` of each folder says where to begin
+    compose/                      reads Compose files
+    inputs/                       reads order files, requirements and names
+    placement/                    adds nodes, a network and public names
+    finishing/                    checks images, and seals secrets
+    revisions/                    compares with the running reservation, and writes its next revision
 """
 
 from ._from_pasted import ProjectDraft

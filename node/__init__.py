@@ -1,25 +1,23 @@
 """A real node: runs workloads on this machine with podman, WireGuard and nftables (``docs/nodes.md``).
 
-**A container is started in** `_container_lifecycle`. A workload gets there in these steps::
+**A container is started in** ``containers/_lifecycle``. A workload gets there in these steps::
 
-    _node                  polls the server (a `NodeAgent`), and reports the machine's capacity
-    _trust                 verifies the customer's signature
-    _machine, _tasks       give each workload a task in its own thread
-    _container_lifecycle   pulls the image, waits for dependencies, creates and starts the container
-    _container_podman      runs ``podman create`` and ``podman start``, with `_container_arguments`
-    _container_watcher     runs health checks until the container exits
+    _node                    polls the server (a `NodeAgent`), and reports the machine's capacity
+    trust/_verify            verifies the customer's signature
+    _machine, system/_tasks  give each workload a task in its own thread
+    containers/_lifecycle    pulls the image, waits for dependencies, creates and starts the container
+    containers/_commands     runs ``podman create`` and ``podman start``
+    containers/_watcher      runs health checks until the container exits
 
-The other modules, by topic::
+The rest, by topic::
 
-    _container_*                                dependencies, probes, revisions, and containers of version 0.2
-    _images, _registries, _podman_storage       pulling and storing images
-    _volume_*, _loop_disks                      volumes: mounting, growing, populating from the image
-    _networks, _wireguard*, _firewall, _lan     customer networks
-    _gateway*                                   publishing containers over HTTPS with Caddy
-    _logs, _log_server, ssh/                    logs, and the customer's tools: exec, export, import, forward
-    _doctor*, _capacity                         the checks of ``node doctor``, and what the machine can offer
-    _zdb                                        0-db
-    _workload, _podman, _process                shared: a workload's files, and running programs
+    containers/              also images, probes, revisions and 0-db
+    _volume_lifecycle        mounting and growing volumes
+    network/                 customer networks
+    gateway/                 publishing containers over HTTPS with Caddy
+    ssh/                     the customer's tools: logs, exec, export, import, forward
+    doctor/, _capacity       the checks of ``node doctor``, and what the machine can offer
+    system/                  shared: a workload's files, disks, logs, and running programs
 
 Names that are imported ``as`` themselves are only for the command line.
 """

@@ -1,4 +1,4 @@
-"""The podman commands that create, start and remove a container. `_container_lifecycle` decides when.
+"""The podman commands that create, start and remove a container. `_lifecycle` decides when.
 
 A container is recreated for each start, so nothing depends on podman's state. What persists is on the container's
 disk: it holds the upper layer of the overlay, and so also limits the size of the root file system.

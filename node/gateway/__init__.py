@@ -1,3 +1,6 @@
-"""Public names over HTTPS, with Caddy."""
+"""Publishes containers under public names over HTTPS, with Caddy (``docs/gateways.md``).
+
+Begin with `_gateway`, whose docstring says what the other modules do.
+"""
 
 __all__: list[str] = []

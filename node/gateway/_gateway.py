@@ -1,7 +1,7 @@
 """A gateway publishes containers under host names, over HTTPS (``docs/gateways.md``).
 
-`_gateway_claims` records who holds a name, and `_gateway_dns` verifies custom domains. `_gateway_routes` routes
-from Caddy (`_gateway_caddy`) to the container. `_gateway_publisher` retries each name until it works.
+`_claims` records who holds a name, and `_dns` verifies custom domains. `_routes` routes
+from Caddy (`_caddy`) to the container. `_publisher` retries each name until it works.
 """
 
 import logging
@@ -124,7 +124,9 @@ class Gateway:
             return f"the gateway's farmer has taken {name} down", is_lost
         if not self._caddy.hosts.isdisjoint((name, f"*.{name.partition('.')[2]}")):
             return f"{name} is a site of the gateway's farmer; choose another name", is_lost
-        return "the gateway's web server does not run; its farmer has to repair it" * self._is_down, is_lost
+        if self._is_down:
+            return "the gateway's web server does not run; its farmer has to repair it", is_lost
+        return "", is_lost
 
     def serve(self, key: Key) -> None:
         """Publish a claim, and return when its name has a certificate. This can take a minute.
@@ -251,7 +253,7 @@ class Gateway:
                 logger.warning("%s: %s", self._blocked_file, error)
             self._invalid_entries.add(text)
             return ""
-        return name if "." in name else f"{name}.{self._domain}" * bool(name)
+        return f"{name}.{self._domain}" if name and "." not in name else name
 
     def _supervise(self, closed: threading.Event) -> None:
         """Restart Caddy when it exits, and apply the farmer's file ``blocked``."""

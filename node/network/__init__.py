@@ -1,3 +1,7 @@
-"""Namespaces, WireGuard and the firewall."""
+"""The private networks of customers on this machine: namespaces, WireGuard and the firewall.
+
+Begin with `_networks`. `_wireguard` and `_wireguard_peers` connect a network to its peers. `_firewall` keeps it away
+from other networks, the host and the LAN (`_lan`). `_log_server` serves logs inside of it.
+"""
 
 __all__: list[str] = []

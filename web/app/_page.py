@@ -1,4 +1,4 @@
-"""The page of an app: its state, notices, addresses and buttons. The other ``_app_`` modules fill its cards."""
+"""The page of an app: its state, notices, addresses and buttons. Other modules of this folder fill its cards."""
 
 from collections.abc import Iterator, Sequence
 

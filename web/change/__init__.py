@@ -1,3 +1,7 @@
-"""Changing an app."""
+"""The pages that change an app, or roll it back.
+
+Begin with `_page`. `_form` reads the changes, and `_review` shows their `_diff` and price to everybody who signs.
+`_devices` adds and removes WireGuard peers.
+"""
 
 __all__: list[str] = []

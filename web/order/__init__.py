@@ -1,3 +1,7 @@
-"""Ordering an app."""
+"""The pages on which people order an app.
+
+Begin with `_page`. `_image` and `_compose` are the two forms, and `_form` is their base. `_places` lists the farms that
+can run the order, and `_review` shows what the customer signs. `_again` fills in the form from an earlier app.
+"""
 
 __all__: list[str] = []
