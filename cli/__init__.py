@@ -1,6 +1,7 @@
 """The command line: ``workloadmanager``.
 
 This folder has the parsing, the session, the output and the key files. The commands are in ``commands/``.
+Begin with ``_app.py``, which finds and runs a command, and ``_session.py``, which every command uses.
 """
 
 import atexit

@@ -24,12 +24,32 @@ DEBUG = "WORKLOADMANAGER_DEBUG"
 INTERRUPTED = 130  # the exit status after Ctrl-C: 128 + SIGINT
 CLOSED_PIPE = 141  # the exit status after the reader of a pipe has closed it: 128 + SIGPIPE
 
-MODULES = dict.fromkeys(("whoami", "logout"), "_login")
-MODULES |= {word: f"customer._{word}" for word in ("down", "explain", "reservation", "up", "workload")}
-MODULES |= {word: f"farmer._{word}" for word in ("farm", "node")}
-MODULES |= {word: f"operator._{word}" for word in ("bcdb", "serve", "setup")}
-MODULES |= dict.fromkeys(("attention", "clock", "completion", "demo", "doctor", "metrics", "shell"), "operator._top")
-"""The module that declares a command or the verbs of a noun, if it has another name."""
+MODULES = {
+    "attention": "operator._top",
+    "bcdb": "operator._bcdb",
+    "clock": "operator._top",
+    "completion": "operator._top",
+    "demo": "operator._top",
+    "doctor": "operator._top",
+    "down": "customer._down",
+    "explain": "customer._explain",
+    "farm": "farmer._farm",
+    "key": "_key",
+    "login": "_login",
+    "logout": "_login",
+    "metrics": "operator._top",
+    "node": "farmer._node",
+    "package": "_package",
+    "reservation": "customer._reservation",
+    "serve": "operator._serve",
+    "setup": "operator._setup",
+    "shell": "operator._top",
+    "up": "customer._up",
+    "user": "_user",
+    "whoami": "_login",
+    "workload": "customer._workload",
+}
+"""By the first word of a command line, the module in ``commands/`` that declares its commands."""
 
 SYNONYMS = (
     ("list", "ls", "all"),
@@ -67,7 +87,7 @@ def application() -> Group:
 @cache
 def _load(word: str) -> Any:  # noqa: ANN401 - typer's type has no public name
     """Return typer's command for the first word of a command line."""
-    import_module(".commands." + MODULES.get(word, f"_{word}"), __package__)
+    import_module(f".commands.{MODULES[word]}", __package__)
     if word not in NOUNS:
         return VERBS[""][word]()
     commands: Any = VERBS[word]

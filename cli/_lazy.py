@@ -1,7 +1,8 @@
 """The other folders of the package, each imported at the first use of a name in it.
 
 Imports are most of what a short command costs, and help and completion need none of these. So modules that declare
-commands write ``from ._lazy import rules``, and use it inside their functions.
+commands import ``rules`` from here, and use it inside their functions. They import types under ``TYPE_CHECKING``,
+except for those in the signature of a command, which typer evaluates.
 """
 
 from importlib import import_module

@@ -1,3 +1,7 @@
-"""The commands of operators."""
+"""The commands of operators, who set up, run and maintain a server and its store.
+
+Begin with ``_serve.py``; ``setup`` and ``bcdb`` have modules of their names, too. ``_top.py`` declares the short
+commands, among them ``doctor``, whose checks are in ``_doctor.py``.
+"""
 
 __all__: list[str] = []
